@@ -3,7 +3,20 @@
 import { connect, createServer } from "node:net";
 
 /** A TCP port on 127.0.0.1 that was free a moment ago. */
-export function freePort() {
+export async function freePort() {
+  for (;;) {
+    const port = await unboundPort();
+    if (given.includes(port)) continue;
+    if (given.push(port) > REMEMBERED_PORTS) given.shift();
+    return port;
+  }
+}
+
+/** The system offers a port again as long as nobody has bound it: among thirty, two are the same in one run of twenty. */
+const given = [];
+const REMEMBERED_PORTS = 1000;
+
+function unboundPort() {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.on("error", reject);

@@ -7,6 +7,7 @@ import { SESSION_MS } from "./site.mjs";
 
 /**
  * @typedef {object} Cluster a system at one site. What is not as it should be, these throw
+ * @property {string} [presence] where each of its processes has an ephemeral node; left out if its client cannot take a session up again
  * @property {() => Promise<void>} begin starts its processes, and makes what `write` writes to
  * @property {() => Promise<void>} features uses what else it keeps in ZooKeeper
  * @property {(round: number) => Promise<unknown>} write a piece of work that needs ZooKeeper; it may be repeated
@@ -65,6 +66,17 @@ export class Users {
     });
     await this.#recovered();
   }
+
+  /** The same for what must cost no session: a system that has lost one recovers too, but it has had its downtime. */
+  async unharmedBy(title, action) {
+    const { presence } = this.#cluster;
+    if (presence === undefined) return this.during(title, action);
+    const owners = () => this.#site.persist("its sessions to be listed", () => this.#site.keepers.owners(presence));
+    const before = await owners();
+    assert.notDeepEqual(before, {});
+    await this.during(title, action);
+    await this.#site.check("all have the sessions they had", async () => assert.deepEqual(await owners(), before));
+  }
 }
 
 async function assertGuarded(keepers, { path, scheme }) {
@@ -85,7 +97,7 @@ export const acts = {
   crashes: {
     about: () => "ZooKeeper killed under load, for 2 s and for 15 s; failover",
     async play({ keepers, users }) {
-      await users.during("ZooKeeper is killed for 2 s", () => keepers.crash(2000));
+      await users.unharmedBy("ZooKeeper is killed for 2 s", () => keepers.crash(2000));
       // A session that was not taken up again shows only when its time is over.
       await users.during("ZooKeeper is killed for 15 s", () => keepers.crash(15_000).then(() => sleep(SESSION_MS)));
       await users.failover();
@@ -94,15 +106,15 @@ export const acts = {
   membership: {
     about: () => "a server joins and the leader leaves, under load",
     async play({ keepers, users }) {
-      await users.during("a fourth server joins", () => keepers.addMember());
-      await users.during("the leader leaves", () => keepers.removeLeader());
+      await users.unharmedBy("a fourth server joins", () => keepers.addMember());
+      await users.unharmedBy("the leader leaves", () => keepers.removeLeader());
     },
   },
   migration: {
     about: () => "from Apache's servers to ours and back, under load",
     async play({ keepers, users }) {
-      await users.during("all servers become Vivarium", () => keepers.become("vivarium"));
-      await users.during("all servers become Apache's again", () => keepers.become("apache"));
+      await users.unharmedBy("all servers become Vivarium", () => keepers.become("vivarium"));
+      await users.unharmedBy("all servers become Apache's again", () => keepers.become("apache"));
     },
   },
   security: {
@@ -111,7 +123,7 @@ export const acts = {
       const { guards } = system.security;
       await users.work();
       if (guards) await site.check(`${guards.path} is its own`, () => assertGuarded(keepers, guards));
-      await users.during("ZooKeeper is killed for 2 s", () => keepers.crash(2000));
+      await users.unharmedBy("ZooKeeper is killed for 2 s", () => keepers.crash(2000));
     },
   },
 };

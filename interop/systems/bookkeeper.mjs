@@ -45,6 +45,7 @@ function settingsFile(site, port) {
 }
 
 class Bookies {
+  presence = "/ledgers/available";
   #site;
   #ports;
   /** The settings of all that is no bookie. */
@@ -67,7 +68,7 @@ class Bookies {
 
   async #available(ports) {
     const expected = [...ports.map((port) => `127.0.0.1:${port}`).sort(), "readonly"];
-    assert.deepEqual(await this.#site.keepers.children("/ledgers/available"), expected);
+    assert.deepEqual(await this.#site.keepers.children(this.presence), expected);
   }
 
   async #has(id, entries) {
@@ -124,6 +125,7 @@ class Bookies {
       for (const each of [id, ...this.#ledgers]) assert.doesNotMatch(await ask("where", each), new RegExp(`:${port}`));
       await this.#has(id, 2 * ENTRIES);
     });
+    await site.check("it was elected auditor", async () => assert.match(await ask("auditor"), /^127\.0\.0\.1:/));
     await site.stop("recovery");
     await work();
     this.#start(port);

@@ -56,6 +56,7 @@ function siteXml({ dir, keepers }) {
 }
 
 class Servers {
+  presence = "/hbase/rs";
   #site;
   /** The first two are those of the masters. */
   #ports;
@@ -77,7 +78,7 @@ class Servers {
   /** @returns the port of the master */
   async #settled(expected) {
     // ZooKeeper first, because HBase's client waits longer and longer for a master that is not there.
-    assert.equal((await this.#site.keepers.children("/hbase/rs")).length, expected.servers);
+    assert.equal((await this.#site.keepers.children(this.presence)).length, expected.servers);
     assert.equal((await this.#site.keepers.children("/hbase/backup-masters")).length, expected.backups);
     const { master, ...counts } = JSON.parse(await this.#ask("status"));
     assert.deepEqual(counts, { ...expected, moving: 0 });
@@ -121,7 +122,8 @@ class Servers {
     await this.#site.soon("the master is killed: the backup takes over", () =>
       this.#settled({ backups: 0, servers: 2 }),
     );
-    await this.#site.soon("the new master makes a table", () => this.#ask("create", `after${master}`));
+    await this.#site.soon("the new master makes a table", () => this.#ask("create", "passing"));
+    await this.#site.check("and drops it", () => this.#ask("drop", "passing"));
     await this.#kill(server);
     await this.#site.soon("a region server is killed: it is seen dead", () =>
       this.#settled({ backups: 0, servers: 1 }),
@@ -139,7 +141,7 @@ class Servers {
         this.#ports.filter((port) => site.isRunning(`server${port}`)),
         [],
       );
-      assert.deepEqual(await site.keepers.children("/hbase/rs"), []);
+      assert.deepEqual(await site.keepers.children(this.presence), []);
     });
   }
 }

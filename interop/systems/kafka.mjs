@@ -54,6 +54,7 @@ const secureSettings = {
 };
 
 class Brokers {
+  presence = "/kafka/brokers/ids";
   #site;
   #open;
   #withLogin;
@@ -84,7 +85,7 @@ class Brokers {
   }
 
   async #registered(...ids) {
-    assert.deepEqual(await this.#site.keepers.children("/kafka/brokers/ids"), ids.map(String));
+    assert.deepEqual(await this.#site.keepers.children(this.presence), ids.map(String));
   }
 
   async #inSync(partitions) {
@@ -122,6 +123,10 @@ class Brokers {
     await ask("grow", this.#partitions);
     await site.soon("more partitions", () => this.isWhole());
     await site.check("a quota", async () => assert.match(await ask("limit", "bob", 12345), /12345/));
+    await ask("configureBrokers", "message.max.bytes", 2_000_000);
+    await site.soon("a default reaches both brokers", async () => {
+      for (const id of [0, 1]) assert.equal(await ask("settingOf", id, "message.max.bytes"), "2000000");
+    });
     await ask("configureDirectly", "users", "alice", "SCRAM-SHA-256=[password=right]");
     await site.soon("a user written to ZooKeeper is known, and may do nothing", refused("right", /TopicAuthorization/));
     await site.check("a wrong password is refused", refused("wrong", /SaslAuthentication/));
@@ -146,6 +151,10 @@ class Brokers {
     });
     await work();
     this.#start(id);
+    await site.soon("it is back, and is elected where it is preferred", async () => {
+      await this.isWhole();
+      assert.equal(Number(await this.#ask("electPreferred")), this.#partitions);
+    });
   }
 
   async end() {

@@ -79,6 +79,15 @@ export class Keepers {
     return this.look(async (zk) => (await zk.getChildren(path)).children.sort());
   }
 
+  /** The session of each ephemeral child, by its name. */
+  owners(path) {
+    return this.look(async (zk) => {
+      const { children } = await zk.getChildren(path);
+      const ownerOf = async (name) => [name, (await zk.exists(`${path}/${name}`))?.ephemeralOwner];
+      return Object.fromEntries((await Promise.all(children.map(ownerOf))).filter(([, owner]) => owner));
+    });
+  }
+
   json(path) {
     return this.look(async (zk) => JSON.parse((await zk.getData(path)).data));
   }

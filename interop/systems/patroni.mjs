@@ -70,6 +70,7 @@ async function rest({ http }, path, method = "GET", body = undefined) {
 }
 
 class Databases {
+  presence = `${SCOPE}/members`;
   #site;
   #nodes;
 

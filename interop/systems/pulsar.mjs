@@ -23,6 +23,7 @@ export const pulsar = {
 };
 
 class Stores {
+  presence = "/brokers";
   #site;
   #brokers = [];
 
@@ -48,7 +49,7 @@ class Stores {
 
   async isWhole() {
     assert.deepEqual((await this.#askAll("role")).sort(), ["Following", "Leading"]);
-    assert.deepEqual(await this.#site.keepers.children("/brokers"), ["0", "1"]);
+    assert.deepEqual(await this.#site.keepers.children(this.presence), ["0", "1"]);
   }
 
   write(round) {

@@ -44,6 +44,7 @@ const solrXml = ({ isSecure }, port) => `<solr><metrics enabled="false"/><solrcl
 </solrcloud></solr>`;
 
 class Cloud {
+  presence = "/live_nodes";
   #site;
   #ports;
 
@@ -87,7 +88,7 @@ class Cloud {
   }
 
   async #live(count) {
-    assert.equal((await this.#site.keepers.children("/live_nodes")).length, count);
+    assert.equal((await this.#site.keepers.children(this.presence)).length, count);
   }
 
   async begin() {
@@ -132,6 +133,14 @@ class Cloud {
       assert.equal(await this.#found("shelf", this.#ports[1]), await this.#found("books")),
     );
     await this.#admin("DELETEALIAS", { name: "shelf" });
+    await this.#site.check("the overseer answers through its queue", async () =>
+      assert.match((await this.#admin("OVERSEERSTATUS")).leader, /_solr$/),
+    );
+    await this.#admin("CLUSTERPROP", { name: "maxCoresPerNode", val: 50 });
+    await this.#site.soon("a property of the cluster reaches the other node", async () => {
+      const { cluster } = await this.#admin("CLUSTERSTATUS", {}, { port: this.#ports[1] });
+      assert.equal(cluster.properties.maxCoresPerNode, "50");
+    });
     await this.#admin("SPLITSHARD", { collection: "books", shard: "shard1" });
     await this.#site.soon("a shard is split", () => this.isWhole());
   }

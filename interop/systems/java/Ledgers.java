@@ -54,6 +54,10 @@ public class Ledgers {
     return client.getLedgerMetadata(id).get().getAllEnsembles();
   }
 
+  Object auditor() throws Exception {
+    return new BookKeeperAdmin(client).getCurrentAuditor();
+  }
+
   void delete(int id) throws Exception {
     client.deleteLedger(id);
   }

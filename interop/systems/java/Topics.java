@@ -44,9 +44,13 @@ public class Topics {
     admin.deleteTopics(List.of(TOPIC)).all().get();
   }
 
+  private List<TopicPartitionInfo> partitions() throws Exception {
+    return admin.describeTopics(List.of(TOPIC)).allTopicNames().get().get(TOPIC).partitions();
+  }
+
   /** How many partitions have both replicas in sync. */
   long inSync() throws Exception {
-    return admin.describeTopics(List.of(TOPIC)).allTopicNames().get().get(TOPIC).partitions().stream().filter(p -> p.isr().size() == 2).count();
+    return partitions().stream().filter(p -> p.isr().size() == 2).count();
   }
 
   void reassign(int replicas) throws Exception {
@@ -54,9 +58,28 @@ public class Topics {
     admin.alterPartitionReassignments(Map.of(new TopicPartition(TOPIC, 0), Optional.of(target))).all().get();
   }
 
+  /** How many partitions are led by their first replica afterwards. */
+  long electPreferred() throws Exception {
+    admin.electLeaders(ElectionType.PREFERRED, null).partitions().get();
+    return partitions().stream().filter(p -> p.replicas().get(0).equals(p.leader())).count();
+  }
+
   void configure(String name, String value) throws Exception {
+    set(new ConfigResource(ConfigResource.Type.TOPIC, TOPIC), name, value);
+  }
+
+  void configureBrokers(String name, String value) throws Exception {
+    set(new ConfigResource(ConfigResource.Type.BROKER, ""), name, value);
+  }
+
+  String settingOf(String id, String name) throws Exception {
+    var broker = new ConfigResource(ConfigResource.Type.BROKER, id);
+    return admin.describeConfigs(List.of(broker)).all().get().get(broker).get(name).value();
+  }
+
+  private void set(ConfigResource of, String name, String value) throws Exception {
     var change = new AlterConfigOp(new ConfigEntry(name, value), AlterConfigOp.OpType.SET);
-    admin.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.TOPIC, TOPIC), List.of(change))).all().get();
+    admin.incrementalAlterConfigs(Map.of(of, List.of(change))).all().get();
   }
 
   /** By Kafka's own tool, which writes straight to ZooKeeper. */
