@@ -63,6 +63,20 @@ test("what one turn appends shares one write and one sync; what comes meanwhile 
   ]);
 });
 
+test("the disk has the next group before the waiters of the last one are told", async () => {
+  const seen: (string | undefined)[] = [];
+  const { writer, append, operations, clock, disk, settle } = makeWriter({
+    // This disk begins what it is asked for in a deferred call, and those keep their order.
+    onFlushed: (): void => clock.defer(() => seen.push(operations.at(-1))),
+  });
+  disk.syncDelayMs = 10;
+  append(1);
+  await clock.run(5);
+  append(2);
+  await settle(writer.drained());
+  assert.equal(seen[0], "write /log.1");
+});
+
 test("nothing is flushed before its sync has returned", async () => {
   const { append, flushed, clock, disk } = makeWriter();
   disk.syncDelayMs = 10;

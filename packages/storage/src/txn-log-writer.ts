@@ -215,7 +215,8 @@ export class TxnLogWriter {
 
   async #writeGroup(group: Group): Promise<void> {
     const { clock, forceSync, fsyncWarningThresholdMs, onSynced, onWarning, sizeLimitBytes } = this.#options;
-    const file = await this.#fileFor(group);
+    // Even an await of what is there would put the write behind all that the last group's waiters do.
+    const file = this.#readyFor(group) ?? (await this.#fileFor(group));
     const bytes = group.bytes.written();
     const before = clock.monotonicMs();
     if (group.startsFile && bytes.length > MAX_GROUP_BYTES) await writeHeaderFirst(file, bytes);
@@ -233,6 +234,15 @@ export class TxnLogWriter {
       }
     }
     if (sizeLimitBytes > 0 && this.#position > sizeLimitBytes) this.#rollNow();
+  }
+
+  /** The file, if the group can go into it as it is. */
+  #readyFor(group: Group): DiskFile | null {
+    return group.startsFile || this.#isShortOfRoom ? null : this.#file;
+  }
+
+  get #isShortOfRoom(): boolean {
+    return this.#options.preAllocBytes > 0 && this.#position + PADDING_MARGIN_BYTES >= this.#reserved;
   }
 
   async #fileFor(group: Group): Promise<DiskFile> {
@@ -256,10 +266,7 @@ export class TxnLogWriter {
    * is synced: a power failure must not leave a file of nothing but zeros.
    */
   async #reserve(file: DiskFile): Promise<void> {
-    const { preAllocBytes } = this.#options;
-    const needed = this.#position + PADDING_MARGIN_BYTES;
-    if (preAllocBytes === 0 || needed < this.#reserved) return;
-    while (this.#reserved <= needed) this.#reserved += preAllocBytes;
+    while (this.#isShortOfRoom) this.#reserved += this.#options.preAllocBytes;
     await file.truncate(this.#reserved);
   }
 
