@@ -96,6 +96,7 @@ class TlsConnection implements Connection {
     socket.on("end", () => this.onEnd());
     socket.on("error", (error) => {
       this.#error = error;
+      socket.destroy();
     });
     socket.on("close", () => this.onClose(this.#error));
   }

@@ -182,11 +182,14 @@ class NodeConnection implements Connection {
   /** What the socket under TLS still says is for TLS alone, but for its errors. */
   #hear(socket: net.Socket): void {
     const isTop = () => socket === this.#socket;
-    socket.on("data", (chunk: Buffer) => this.onData(chunk));
+    // As a plain array: code that meets Buffers as well is slower with both.
+    socket.on("data", (chunk: Buffer) => this.onData(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)));
     socket.on("drain", () => isTop() && this.onDrain());
     socket.on("end", () => isTop() && this.onEnd());
     socket.on("error", (error) => {
       this.#error ??= error;
+      // A socket of TLS outlives a damaged record.
+      socket.destroy();
     });
     socket.on("close", () => isTop() && this.onClose(this.#error));
   }
@@ -234,10 +237,11 @@ class NodeConnection implements Connection {
     return this.#isSecure && !socket.writableNeedDrain ? 0 : socket.writableLength;
   }
 
-  /** TLS reads the bytes after this call, when their memory may be in use again. */
+  /** TLS encrypts at once if nothing waits. Otherwise it reads the bytes later, when their memory may be in use again. */
   write(bytes: Uint8Array): boolean {
     const socket = this.#socket;
-    return socket.writable && socket.write(this.#isSecure ? Uint8Array.prototype.slice.call(bytes) : bytes);
+    const isReadLater = this.#isSecure && (socket.writableLength > 0 || socket.connecting);
+    return socket.writable && socket.write(isReadLater ? Uint8Array.prototype.slice.call(bytes) : bytes);
   }
 
   pause(): void {

@@ -1,7 +1,6 @@
 /**
  * TLS under a server for HTTP, with the stores of the ports between servers, as Apache's admin server has it, or of those for clients.
- * The first byte
- * tells who speaks it; HTTP begins when the other end has shown what is asked for.
+ * The first byte tells who speaks it; HTTP begins when the other end has shown what is asked for.
  *
  *   port ─► first byte ─┬ 0x16 ─► TLS ─► is its certificate trusted? ─► HTTP
  *                       └ other ─► HTTP, or the end
@@ -15,6 +14,7 @@ import { ConfigError, type ServerConfig } from "@vivarium/config";
 import { type Clock, DEFAULT_HANDSHAKE_LIMITS, type Logger, LogThrottle, type Security } from "@vivarium/runtime";
 import { certificateOf, distrust } from "./client-certificate.ts";
 import { CurrentContext } from "./current-context.ts";
+import { serverSocket } from "./server-socket.ts";
 import { HANDSHAKE_RECORD } from "./tls-handshake.ts";
 import { TurnQueue } from "./turn-queue.ts";
 
@@ -115,7 +115,7 @@ export class Https {
     if (socket.destroyed) return;
     const { certificateNeededBy: neededBy, prefix, config } = this.#options;
     const requestCert = neededBy !== null || (prefix === "ssl." && config.clientTls.clientAuth !== "none");
-    const secured = new TLSSocket(socket, { isServer: true, secureContext: this.#current.context, requestCert });
+    const secured = serverSocket(socket, this.#current.context, requestCert);
     secured.on("error", (error) => socket.destroy(error));
     secured.once("secure", () => {
       const certificate = secured.getPeerX509Certificate();

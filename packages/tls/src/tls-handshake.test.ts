@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect as connectPlainly } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Duplex } from "node:stream";
 import { test } from "node:test";
 import type { Connection } from "@vivarium/runtime";
 import { openHandshakes } from "./open-handshakes.ts";
@@ -122,6 +124,39 @@ test("a client cannot begin the handshake anew in the middle of its connection",
   assert.match(String(problem), /renegotiation/i);
   client.destroy();
   await port.close();
+});
+
+test("a damaged record ends its connection at once, though the other end stays", { timeout: 20_000 }, async (t) => {
+  const port = await SecurePort.open(clientSettings);
+  t.after(() => port.close());
+  const tcp = connectPlainly(port.port, "127.0.0.1").on("error", () => {});
+  const wire = new Duplex({ read() {}, write: (chunk, _, done) => void tcp.write(chunk, done) });
+  tcp.on("data", (chunk) => wire.push(chunk));
+  const client = port.connect("bob.pem", { socket: wire }).on("error", () => {});
+  client.write("hello");
+  await once(client, "data");
+  const reason = await new Promise((resolve) => {
+    for (const connection of port.accepted) connection.onClose = resolve;
+    tcp.write(new Uint8Array([23, 3, 3, 0, 32, ...new Uint8Array(32)]));
+  });
+  assert.match(String(reason), /bad record mac/);
+});
+
+test("memory that was written may be used again at once, whether TLS was busy or not", async (t) => {
+  const port = await SecurePort.open(clientSettings);
+  t.after(() => port.close());
+  for (const size of [10, 20_000, 8 << 20]) {
+    const client = port.connect("bob.pem");
+    client.write("hello");
+    await once(client, "data");
+    const connection = port.accepted.at(-1) as Connection;
+    const memory = new Uint8Array(size);
+    for (const value of [1, 2, 3]) connection.write(memory.fill(value));
+    memory.fill(0);
+    connection.end();
+    const expected = Buffer.concat([1, 2, 3].map((value) => Buffer.alloc(size, value)));
+    assert.ok(Buffer.concat(await client.toArray()).equals(expected), `${size} bytes`);
+  }
 });
 
 test("changed files are read again: who is connected stays, who comes sees the new certificate", async () => {

@@ -7,13 +7,14 @@
  */
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
-import { connect, TLSSocket } from "node:tls";
+import { connect, type TLSSocket } from "node:tls";
 import type { TlsSettings } from "@vivarium/config";
 import { type Connection, type Handshake, plainHandshake, startTls } from "@vivarium/runtime";
 import { certificateNames } from "./certificate-names.ts";
 import { distrust } from "./client-certificate.ts";
 import type { CurrentContext } from "./current-context.ts";
 import { isHostProven } from "./host-check.ts";
+import { serverSocket } from "./server-socket.ts";
 import type { TurnQueue } from "./turn-queue.ts";
 
 /** A TLS record that belongs to a handshake. No request, HTTP, election greeting or four-letter word begins like this. */
@@ -76,7 +77,7 @@ export class TlsHandshake implements Handshake {
     const requestCert = settings.clientAuth !== "none";
     this.#secure(connection, {
       received,
-      wrap: (socket) => new TLSSocket(socket, { isServer: true, secureContext: current.context, requestCert }),
+      wrap: (socket) => serverSocket(socket, current.context, requestCert),
       event: "secure",
       onSecure: (secured, certificate) => {
         const neededBy = settings.clientAuth === "want" ? null : "clientAuth=need";
