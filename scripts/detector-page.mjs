@@ -1,5 +1,6 @@
 // `npm run detectors`: measures every failure detector on simulated networks, and writes the tables and plots of
 // docs/failure-detection.md. All is drawn from one seed, so that every machine finds the same numbers.
+import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
@@ -15,7 +16,7 @@ if (values.help) {
 }
 
 setup();
-const { drawCurves, replaceBetweenMarks } = await import("../packages/bench/dist/index.js");
+const { drawCurves, FAILOVER_MARGINS_MS, replaceBetweenMarks } = await import("../packages/bench/dist/index.js");
 const { makeDetector, Vigil } = await import("../packages/detector/dist/index.js");
 const { NETWORKS, trace } = await import("../packages/detector/dist/testing/networks.js");
 const { qualityOf } = await import("../packages/detector/dist/testing/quality.js");
@@ -25,6 +26,7 @@ const TRACE = { intervalMs: 1000, count: 86_400, seed: 702 };
 const MARGINS_MS = [0, 25, 50, 100, 200, 400, 700, 1000, 1400, 2000];
 /** One heartbeat in a thousand. */
 const EQUAL_MISTAKES_PER_HOUR = 3.6;
+const SYNC_LIMIT_MS = 10_000;
 const DETECTORS = [
   { choice: { kind: "fixed" }, colour: "#6b6b6b" },
   { choice: { kind: "chen" }, colour: "#c4572e" },
@@ -36,19 +38,31 @@ const DETECTORS = [
 const measure = (choice, heartbeats) => qualityOf(makeDetector(choice, TRACE.intervalMs), heartbeats);
 
 /** With the smallest margin, to 4 ms, that makes no more than the equal number of mistakes. */
-function tuned(choice, heartbeats) {
+function tuned(choice, heartbeats, judge = measure) {
   let marginMs = 4092;
   for (let stepMs = 2048; stepMs >= 4; stepMs /= 2) {
-    const { mistakesPerHour } = measure({ ...choice, marginMs: marginMs - stepMs }, heartbeats);
+    const { mistakesPerHour } = judge({ ...choice, marginMs: marginMs - stepMs }, heartbeats);
     if (mistakesPerHour <= EQUAL_MISTAKES_PER_HOUR) marginMs -= stepMs;
   }
-  return { marginMs, ...measure({ ...choice, marginMs }, heartbeats) };
+  return { marginMs, ...judge({ ...choice, marginMs }, heartbeats) };
 }
 
 /** As a follower has it whose setting names only the kind. */
 function asSet({ kind }, heartbeats) {
   const vigil = new Vigil({ kind }, TRACE.intervalMs);
   return qualityOf({ heartbeat: (atMs) => vigil.heard(atMs), deadline: () => vigil.deadlineMs }, heartbeats);
+}
+
+/** As on a connection: a mistake ends it, and the next one begins with a detector that knows nothing. */
+function onConnections(choice, heartbeats) {
+  let vigil = new Vigil(choice, TRACE.intervalMs);
+  let deadlineMs = Number.POSITIVE_INFINITY;
+  const heartbeat = (atMs) => {
+    if (atMs > deadlineMs) vigil = new Vigil(choice, TRACE.intervalMs);
+    vigil.heard(atMs);
+    deadlineMs = Math.min(vigil.deadlineMs, atMs + SYNC_LIMIT_MS);
+  };
+  return qualityOf({ heartbeat, deadline: () => deadlineMs }, heartbeats);
 }
 
 const cells = ({ detectionMs, mistakesPerHour, availability }) =>
@@ -88,9 +102,34 @@ const sections = NETWORKS.map(({ name, about, network }) => {
   return `${section}\n![${name}: mistakes by detection time](${picture})`;
 });
 
+const pairs = NETWORKS.map(({ name, network }) => {
+  const heartbeats = trace(network, TRACE);
+  const [fixed, phi] = ["fixed", "phi"].map((kind) => tuned({ kind }, heartbeats, onConnections));
+  return { name, heartbeats, fixed, phi };
+});
+const pairTable = [
+  "| network | fixed: margin, ms | detection, ms | mistakes an hour | availability | phi: margin, ms | detection, ms | mistakes an hour | availability |",
+  `|---|${"--:|".repeat(8)}`,
+  ...pairs.map(
+    ({ name, fixed, phi }) => `| ${name} | ${fixed.marginMs} | ${cells(fixed)} | ${phi.marginMs} | ${cells(phi)} |`,
+  ),
+].join("\n");
+
+const bursts = pairs.find(({ name }) => name === "Bursts");
+const { short, careful } = FAILOVER_MARGINS_MS;
+const rateOf = (kind, marginMs) => onConnections({ kind, marginMs }, bursts.heartbeats).mistakesPerHour;
+assert.equal(careful, bursts.fixed.marginMs, "the bench must give the fixed timeout its tuned margin");
+assert.ok(rateOf("phi", short) <= rateOf("fixed", careful), "the bench's phi must not err more than its rival");
+const errs = (kind, marginMs) => `\`${kind} marginMs=${marginMs}\` ${rateOf(kind, marginMs).toFixed(2)}`;
+const ofConnections = `${pairTable}
+
+Mistakes an hour of the bench's settings, with bursts: ${errs("phi", short)}, ${errs("fixed", careful)}, ${errs("fixed", short)}.`;
+console.log(ofConnections);
+
 const page = join(root, "docs", "failure-detection.md");
 const before = readFileSync(page, "utf8");
-const after = replaceBetweenMarks(before, sections.join("\n\n"), "detectors");
+const withSections = replaceBetweenMarks(before, sections.join("\n\n"), "detectors");
+const after = replaceBetweenMarks(withSections, ofConnections, "connections");
 if (!values.check) writeFileSync(page, after);
 else if (after !== before) {
   console.error("docs/failure-detection.md has other numbers than these. Run npm run detectors.");

@@ -17,7 +17,7 @@ import { SESSION_MS } from "./site.mjs";
  * @property {() => Promise<void>} end deletes, stops, and looks at what is left in ZooKeeper
  */
 
-const BETWEEN_ROUNDS_MS = 1000;
+const BETWEEN_ROUNDS_MS = 500;
 
 /** A system's users: they repeat a write until it is acknowledged, and expect to find it ever after. */
 export class Users {
@@ -67,15 +67,19 @@ export class Users {
     await this.#recovered();
   }
 
-  /** The same for what must cost no session: a system that has lost one recovers too, but it has had its downtime. */
-  async unharmedBy(title, action) {
+  /** The same for events, by their titles, that must cost no session: a system that has lost one recovers, but was down. */
+  async unharmedBy(events) {
     const { presence } = this.#cluster;
-    if (presence === undefined) return this.during(title, action);
     const owners = () => this.#site.persist("its sessions to be listed", () => this.#site.keepers.owners(presence));
-    const before = await owners();
-    assert.notDeepEqual(before, {});
-    await this.during(title, action);
-    await this.#site.check("all have the sessions they had", async () => assert.deepEqual(await owners(), before));
+    const before = presence && (await owners());
+    for (const [title, action] of Object.entries(events)) await this.during(title, action);
+    if (presence === undefined) return;
+    // A session that was not taken up again shows only when its time is over.
+    await sleep(SESSION_MS);
+    await this.#site.check("all have the sessions they had", async () => {
+      assert.notDeepEqual(before, {});
+      assert.deepEqual(await owners(), before);
+    });
   }
 }
 
@@ -97,8 +101,7 @@ export const acts = {
   crashes: {
     about: () => "ZooKeeper killed under load, for 2 s and for 15 s; failover",
     async play({ keepers, users }) {
-      await users.unharmedBy("ZooKeeper is killed for 2 s", () => keepers.crash(2000));
-      // A session that was not taken up again shows only when its time is over.
+      await users.unharmedBy({ "ZooKeeper is killed for 2 s": () => keepers.crash(2000) });
       await users.during("ZooKeeper is killed for 15 s", () => keepers.crash(15_000).then(() => sleep(SESSION_MS)));
       await users.failover();
     },
@@ -106,15 +109,19 @@ export const acts = {
   membership: {
     about: () => "a server joins and the leader leaves, under load",
     async play({ keepers, users }) {
-      await users.unharmedBy("a fourth server joins", () => keepers.addMember());
-      await users.unharmedBy("the leader leaves", () => keepers.removeLeader());
+      await users.unharmedBy({
+        "a fourth server joins": () => keepers.addMember(),
+        "the leader leaves": () => keepers.removeLeader(),
+      });
     },
   },
   migration: {
     about: () => "from Apache's servers to ours and back, under load",
     async play({ keepers, users }) {
-      await users.unharmedBy("all servers become Vivarium", () => keepers.become("vivarium"));
-      await users.unharmedBy("all servers become Apache's again", () => keepers.become("apache"));
+      await users.unharmedBy({
+        "all servers become Vivarium": () => keepers.become("vivarium"),
+        "all servers become Apache's again": () => keepers.become("apache"),
+      });
     },
   },
   security: {
@@ -123,7 +130,7 @@ export const acts = {
       const { guards } = system.security;
       await users.work();
       if (guards) await site.check(`${guards.path} is its own`, () => assertGuarded(keepers, guards));
-      await users.unharmedBy("ZooKeeper is killed for 2 s", () => keepers.crash(2000));
+      await users.unharmedBy({ "ZooKeeper is killed for 2 s": () => keepers.crash(2000) });
     },
   },
 };

@@ -60,6 +60,7 @@ export function goalsOf({ children, sessions }: Scale): readonly Goal[] {
     { key: "changes.handOver", over: apache, judges: "median", atMost: 100 },
     { key: "failover.phi", over: { key: "failover.usual" }, atMost: 0.7 },
     { key: "failover.phi", over: { key: "failover.shortest" }, atMost: 0.7 },
+    { key: "failover.phi", over: { key: "failover.careful" }, atMost: 0.7 },
     { key: "start", over: apache, atMost: 0.5 },
     { key: "log.dump", over: apache, atMost: 0.33 },
     { key: "metrics.on", over: { key: "metrics.off" }, atLeast: 0.97 },

@@ -2,6 +2,7 @@
 export type { Contender, Role, RunningEnsemble, RunningServer } from "./contender.ts";
 export { replaceBetweenMarks } from "./page.ts";
 export { scales } from "./part.ts";
+export { FAILOVER_MARGINS_MS } from "./parts/failover.ts";
 export { parts } from "./parts/index.ts";
 export { drawCurves, drawPlot, plots } from "./plots.ts";
 export { type Results, ResultsCollector, resultsText } from "./results.ts";

@@ -2,7 +2,8 @@
  * From a leader's death to the next write, by how its followers detect it. The leader is stopped, not killed: like a machine
  * without power it closes no connection, and only its silence tells. That is right after a write, the worst moment for all.
  *
- * Times are only compared at an equal rate of mistakes: none, under full load and then at rest. A run with one fails.
+ * Times are only compared at an equal rate of mistakes. A rate takes a day to show, so the margins are those of a simulated day
+ * with bursts of congestion; here the network is calm, and a run with a mistake, under full load or at rest, fails.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import { LoadSession, makeNode, milliseconds } from "@vivarium/load";
@@ -15,15 +16,20 @@ const LOAD = { connections: 30, window: 20, sizeBytes: 1024, readPercent: 50 };
 /** With the load before it, enough for a detector to warm up. */
 const REST_MS = 3000;
 
-const detecting = (kind: string): Settings => ({
-  syncLimit: 5,
-  "failureDetector.leader": `${kind} marginMs=100 warmUp=3`,
-});
+/** With bursts, phi errs no more at the short one than a fixed timeout at the careful one: `npm run detectors` checks that. */
+export const FAILOVER_MARGINS_MS = { short: 100, careful: 964 };
+
+function detecting(kind: string, marginMs: number): { title: string; settings: Settings } {
+  const title = `${kind} marginMs=${marginMs}`;
+  return { title, settings: { syncLimit: 5, "failureDetector.leader": `${title} warmUp=3` } };
+}
+
 const WAYS = [
   { key: "usual", title: "syncLimit=5", settings: { syncLimit: 5 } },
   { key: "shortest", title: "syncLimit=1", settings: { syncLimit: 1 } },
-  { key: "phi", title: "phi marginMs=100", settings: detecting("phi") },
-  { key: "fixed", title: "fixed marginMs=100", settings: detecting("fixed") },
+  { key: "phi", ...detecting("phi", FAILOVER_MARGINS_MS.short) },
+  { key: "careful", ...detecting("fixed", FAILOVER_MARGINS_MS.careful) },
+  { key: "hasty", ...detecting("fixed", FAILOVER_MARGINS_MS.short) },
 ];
 
 export const failover: Part = {
