@@ -19,6 +19,9 @@ import { SESSION_MS } from "./site.mjs";
 
 const BETWEEN_ROUNDS_MS = 500;
 
+/** A session that was not taken up again shows only when its time is over, which servers see a tick later. */
+const lostSessionsShow = () => sleep(SESSION_MS + 2000);
+
 /** A system's users: they repeat a write until it is acknowledged, and expect to find it ever after. */
 export class Users {
   #site;
@@ -74,8 +77,7 @@ export class Users {
     const before = presence && (await owners());
     for (const [title, action] of Object.entries(events)) await this.during(title, action);
     if (presence === undefined) return;
-    // A session that was not taken up again shows only when its time is over.
-    await sleep(SESSION_MS);
+    await lostSessionsShow();
     await this.#site.check("all have the sessions they had", async () => {
       assert.notDeepEqual(before, {});
       assert.deepEqual(await owners(), before);
@@ -102,7 +104,7 @@ export const acts = {
     about: () => "ZooKeeper killed under load, for 2 s and for 15 s; failover",
     async play({ keepers, users }) {
       await users.unharmedBy({ "ZooKeeper is killed for 2 s": () => keepers.crash(2000) });
-      await users.during("ZooKeeper is killed for 15 s", () => keepers.crash(15_000).then(() => sleep(SESSION_MS)));
+      await users.during("ZooKeeper is killed for 15 s", () => keepers.crash(15_000).then(lostSessionsShow));
       await users.failover();
     },
   },

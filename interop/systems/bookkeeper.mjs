@@ -121,6 +121,7 @@ class Bookies {
     const [, port] = /:(\d+)/.exec(await ask("where", id));
     await site.kill(`bookie${port}`);
     await site.check("a bookie is killed: its writer goes on", () => ask("add", ENTRIES).then(() => ask("close")));
+    await site.soon("its node goes", () => this.#available(this.#ports.filter((other) => other !== Number(port))));
     await site.soon("autorecovery moves all ledgers off it", async () => {
       for (const each of [id, ...this.#ledgers]) assert.doesNotMatch(await ask("where", each), new RegExp(`:${port}`));
       await this.#has(id, 2 * ENTRIES);

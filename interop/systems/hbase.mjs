@@ -10,6 +10,8 @@ const opened =
 const jvm = new Jvm({
   program: "Tables",
   artifacts: [`org.apache.hbase:hbase-server:${version}`],
+  // Hadoop's, which is too old for the TLS of ZooKeeper's client.
+  without: ["netty-all"],
   flags: opened.split(" ").map((name) => `--add-opens=java.base/${name}=ALL-UNNAMED`),
 });
 const ROWS = 200;

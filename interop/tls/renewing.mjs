@@ -6,9 +6,10 @@ import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
+import { connect as connectClient } from "../../packages/client/dist/index.js";
 import { ran, Trial } from "../ensembles/trial.mjs";
 import { same } from "../lib/checks.mjs";
-import { freePort, until } from "../lib/net.mjs";
+import { freePort, sleep, until } from "../lib/net.mjs";
 import { Authority } from "./authority.mjs";
 import { probe } from "./probing.mjs";
 import { NETTY } from "./stores.mjs";
@@ -34,6 +35,24 @@ async function issuerAt(port, file) {
   }
 }
 
+/** Writes over TLS until it is stopped, which throws what went wrong. It knows one authority, and cannot come back when that is gone. */
+async function startWriter(port, { own, authority }) {
+  const zk = await connectClient(`127.0.0.1:${port}`, { tls: { caFile: authority, certFile: own, keyFile: own } });
+  const path = `/over-tls-${port}`;
+  await zk.create(path);
+  let isOver = false;
+  const writing = async () => {
+    for (let version = 0; !isOver; version++) await sleep(20).then(() => zk.setData(path, "", { version }));
+    await zk.delete(path);
+  };
+  const outcome = Promise.allSettled([writing().finally(() => zk.close())]);
+  return async () => {
+    isOver = true;
+    const [{ reason }] = await outcome;
+    if (reason !== undefined) throw reason;
+  };
+}
+
 async function renew(trial, { keys, trusted, old, renewed, securePorts }) {
   const { ensemble } = trial;
   const [before, after] = [await old.issue("client"), await renewed.issue("client")];
@@ -49,6 +68,10 @@ async function renew(trial, { keys, trusted, old, renewed, securePorts }) {
     );
   const epoch = async () => Number((await (await ensemble.leader()).zxid()) >> 32n);
   const firstEpoch = await epoch();
+  await clientsAre("served", before);
+  const writers = await Promise.all(
+    securePorts.map((port) => startWriter(port, { own: before, authority: old.certificate })),
+  );
 
   await trial.step("the new authority is unknown", () => clientsAre("refused", after));
   await trial.step("both authorities are trusted", async () => {
@@ -64,6 +87,9 @@ async function renew(trial, { keys, trusted, old, renewed, securePorts }) {
   await trial.step("the old authority is trusted no more", async () => {
     replace(trusted, renewed.certificate);
     await clientsAre("refused", before);
+  });
+  await trial.step("who wrote over TLS all the while has noticed nothing", async () => {
+    await Promise.all(writers.map((stop) => stop()));
   });
   await trial.step("all that took no election", async () => same(firstEpoch, await epoch()));
   await trial.step("servers find each other by the new certificates", async () => {

@@ -60,7 +60,10 @@ public class Topics {
 
   /** How many partitions are led by their first replica afterwards. */
   long electPreferred() throws Exception {
-    admin.electLeaders(ElectionType.PREFERRED, null).partitions().get();
+    // A client that remembers the old controller goes on asking that one, for minutes.
+    try (Admin fresh = Admin.create(Map.of("bootstrap.servers", brokers))) {
+      fresh.electLeaders(ElectionType.PREFERRED, null).all().get();
+    }
     return partitions().stream().filter(p -> p.replicas().get(0).equals(p.leader())).count();
   }
 
