@@ -21,7 +21,7 @@ export interface ErrorContext {
 export class RequestError extends ZooKeeperError {
   override readonly name: string;
   readonly op: string;
-  /** True: the write may have been applied although no answer came. Always false for reads and for refusals. */
+  /** True: the write may have been applied although no answer came. False for reads, and for refusals unless a safe write was repeated. */
   readonly mayHaveHappened: boolean;
   /** In a failed multi, the position of the operation at fault; otherwise undefined. */
   declare readonly index?: number;
@@ -39,10 +39,17 @@ export class RequestError extends ZooKeeperError {
   }
 }
 
+const DOUBT = " (the change may have been made all the same)";
+
+/** The error of a later attempt, which knows nothing of an earlier one that got no answer. */
+export function inDoubt(error: RequestError): RequestError {
+  return error.mayHaveHappened ? error : Object.assign(error, { mayHaveHappened: true, message: error.message + DOUBT });
+}
+
 function messageOf(code: number, context: ErrorContext): string {
   const where = context.path === undefined ? context.op : `${context.op} ${context.path}`;
   const detail = context.detail === undefined ? "" : `: ${context.detail}`;
-  const doubt = context.mayHaveHappened === true ? " (the change may have been made all the same)" : "";
+  const doubt = context.mayHaveHappened === true ? DOUBT : "";
   return `${errorName(code)} in ${where}${detail}${doubt}`;
 }
 

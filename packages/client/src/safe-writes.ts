@@ -14,6 +14,7 @@ import { childPath } from "./child-path.ts";
 import {
   BadVersionError,
   ConnectionLossError,
+  inDoubt,
   NodeExistsError,
   NoNodeError,
   RequestError,
@@ -52,13 +53,16 @@ async function untilCertain<T>(
   attempt: (call: Call, again: boolean) => Promise<T>,
 ): Promise<T> {
   const untilMs = call.timeoutMs === undefined ? Number.POSITIVE_INFINITY : now() + call.timeoutMs;
+  let isInDoubt = false;
   for (let again = false; ; again = true) {
     const limits: Call = call.signal === undefined ? {} : { signal: call.signal };
     if (call.timeoutMs !== undefined) limits.timeoutMs = Math.max(1, untilMs - now());
     try {
       return await attempt(limits, again);
     } catch (error) {
-      if (!(error instanceof ConnectionLossError) || now() >= untilMs) throw error;
+      if (!(error instanceof RequestError)) throw error;
+      isInDoubt ||= error.mayHaveHappened;
+      if (!(error instanceof ConnectionLossError) || now() >= untilMs) throw isInDoubt ? inDoubt(error) : error;
     }
   }
 }

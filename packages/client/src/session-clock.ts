@@ -57,6 +57,11 @@ export class SessionClock {
     this.#heardMs = nowMs;
   }
 
+  /** What was heard is not all that the server owes. */
+  stillWaiting(nowMs: number): void {
+    this.#vigil?.asked(nowMs);
+  }
+
   /** The answer to a packet came that was sent at `sentMs`. */
   acknowledged(sentMs: number): void {
     if (sentMs > this.#acknowledgedMs) this.#acknowledgedMs = sentMs;

@@ -216,6 +216,7 @@ export class SessionMachine implements ExchangeOwner {
     }
     if (this.#phase !== "open") return;
     this.#confirm(nowMs);
+    if (this.#exchange.queue.inFlight > 0 && this.output.length === 0) this.#clock.stillWaiting(nowMs);
     if (this.#exchange.queue.waiting > 0) this.#exchange.pump(nowMs);
   }
 

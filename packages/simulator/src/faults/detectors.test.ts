@@ -45,6 +45,7 @@ async function cutOffClient(stage: Stage, options: ClientOptions = {}, pauseMs =
   const { id } = zk.session;
   return {
     zk,
+    heal: () => network.heal(machine, server.machine),
     isClosed: () => server.running.server.connectionOf(id) === undefined,
     isExpired: () => stage.leader.running.server.sessions.get(id) === undefined,
   };
@@ -81,6 +82,18 @@ for (const { marginMs, asks, within } of [
     await happensWithin(stage, within, () => zk.state === "suspended");
   });
 }
+
+test("a client that has got one of two answers goes on waiting for the other with suspicion", async () => {
+  const stage = await warmStage("");
+  const { zk, heal } = await cutOffClient(stage, { failureDetector: { kind: "phi", marginMs: 300, warmUp: 1 } });
+  const [follower, , leader] = stage.three;
+  heal();
+  stage.cut(follower, leader);
+  const read = zk.exists("/");
+  zk.create("/unanswered").catch(() => undefined);
+  await stage.answer(read);
+  await happensWithin(stage, [290, 350], () => zk.state === "suspended");
+});
 
 test("a suspected client loses its connection early, and its session only in time", async () => {
   const stage = await warmStage("failureDetector.connections=phi marginMs=300 warmUp=1");

@@ -1,0 +1,36 @@
+/** A safe write whose first attempt was made, and whose second one fails, must not say that nothing has happened. */
+import assert from "node:assert/strict";
+import { CreateMode } from "@vivarium/client";
+import { serverTest } from "./node-test.ts";
+
+const test = serverTest({ time: "virtual" });
+
+for (const name of ["RequestTimeoutError", "BadVersionError"]) {
+  test(`an idempotent write that ends with ${name} may have happened`, async ({ server }) => {
+    const [zk, other] = [await server.connect(), await server.connect()];
+    await zk.create("/n", "0");
+    server.dropNextReply("setData");
+    const writing = zk.setData("/n", "1", { version: 0, idempotent: true, timeoutMs: 3000 });
+    const refused = assert.rejects(writing, { name, mayHaveHappened: true, message: /may have been made/ });
+    await server.advance(0);
+    if (name === "BadVersionError") await other.setData("/n", "2", { version: 1 });
+    else server.pause();
+    await server.advanceUntil(refused);
+    server.resume();
+  });
+}
+
+test("a protected create that is aborted between its attempts leaves no node", async ({ server }) => {
+  const zk = await server.connect();
+  const stop = new AbortController();
+  await zk.create("/lock");
+  server.dropNextReply("create");
+  const options = { mode: CreateMode.EPHEMERAL_SEQUENTIAL, protected: true, signal: stop.signal };
+  const refused = assert.rejects(zk.create("/lock/n-", "", options), { name: "AbortError", mayHaveHappened: true });
+  await server.advance(0);
+  stop.abort();
+  await refused;
+  await server.advance(5000);
+  const { children, stat } = await zk.getChildren("/lock");
+  assert.deepEqual([children, stat.cversion], [[], 2]);
+});
