@@ -352,6 +352,7 @@ test("what an operator should know is a warning, not an error", () => {
     ["digest.enabled=yes", /"yes": reads as false/],
     ["forceSync=false", /"false": reads as yes/],
     ["forceSync=no", /a power failure can lose them/],
+    ["failureDetector.leader=phi", /set failureDetector.learners too/],
     ["skipACL=yes", /no ACL is checked/],
     ["closeSessionTxn.enabled=false", /always lists its ephemerals/],
     ["snapshot.trust.empty=true", /set it back/],

@@ -235,6 +235,10 @@ function warnOfRisks({ values, given, warnings }: Readings): void {
   };
   if (!values.forceSync)
     say("forceSync", "writes are acknowledged before they are on disk; a power failure can lose them");
+  if (values.leaderDetector !== undefined && values.learnerDetector === undefined) {
+    const risk = "the clients of a leader that is cut off believe in their locks when its successor has given them away";
+    say("failureDetector.leader", `set failureDetector.learners too: otherwise ${risk}`);
+  }
   if (values.skipAcl) say("skipACL", "no ACL is checked; everybody who can connect may do everything");
   if (!values.closeSessionTxnEnabled) {
     say("closeSessionTxn.enabled", "has no effect; the transaction that closes a session always lists its ephemerals");

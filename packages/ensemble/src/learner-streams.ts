@@ -77,7 +77,10 @@ export class LearnerStreams {
   perform(output: StreamOutput): void {
     switch (output.type) {
       case "send":
-        return this.#send(output.to, output.packet);
+        this.#send(output.to, output.packet);
+        // A failure detector counts from now: a pause of ours before the end of the turn must not be held against the learner.
+        if (output.packet.type === QuorumPacketType.PING) this.flush();
+        return;
       case "sendSnapshot":
         return this.#sendSnapshot(output.to);
       case "readLog":

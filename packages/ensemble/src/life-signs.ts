@@ -1,10 +1,10 @@
-/** How often a server that is busy with one long step says that it lives: as often as a leader pings. */
+/** How often a server that is busy with one long step says that it lives: twice within a failure detector's default margin. */
 export class LifeSigns {
   readonly #intervalMs: number;
   #lastMs = Number.NEGATIVE_INFINITY;
 
   constructor(tickTimeMs: number) {
-    this.#intervalMs = tickTimeMs / 2;
+    this.#intervalMs = tickTimeMs / 8;
   }
 
   /** Whether the next one is due; then it counts as given. */

@@ -37,7 +37,8 @@ export class MemoryNetwork {
   readonly latencyMs: (from: string, to: string) => number;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #connections = new Set<MemoryConnection>();
-  readonly #cut = new Set<string>();
+  /** With what waits for each to heal. */
+  readonly #cut = new Map<string, (() => void)[]>();
   #nextPort = FIRST_EPHEMERAL_PORT;
 
   constructor(options: MemoryNetworkOptions) {
@@ -63,13 +64,21 @@ export class MemoryNetwork {
 
   /** Nothing from `from` reaches `to` any more; neither end is told. */
   cut(from: string, to: string): void {
-    this.#cut.add(`${from} ${to}`);
+    if (!this.isCut(from, to)) this.#cut.set(`${from} ${to}`, []);
   }
 
   /** What was held back arrives, and all goes on. */
   heal(from: string, to: string): void {
+    for (const action of this.#cut.get(`${from} ${to}`) ?? []) this.clock.defer(action);
     this.#cut.delete(`${from} ${to}`);
     for (const connection of [...this.#connections]) connection.deliver();
+  }
+
+  /** Soon, or when the cut is healed: not even a reset crosses it. */
+  whenLinked(from: string, to: string, action: () => void): void {
+    const waiting = this.#cut.get(`${from} ${to}`);
+    if (waiting === undefined) this.clock.defer(action);
+    else waiting.push(action);
   }
 
   isCut(from: string, to: string): boolean {
@@ -250,7 +259,7 @@ class MemoryConnection implements Connection {
   destroy(reason: Error | null = null): void {
     const peer = this.#peer;
     this.#close(reason);
-    if (peer !== null) this.#network.clock.defer(() => peer.abort("ECONNRESET"));
+    if (peer !== null) this.#network.whenLinked(this.localAddress, this.remoteAddress, () => peer.abort("ECONNRESET"));
   }
 
   /** The connection breaks: both ends hear of it. */
