@@ -12,7 +12,7 @@ import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { ConfigError, type ServerConfig } from "@vivarium/config";
 import { type Clock, DEFAULT_HANDSHAKE_LIMITS, type Logger, LogThrottle, type Security } from "@vivarium/runtime";
-import { certificateOf, distrust } from "./client-certificate.ts";
+import { certificateOf, chainOf, distrust } from "./client-certificate.ts";
 import { CurrentContext } from "./current-context.ts";
 import { serverSocket } from "./server-socket.ts";
 import { HANDSHAKE_RECORD } from "./tls-handshake.ts";
@@ -118,12 +118,12 @@ export class Https {
     const secured = serverSocket(socket, this.#current.context, requestCert);
     secured.on("error", (error) => socket.destroy(error));
     secured.once("secure", () => {
-      const certificate = secured.getPeerX509Certificate();
-      const problem = requestCert ? distrust(secured, certificate, neededBy) : null;
+      const problem = requestCert ? distrust(secured, neededBy) : null;
       if (problem !== null) return socket.destroy(new Error(problem));
       const { revocations } = this.#current;
-      if (revocations === null || certificate === undefined) return onReady(secured);
-      void revocations.problemOf(certificate).then((revoked) => {
+      const chain = revocations && chainOf(secured);
+      if (revocations === null || chain === null) return onReady(secured);
+      void revocations.problemOf(chain).then((revoked) => {
         if (secured.destroyed) return;
         if (revoked === null) onReady(secured);
         else socket.destroy(new Error(revoked));

@@ -3,8 +3,10 @@
  * about is not trusted: otherwise it would be enough to keep the authority from answering. As in Java, the certificate of the
  * other end and those between it and the trust store are asked about.
  */
+
 import type { X509Certificate } from "node:crypto";
 import type { Clock } from "@vivarium/runtime";
+import type { Chain } from "./client-certificate.ts";
 import { type Answer, OcspError, type Question, readAnswer, writeQuestion } from "./ocsp.ts";
 
 export interface RevocationsOptions {
@@ -39,7 +41,7 @@ export class Revocations {
   }
 
   /** Why the certificate is not to be trusted; null when it is. */
-  async problemOf(leaf: X509Certificate): Promise<string | null> {
+  async problemOf([leaf, ...shown]: Chain): Promise<string | null> {
     try {
       const trusted = this.#options.trusted();
       const isTrusted = (one: X509Certificate) =>
@@ -47,7 +49,7 @@ export class Revocations {
       let certificate = leaf;
       for (let length = 0; !isTrusted(certificate); length++) {
         if (length === MAX_CHAIN) throw new OcspError(`its chain has more than ${MAX_CHAIN} certificates`);
-        const issuer = issuerOf(certificate, trusted);
+        const issuer = issuerOf(certificate, [...trusted, ...shown]);
         if (await this.#isRevoked({ certificate, issuer }))
           return `its certificate was revoked (${certificate.subject})`;
         certificate = issuer;
@@ -88,9 +90,7 @@ function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): bool
   return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }
 
-function issuerOf(certificate: X509Certificate, trusted: readonly X509Certificate[]): X509Certificate {
-  const { issuerCertificate: shown } = certificate;
-  const candidates = shown === undefined ? trusted : [...trusted, shown];
+function issuerOf(certificate: X509Certificate, candidates: readonly X509Certificate[]): X509Certificate {
   const issuer = candidates.find((one) => isIssuedBy(certificate, one));
   if (issuer === undefined) throw new OcspError(`the certificate of ${certificate.issuer} is missing`);
   return issuer;

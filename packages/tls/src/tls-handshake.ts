@@ -5,13 +5,11 @@
  *   accept: first byte ─┬ 0x16 ─► TLS ─► is its certificate trusted, and for this host? ─► protocol
  *                       └ other ─► protocol, or the end
  */
-import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { TlsSettings } from "@vivarium/config";
 import { type Connection, type Handshake, plainHandshake, startTls } from "@vivarium/runtime";
-import { certificateNames } from "./certificate-names.ts";
-import { distrust } from "./client-certificate.ts";
+import { type Chain, certificateOf, chainOf, distrust } from "./client-certificate.ts";
 import type { CurrentContext } from "./current-context.ts";
 import { isHostProven } from "./host-check.ts";
 import { serverSocket } from "./server-socket.ts";
@@ -56,9 +54,9 @@ export class TlsHandshake implements Handshake {
     this.#secure(connection, {
       wrap: (socket) => connect({ ...options, socket }),
       event: "secureConnect",
-      onSecure: (secured, certificate) => {
+      onSecure: (secured) => {
         const names = checksHosts.dialled ? [host, connection.remoteAddress] : null;
-        this.#identify(connection, { secured, certificate, names, onReady });
+        this.#identify(connection, { secured, names, onReady });
       },
     });
   }
@@ -79,12 +77,12 @@ export class TlsHandshake implements Handshake {
       received,
       wrap: (socket) => serverSocket(socket, current.context, requestCert),
       event: "secure",
-      onSecure: (secured, certificate) => {
+      onSecure: (secured) => {
         const neededBy = settings.clientAuth === "want" ? null : "clientAuth=need";
-        const problem = requestCert ? distrust(secured, certificate, neededBy) : null;
+        const problem = requestCert ? distrust(secured, neededBy) : null;
         if (problem !== null) return connection.destroy(new Error(problem));
         const names = checksHosts.accepted ? [connection.remoteAddress] : null;
-        this.#identify(connection, { secured, certificate, names, onReady });
+        this.#identify(connection, { secured, names, onReady });
       },
     });
   }
@@ -95,7 +93,7 @@ export class TlsHandshake implements Handshake {
       readonly received?: Uint8Array;
       readonly wrap: (socket: Socket) => TLSSocket;
       readonly event: "secure" | "secureConnect";
-      readonly onSecure: (secured: TLSSocket, certificate: X509Certificate | undefined) => void;
+      readonly onSecure: (secured: TLSSocket) => void;
     },
   ): void {
     const { received, wrap, event, onSecure } = side;
@@ -103,7 +101,7 @@ export class TlsHandshake implements Handshake {
     connection.onData = () => {};
     connection.onConnect = () => {
       connection.onConnect = () => {};
-      if (secured !== null) onSecure(secured, secured.getPeerX509Certificate());
+      if (secured !== null) onSecure(secured);
     };
     startTls(connection, {
       ...(received && { received }),
@@ -119,20 +117,20 @@ export class TlsHandshake implements Handshake {
     connection: Connection,
     who: {
       readonly secured: TLSSocket;
-      readonly certificate: X509Certificate | undefined;
       readonly names: readonly string[] | null;
       readonly onReady: () => void;
     },
   ): void {
-    const { secured, certificate, names, onReady } = who;
+    const { secured, names, onReady } = who;
     connection.security = {
       protocol: secured.getProtocol() ?? "",
-      certificate: certificate === undefined ? null : certificateNames(certificate.raw),
+      certificate: certificateOf(secured),
     };
     const { revocations } = this.#options.current;
-    if (certificate === undefined || (names === null && revocations === null)) return onReady();
+    const chain = names === null && revocations === null ? null : chainOf(secured);
+    if (chain === null) return onReady();
     connection.pause();
-    void this.#doubt({ certificate, names, address: connection.remoteAddress }).then((problem) => {
+    void this.#doubt({ chain, names, address: connection.remoteAddress }).then((problem) => {
       // The protocol would never hear of an end that came meanwhile, and count the connection for ever.
       if (secured.destroyed) return;
       if (problem !== null) return connection.destroy(new Error(problem));
@@ -143,17 +141,17 @@ export class TlsHandshake implements Handshake {
 
   /** What speaks against a certificate that is trusted; null: nothing. */
   async #doubt(shown: {
-    readonly certificate: X509Certificate;
+    readonly chain: Chain;
     readonly names: readonly string[] | null;
     readonly address: string;
   }): Promise<string | null> {
-    const { certificate, names, address } = shown;
+    const { chain, names, address } = shown;
     const { current, settings } = this.#options;
     const lookUp = settings.allowReverseDnsLookup ? address : null;
-    if (names !== null && !(await isHostProven({ certificate, names, lookUp }))) {
+    if (names !== null && !(await isHostProven({ certificate: chain[0], names, lookUp }))) {
       return `its certificate is not for ${names.join(" or ")}`;
     }
-    return (await current.revocations?.problemOf(certificate)) ?? null;
+    return (await current.revocations?.problemOf(chain)) ?? null;
   }
 }
 
