@@ -23,6 +23,7 @@ esac
 # Properties of ZooKeeper are settings here; what is meant for Java itself has no meaning.
 for flag in ${SERVER_JVMFLAGS:-} ${JVMFLAGS:-}; do
   case $flag in
+    -Djava.security.krb5.conf=*) export KRB5_CONFIG="${flag#*=}" ;;
     -Dzookeeper.*=* | -Djute.*=* | -Dznode.*=* | -Dreadonlymode.*=* | -Dfsync.*=* | -Djava.security.auth.*=*)
       set -- "$@" --set "${flag#-D}"
       ;;

@@ -12,7 +12,7 @@ export type SaslOptions = PasswordLogin | TicketLogin;
 export interface PasswordLogin {
   /**
    * DIGEST-MD5, the default, is what Apache ZooKeeper has for passwords; use TLS beside it. Vivarium has SCRAM-SHA-256 too,
-   * which tells nobody who listens what the password could be.
+   * for which the server need not know the password.
    */
   mechanism?: "DIGEST-MD5" | "SCRAM-SHA-256";
   user: string;

@@ -123,6 +123,12 @@ export const requestSettings = {
     default: "104857600",
     doc: "What all large requests in work may add up to; a request beyond it closes its connection.",
   }),
+  multiReadMaxBytes: built("multiReadMaxBytes", {
+    form: "property",
+    kind: integer({ min: 0, unit: "bytes" }),
+    default: "33554432",
+    doc: "A multiRead whose answer has grown beyond this, and that asks for more, is refused with MARSHALLINGERROR.",
+  }),
   memoryLimit: built("memoryLimit", {
     form: "property",
     kind: bytesOrShare,

@@ -131,8 +131,8 @@ export const treeSettings = {
   ephemeralNodesTotalByteLimit: built("ephemeralNodes.total.byte.limit", {
     form: "property",
     kind: integer({ min: -1, unit: "bytes" }),
-    default: "-1",
-    doc: "Bytes that the paths of one session's ephemerals may take together, 4 more for each; more are refused. -1: no limit.",
+    default: "62914560",
+    doc: "Bytes that the paths of one session's ephemerals may take together, 4 more for each; more are refused. Its end is one packet between servers, who take 64 MiB or twice jute.maxbuffer. -1: no limit.",
   }),
   extendedTypesEnabled: built("extendedTypesEnabled", {
     form: "property",

@@ -40,7 +40,7 @@ interface Token {
 
 const TOKEN = /\s+|\/\/.*|\/\*[\s\S]*?\*\/|"((?:[^"\\\n]|\\.)*)"|((?!\/[/*])[^\s{};=",]+)|([{};=,])/y;
 const FLAGS = ["required", "requisite", "sufficient", "optional"];
-const ESCAPES: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f" };
+const ESCAPES: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f", v: "\v", a: "\x07" };
 
 function tokensOf(text: string): Token[] {
   const tokens: Token[] = [];
@@ -64,7 +64,9 @@ function tokensOf(text: string): Token[] {
 }
 
 function plain(text: string): string {
-  return text.replace(/\\(.)/g, (_, letter: string) => ESCAPES[letter] ?? letter);
+  return text.replace(/\\(?:([0-3][0-7]{2}|[0-7]{1,2})|(.))/g, (_, octal: string | undefined, letter: string) =>
+    octal === undefined ? (ESCAPES[letter] ?? letter) : String.fromCharCode(Number.parseInt(octal, 8)),
+  );
 }
 
 /** @throws JaasSyntaxError */
@@ -107,7 +109,8 @@ class JaasParser {
     const options = new Map<string, string>();
     while (!this.#is(";")) {
       const hint = 'Write name="value", and ; behind the last one.';
-      const name = this.#take("word", `an option of ${className}, or the ; behind its last one`, hint);
+      const kind = this.#next.kind === "quoted" ? "quoted" : "word";
+      const name = this.#take(kind, `an option of ${className}, or the ; behind its last one`, hint);
       // That word may be the rest of a password without its quotes.
       this.#sign("=", "behind the name of an option");
       const value = this.#next;

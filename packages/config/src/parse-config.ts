@@ -70,8 +70,10 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
   const given = new Map<string, Given>();
   const patterned = new Map<string, Readings["patterned"][number]>();
   const strangers: Stranger[] = [];
+  const properties = new Map<string, string>();
   for (const { name, value } of [...inFile, ...overrides.map(overrideValue)]) {
     const found = findSetting(name);
+    properties.set(name, value.value);
     if (found.as === "setting") given.set(found.setting.name, value);
     else if (found.as === "pattern") patterned.set(name, { name: found.name, part: found.part, given: value });
     else strangers.push({ name, value, found });
@@ -80,6 +82,7 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
   // A plug-in may have settings of its own, which nobody else knows; what looks misspelt is said all the same.
   const hasPlugIn = [...patterned.values()].some(isPlugIn);
   for (const { name, value, found } of strangers) {
+    if (jaas?.text.includes(`\${${name}}`)) continue;
     const isItsOwn = hasPlugIn && found.as === "unknown";
     if (isItsOwn) given.set(name, value);
     if (!isItsOwn || found.nearest !== undefined) warnings.push({ ...place(value), ...describeStranger(found) });
@@ -93,6 +96,7 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
     file,
     values,
     given,
+    properties,
     patterned: [...patterned.values()],
     id,
     idFile: myid?.file,

@@ -18,6 +18,8 @@ export interface Readings {
   readonly values: BuiltValues;
   /** By the plain name of the setting. */
   readonly given: ReadonlyMap<string, Given>;
+  /** Every name as it was written, known or not: a JAAS file may use it. */
+  readonly properties: ReadonlyMap<string, string>;
   readonly patterned: readonly { readonly name: PatternName; readonly part: string; readonly given: Given }[];
   /** From the myid file: undefined when there is none or it holds no number. */
   readonly id: number | undefined;

@@ -168,7 +168,7 @@ const ours = [
   ...["jwks", "issuer", "audience", "algorithms", "claims", "superUser", "clockTolerance", "ignoreExpired"].map(
     (part) => `token.${part}`,
   ),
-  ...["session.secretFile", "session.passwords"],
+  ...["session.secretFile", "session.passwords", "multiReadMaxBytes"],
   ...["Type", "SanMatchType", "SanMatchRegex", "SanExtractRegex", "SanExtractMatcherGroupIndex"].map(
     (part) => `ssl.x509.clientCertId${part}`,
   ),

@@ -202,7 +202,7 @@ function checkAccess(readings: Readings, hasSasl: boolean): void {
   if (!values.enforceAuthEnabled || enforced === undefined) return;
   const schemes = given.get("enforce.auth.schemes");
   if (schemes === undefined || values.enforceAuthSchemes.length === 0) {
-    const hint = "Write enforce.auth.schemes=digest, for example.";
+    const hint = "Write enforce.auth.schemes=sasl, for example.";
     errors.push({ ...place(schemes ?? enforced), message: "enforce.auth.schemes names no scheme", hint });
     return;
   }
@@ -236,8 +236,12 @@ function warnOfRisks({ values, given, warnings }: Readings): void {
   if (!values.forceSync)
     say("forceSync", "writes are acknowledged before they are on disk; a power failure can lose them");
   if (values.leaderDetector !== undefined && values.learnerDetector === undefined) {
-    const risk = "the clients of a leader that is cut off believe in their locks when its successor has given them away";
+    const risk =
+      "the clients of a leader that is cut off believe in their locks when its successor has given them away";
     say("failureDetector.leader", `set failureDetector.learners too: otherwise ${risk}`);
+  }
+  if (values.enforceAuthEnabled && values.enforceAuthSchemes.some((scheme) => ["digest", "ip"].includes(scheme))) {
+    say("enforce.auth.schemes", "keeps nobody out: everybody has an address, and can make up a digest");
   }
   if (values.skipAcl) say("skipACL", "no ACL is checked; everybody who can connect may do everything");
   if (!values.closeSessionTxnEnabled) {

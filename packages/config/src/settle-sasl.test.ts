@@ -85,3 +85,21 @@ test("a JAAS file that nobody could log in by stops the server, with file, line 
     assert.doesNotMatch(refusal(jaas, lines), /a=secret/);
   }
 });
+
+const property = (name: string) => `\${${name}}`;
+
+test("files mean what they mean to Java: properties, escapes, quoted names, Kafka's module", () => {
+  for (const [module, user, password] of [
+    [`${digest} user_a="x${property("pw")}${property("/")}"`, "a", "xsecret/"],
+    [`${digest} user_a="\\101\\a\\477"`, "a", "A\x07'7"],
+    [`${digest} "user_a@b.c"="x"`, "a@b.c", "x"],
+    ['org.apache.kafka.common.security.plain.PlainLoginModule required user_a="x"', "a", "x"],
+  ]) {
+    assert.deepEqual(read(`Server { ${module}; };`, "pw=secret").clientLogin?.users, new Map([[user, password]]));
+  }
+});
+
+test("neither a placeholder nor half a hash passes for a password", () => {
+  assert.match(refusal(`Server { ${digest} user_a="${property("pw")}"; };`), /user_a names a property that is not set/);
+  assert.match(refusal(`Server { ${digest} user_a="SCRAM-SHA-256$4096:abc"; };`), /the hash of user_a is damaged/);
+});

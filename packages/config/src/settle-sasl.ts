@@ -1,6 +1,6 @@
 // What a section of the JAAS file means: who may log in here, and as whom this server logs in elsewhere.
 
-import { type JaasSection, JaasSyntaxError, parseJaas } from "./jaas-file.ts";
+import { type JaasModule, type JaasSection, JaasSyntaxError, parseJaas } from "./jaas-file.ts";
 import { place, type Readings } from "./readings.ts";
 
 /** What a section of the JAAS file says. */
@@ -36,8 +36,30 @@ export function readJaasFile({ jaas, errors }: Readings): readonly JaasSection[]
   }
 }
 
-const isDigest = (className: string): boolean => /(^|\.)DigestLoginModule$/.test(className);
+/** Kafka's PlainLoginModule stands in many files: Apache's server only takes its users. */
+const isDigest = (className: string): boolean => /(^|\.)(Digest|Plain)LoginModule$/.test(className);
 const isKerberos = (className: string): boolean => /(^|\.)Krb5LoginModule$/.test(className);
+
+/** As Java finds them; it leaves doubled braces alone. */
+const PROPERTY = /\$\{(?!\{)([^}]*)\}/g;
+const DAMAGED_VERIFIER = /^SCRAM-SHA-256\$(?!\d{1,7}:[A-Za-z0-9+/=]+\$[A-Za-z0-9+/=]{44}:[A-Za-z0-9+/=]{44}$)/;
+
+/** With their properties filled in. Neither a placeholder nor half a hash may pass for a password. */
+function optionsOf({ options, line }: JaasModule, { jaas, properties, errors }: Readings): Map<string, string> {
+  const refuse = (message: string, hint: string) => errors.push({ file: jaas?.file, line, key: "JAAS", message, hint });
+  const filled = new Map<string, string>();
+  for (const [key, written] of options) {
+    const value = written.replace(PROPERTY, (_, name: string) => {
+      const found = name === "/" ? name : properties.get(name);
+      if (!found)
+        refuse(`${key} names a property that is not set`, "Write the value itself, or name=value in zoo.cfg.");
+      return found ?? "";
+    });
+    if (DAMAGED_VERIFIER.test(value)) refuse(`the hash of ${key} is damaged`, "Make it anew: vivarium hash-password.");
+    filled.set(key, value);
+  }
+  return filled;
+}
 
 /** Undefined: there is no such section. */
 export function readLogin(sections: readonly JaasSection[], name: string, readings: Readings): SaslLogin | undefined {
@@ -46,7 +68,9 @@ export function readLogin(sections: readonly JaasSection[], name: string, readin
   const users = new Map<string, string>();
   let own: SaslLogin["own"];
   let kerberos: KerberosLogin | undefined;
-  for (const { className, options, line } of section.modules) {
+  for (const module of section.modules) {
+    const { className, line } = module;
+    const options = optionsOf(module, readings);
     if (isKerberos(className)) {
       const [principal, keyTab, ticketCache] = ["principal", "keyTab", "ticketCache"].map((key) => options.get(key));
       kerberos = { principal, keyTab, ticketCache };

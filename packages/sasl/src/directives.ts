@@ -3,7 +3,9 @@ import { SaslError } from "./conversation.ts";
 
 /** The longest token that the RFC allows. */
 const MAX_BYTES = 4096;
-const DIRECTIVE = /[ \t\r\n]*([A-Za-z0-9-]+)[ \t]*=[ \t]*(?:"((?:[^"\\]|\\[\s\S])*)"|([^",\s]*))[ \t\r\n]*(?:,|$)/y;
+/** Blanks behind = are taken all at once: giving them back one by one would take quadratic time. */
+const DIRECTIVE =
+  /[ \t\r\n]*([A-Za-z0-9-]+)[ \t]*=[ \t]*(?![ \t])(?:"((?:[^"\\]|\\[\s\S])*)"|([^",\s]*))[ \t\r\n]*(?:,|$)/y;
 
 /** Values by name in lower case, decoded by what `charset` says. A name that comes twice counts once, the first time. */
 export function readDirectives(token: Uint8Array): Map<string, string> {

@@ -9,7 +9,7 @@ import type { Random } from "@vivarium/runtime";
 import type { Account, Accounts } from "./accounts.ts";
 import { type SaslClient, SaslError, type SaslServer } from "./conversation.ts";
 import type { PasswordClientOptions } from "./digest-md5.ts";
-import { hmac, MAX_ITERATIONS, saltPassword, sha256 } from "./scram-verifier.ts";
+import { hmac, ITERATIONS, MAX_ITERATIONS, saltPassword, sha256 } from "./scram-verifier.ts";
 
 const NONCE_BYTES = 18;
 const MAX_BYTES = 4096;
@@ -129,8 +129,11 @@ export class ScramClient implements SaslClient {
       throw new SaslError("the server does not speak SCRAM-SHA-256; Apache ZooKeeper's needs mechanism DIGEST-MD5");
     }
     const iterations = Number(count);
-    if (!both.startsWith(nonce) || iterations < 1 || iterations > MAX_ITERATIONS) {
+    if (!both.startsWith(nonce) || iterations > MAX_ITERATIONS) {
       throw new SaslError("the server's SCRAM message answers another question");
+    }
+    if (iterations < ITERATIONS) {
+      throw new SaslError(`the server asks for ${iterations} iterations, which would make the password easy to guess`);
     }
     const salted = saltPassword(this.#options.password, Buffer.from(salt, "base64"), iterations);
     const clientKey = hmac(salted, "Client Key");

@@ -44,7 +44,8 @@ export async function hashPasswordCommand({ words, terminal, input }: HashPasswo
     terminal.complain("vivarium hash-password: there was no password on standard input.\n");
     return ExitCode.invalidInvocation;
   }
-  terminal.print(`user_${plan.user}="${writeVerifier(makeVerifier(password, randomBytes(SALT_BYTES)))}"\n`);
+  const key = /^[\w.-]+$/.test(plan.user) ? `user_${plan.user}` : JSON.stringify(`user_${plan.user}`);
+  terminal.print(`${key}="${writeVerifier(makeVerifier(password, randomBytes(SALT_BYTES)))}"\n`);
   return ExitCode.ok;
 }
 

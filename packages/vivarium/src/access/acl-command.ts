@@ -76,7 +76,7 @@ async function check(
   const acl = await aclOf(zk, path);
   const parent = parentPath(path) || "/";
   const parentAcl = path === "/" ? undefined : await aclOf(zk, parent);
-  const decisions: Decision[] = [];
+  let decisions: Decision[] = [];
   if (acl !== undefined) {
     for (const [what, perm] of Object.entries(DEEDS)) decisions.push(decide(what, perm, { path, acl, roles, ids }));
   }
@@ -84,6 +84,9 @@ async function check(
     const [what, perm] = acl === undefined ? ["create it", Perms.CREATE] : ["delete it", Perms.DELETE];
     decisions.push(decide(`${what} (asked of ${parent})`, perm, { path: parent, acl: parentAcl, roles, ids }));
   }
+  // Whatever ACL and roles say, only a super user changes the roles.
+  if (path === ROLES_PATH)
+    decisions = decisions.map((one) => (one.what === "read" ? one : { ...one, isAllowed: false }));
   if (asJson) return terminal.print(`${JSON.stringify(decisions, null, 2)}\n`);
   if (acl === undefined) terminal.complain(`${path} does not exist.\n`);
   const rows = decisions.map(({ what, isAllowed, acl, role }) => [
@@ -117,11 +120,15 @@ async function load(
   { text, roles }: Wish & { readonly action: "load" },
   terminal: Terminal,
 ): Promise<void> {
+  // Whoever reads the hash of a digest can guess its password at leisure.
+  const isSecret = /"digest:/.test(Buffer.from(text).toString());
+  const acl = READ_ACL_UNSAFE.map((entry) => (isSecret ? { ...entry, perms: 0 } : entry));
   try {
+    if (isSecret) await zk.setACL(ROLES_PATH, acl);
     await zk.setData(ROLES_PATH, text);
   } catch (error) {
     if (!(error instanceof NoNodeError)) throw error;
-    await zk.create(ROLES_PATH, text, { acl: READ_ACL_UNSAFE });
+    await zk.create(ROLES_PATH, text, { acl });
   }
   terminal.print(`Done: ${roles.size} roles say who may do what, beside the ACLs.\n`);
 }

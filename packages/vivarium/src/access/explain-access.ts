@@ -1,6 +1,6 @@
 /** Why somebody may do something with a node, or may not: which entry of its ACL and which role give it, by the rules of the server. */
 import { type ACL, type Id, Perms, permsText } from "@vivarium/protocol";
-import { type AuthProvider, AuthRegistry, IpProvider, type Roles } from "@vivarium/tree";
+import { type AuthProvider, AuthRegistry, IpProvider, type Roles, SaslProvider } from "@vivarium/tree";
 
 export interface Decision {
   /** "read", "create below it" */
@@ -51,7 +51,8 @@ export function decide(what: string, perm: number, { path, acl, roles, ids }: As
 /** Of the schemes that are named: a plug-in of the server's is taken to compare ids letter by letter, as most do. */
 function registryFor(ids: readonly Id[]): AuthRegistry {
   const schemes = new Set(ids.map(({ scheme }) => scheme ?? ""));
-  return new AuthRegistry([...schemes].map((scheme) => (scheme === "ip" ? new IpProvider() : literal(scheme))));
+  const own = [new IpProvider(), new SaslProvider({ isName: () => true })];
+  return new AuthRegistry([...schemes].map((scheme) => own.find((one) => one.scheme === scheme) ?? literal(scheme)));
 }
 
 function literal(scheme: string): AuthProvider {
