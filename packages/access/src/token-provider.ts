@@ -25,6 +25,7 @@ export interface TokenProviderOptions {
 export class TokenProvider implements AuthProvider {
   readonly scheme = "token";
   readonly isAuthenticated = true;
+  readonly isLiteral = true;
   readonly #options: TokenProviderOptions;
 
   constructor(options: TokenProviderOptions) {

@@ -64,27 +64,27 @@ async function answerOf(
   if (command.always) return { data: await command.run(asked) };
   const { server } = facts;
   if (server === null) return refused(200, NOT_SERVING);
-  const refusal = command.isGuarded ? await refusalOf(server, c) : undefined;
+  const refusal = command.isGuarded ? await refusalOf(server, name, c) : undefined;
   if (refusal !== undefined) return refusal;
   return "answer" in command ? command.answer(server, asked) : { data: await command.run(server, asked) };
 }
 
 /** Who has not all permissions on the root is turned away: `Authorization: <scheme> [<what proves it>]`. */
-async function refusalOf(server: ServerInService, c: Context<Env>): Promise<Answer | undefined> {
+async function refusalOf(server: ServerInService, name: string, c: Context<Env>): Promise<Answer | undefined> {
   const header = c.req.header("authorization");
   if (header === undefined) return refused(401, "Auth info is missing for the command");
-  const ids = await idsOf(server, header, {
-    // An IPv4 client of a port that listens for both.
-    remoteAddress: clientOf(server, c).replace(/^::ffff:(?=\d+\.)/, ""),
-    certificate: await certificateOf(c.env.incoming.socket),
-  });
+  // An IPv4 client of a port that listens for both.
+  const remoteAddress = clientOf(server, c).replace(/^::ffff:(?=\d+\.)/, "");
+  const ids = await idsOf(server, header, { remoteAddress, certificate: await certificateOf(c.env.incoming.socket) });
   if (ids === undefined) return refused(401, "Not authenticated");
   const { nodes, acls } = server.tree;
   const acl = acls.get(nodes.aclId(nodes.findPath("/")));
   // They show and change everything, whoever may do what with it.
   if (server.tree.roles !== null && !server.auth.isUnlimited(ids)) return refused(403, "Not authorized");
   const mayAll = ALL.every((permission) => server.auth.checkACL(acl, permission, ids));
-  return mayAll ? undefined : refused(403, "Not authorized");
+  if (!mayAll) return refused(403, "Not authorized");
+  server.audit?.commanded(name, ids, remoteAddress);
+  return undefined;
 }
 
 const ALL = [Perms.READ, Perms.WRITE, Perms.CREATE, Perms.DELETE, Perms.ADMIN];

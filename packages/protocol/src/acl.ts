@@ -82,3 +82,7 @@ const PERM_ORDER = [Perms.CREATE, Perms.DELETE, Perms.READ, Perms.WRITE, Perms.A
 
 /** How many identities a connection may have. They go to the leader with each write, who takes no packet with more. */
 export const MAX_IDENTITIES = 1000;
+/** How large they may be together, as they travel. */
+export const MAX_IDENTITIES_BYTES = 128 << 10;
+/** An ACL in a snapshot that is larger is taken for damage, so none may be stored that is. */
+export const MAX_ACL_BYTES = 4 << 20;

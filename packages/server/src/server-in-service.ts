@@ -3,6 +3,7 @@ import type { ZooKeeperServer } from "./zookeeper-server.ts";
 /** What words, figures and admin commands get of a server: they look, and may end a session. No request passes through here. */
 export type ServerInService = Pick<
   ZooKeeperServer,
+  | "audit"
   | "auth"
   | "clock"
   | "closeSession"

@@ -297,7 +297,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   #makeDispatcher(traffic: TrafficWatch | undefined): RequestDispatcher {
     const { tree, auth } = this;
-    const reads = new Reads({ tree, auth });
+    const reads = new Reads({ tree, auth, multiReadMaxBytes: this.config.multiReadMaxBytes });
     return new RequestDispatcher({
       limits: requestLimits(this.config),
       stats: this.stats,

@@ -4,13 +4,11 @@
  * for when more has arrived. Every length is checked before it is believed; the sink must be thrown away when this throws.
  */
 import { ProtocolError, type Reader, vector } from "@vivarium/jute";
-import { ACL, SnapshotNode, type SnapshotSink } from "@vivarium/protocol";
+import { ACL, MAX_ACL_BYTES, SnapshotNode, type SnapshotSink } from "@vivarium/protocol";
 
 const SESSION_BYTES = 12;
 /** ACL id and StatPersisted, after a node's path and data. */
 const NODE_TAIL_BYTES = 8 + 60;
-/** An ACL that is not whole after so many bytes is nonsense. */
-const MAX_ACL_BYTES = 4 * 1024 * 1024;
 /** The largest node path or data that is believed, unless told otherwise. */
 export const MAX_SNAPSHOT_RECORD_BYTES = 1024 * 1024 * 1024;
 const ACLS = vector(ACL);

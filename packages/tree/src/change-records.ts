@@ -7,12 +7,15 @@
  * digest after the newest decided transaction.
  * @see PrepRequestProcessor's outstandingChanges
  */
+
 import { broken, invariant } from "@vivarium/foundation";
+import { utf8Length } from "@vivarium/jute";
 import { type ACL, parentPath, type Zxid } from "@vivarium/protocol";
 import { type Crc32, crc32 as portableCrc32 } from "./crc32.ts";
 import { BUSY_NODES, type DataTree } from "./data-tree.ts";
 import { Kind } from "./node-record.ts";
 import { NONE, type NodeId } from "./node-store.ts";
+import { writtenPathBytes } from "./owned-nodes.ts";
 import { DIGEST_STAT_BYTES, TreeDigest } from "./tree-digest.ts";
 
 const UNCHANGED: Zxid = -1;
@@ -93,8 +96,8 @@ export class ChangeRecords {
   readonly #tree: DataTree;
   readonly #crc32: Crc32;
   readonly #byPath = new Map<string, ChangeRecord>();
-  /** Ephemerals among the records, by session. */
-  readonly #owned = new Map<bigint, Set<ChangeRecord>>();
+  /** Ephemerals among the records, by session, with the bytes of the paths that the tree does not have yet. */
+  readonly #owned = new Map<bigint, { readonly records: Map<ChangeRecord, number>; bytes: number }>();
   /**
    * Sessions that will have ended, and by which transaction. What the tree still has of their ephemerals will be gone;
    * there may be very many, so they get no records.
@@ -208,10 +211,15 @@ export class ChangeRecords {
     this.changed(parent);
   }
 
+  /** No less than what the paths of its ephemerals will take in the transaction that ends a session. */
+  ephemeralPathBytes(sessionId: bigint): number {
+    return this.#tree.owned.ephemeralPathBytes(sessionId) + (this.#owned.get(sessionId)?.bytes ?? 0);
+  }
+
   /** Shows all nodes of a session as gone, and returns their paths. */
   endSession(sessionId: bigint, zxid: Zxid): string[] {
     const paths = this.#ended.has(sessionId) ? [] : this.#endInTree(sessionId, zxid);
-    for (const record of [...(this.#owned.get(sessionId) ?? [])]) {
+    for (const record of [...(this.#owned.get(sessionId)?.records.keys() ?? [])]) {
       paths.push(record.path);
       this.remove(record, this.parentOf(record.path) ?? broken("a node that will exist has a parent"), zxid);
     }
@@ -295,15 +303,19 @@ export class ChangeRecords {
 
   #listOwner(record: ChangeRecord): void {
     if (!record.exists || record.kind !== Kind.ephemeral) return;
-    const records = this.#owned.get(record.owner);
-    if (records === undefined) this.#owned.set(record.owner, new Set([record]));
-    else records.add(record);
+    const owned = this.#owned.get(record.owner) ?? { records: new Map(), bytes: 0 };
+    const bytes = record.czxid > this.#tree.lastProcessedZxid ? writtenPathBytes(utf8Length(record.path)) : 0;
+    owned.bytes += bytes - (owned.records.get(record) ?? 0);
+    owned.records.set(record, bytes);
+    this.#owned.set(record.owner, owned);
   }
 
   #unlistOwner(record: ChangeRecord): void {
     if (!record.exists || record.kind !== Kind.ephemeral) return;
-    const records = this.#owned.get(record.owner);
-    if (records?.delete(record) && records.size === 0) this.#owned.delete(record.owner);
+    const owned = this.#owned.get(record.owner);
+    if (owned === undefined) return;
+    owned.bytes -= owned.records.get(record) ?? 0;
+    if (owned.records.delete(record) && owned.records.size === 0) this.#owned.delete(record.owner);
   }
 
   #fromTree(path: string, node: NodeId): ChangeRecord {

@@ -1,7 +1,7 @@
 /** The replicated state: znodes, watches, ACLs, quotas, digest. Pure: no I/O, no clock. */
 export { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 export type { AuthContext, AuthProvider, Proof } from "./auth/auth-provider.ts";
-export { AuthRegistry, lengthOfIds, maskDigests, withIds } from "./auth/auth-registry.ts";
+export { AuthRegistry, bytesOfIds, maskDigests, withIds } from "./auth/auth-registry.ts";
 export { DigestProvider, type DigestProviderOptions } from "./auth/digest-provider.ts";
 export { EnsembleProvider } from "./auth/ensemble-provider.ts";
 export { IpProvider, ipId } from "./auth/ip-provider.ts";
@@ -23,6 +23,6 @@ export { TreeDigest } from "./tree-digest.ts";
 export type { Prepared } from "./txn-draft.ts";
 export { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watch-index.ts";
 export { WatchTable } from "./watch-table.ts";
-export type { WriteRules } from "./write-judge.ts";
 export { createsEphemeral, type WriteRequest } from "./write-request.ts";
 export { type AppliedTxn, writeResult } from "./write-result.ts";
+export type { WriteRules } from "./write-rules.ts";

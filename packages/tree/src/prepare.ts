@@ -33,8 +33,9 @@ import type { Released } from "./entry-memory.ts";
 import type { Hints } from "./hints.ts";
 import { NONE } from "./node-store.ts";
 import { type Prepared, TxnDraft } from "./txn-draft.ts";
-import { WriteJudge, type WriteRules } from "./write-judge.ts";
+import { WriteJudge } from "./write-judge.ts";
 import { isSingleWrite, readMultiOps, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
+import type { WriteRules } from "./write-rules.ts";
 
 export interface PrepareOptions {
   tree: DataTree;

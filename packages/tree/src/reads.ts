@@ -48,11 +48,13 @@ export class Reads {
   readonly #tree: ReadableTree;
   readonly #nodes: NodeStore;
   readonly #auth: AuthRegistry;
+  readonly #multiReadMaxBytes: number;
   // Where the path of the request at hand lies in its frame; a pair to return would be an allocation per request.
   #pathStart = 0;
   #pathEnd = 0;
 
-  constructor(options: { tree: ReadableTree; auth: AuthRegistry }) {
+  constructor(options: { tree: ReadableTree; auth: AuthRegistry; multiReadMaxBytes?: number }) {
+    this.#multiReadMaxBytes = options.multiReadMaxBytes ?? Number.POSITIVE_INFINITY;
     this.#tree = options.tree;
     this.#nodes = options.tree.nodes;
     this.#auth = options.auth;
@@ -173,9 +175,11 @@ export class Reads {
     return ErrorCode.OK;
   }
 
-  /** Every part answers for itself; only what is not a list of reads at all fails as a whole. Sets no watches. */
+  /** Every part answers for itself; only what is too much, or no list of reads, fails as a whole. Sets no watches. */
   #multiRead(caller: Caller, reader: Reader, writer: Writer): number {
+    const limit = writer.length + this.#multiReadMaxBytes;
     for (let header = MultiHeader.read(reader); !header.done; header = MultiHeader.read(reader)) {
+      if (writer.length > limit) return ErrorCode.MARSHALLINGERROR;
       const { type } = header;
       if (type !== OpCode.getData && type !== OpCode.getChildren) {
         throw new ProtocolError(`${opName(type)} cannot be part of a multiRead`);

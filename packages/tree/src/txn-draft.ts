@@ -35,6 +35,8 @@ export class TxnDraft {
   header: TxnHeader = { clientId: 0n, cxid: 0, zxid: 0, time: 0, type: 0 };
   /** About the body, or the part of a multi, that was written last. */
   hints: Hints | undefined = undefined;
+  /** Of the ACLs that it has so far, other than the open one. */
+  aclBytes = 0;
   readonly #memory: EntryMemory;
   #start = 0;
 
@@ -52,6 +54,7 @@ export class TxnDraft {
     this.#start = this.writer.length;
     this.header = header;
     this.hints = undefined;
+    this.aclBytes = 0;
     TxnHeader.write(this.writer, header);
   }
 

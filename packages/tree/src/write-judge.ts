@@ -7,6 +7,7 @@
  */
 import type { Writer } from "@vivarium/jute";
 import {
+  type ACL,
   CONTAINER_OWNER,
   type CreateContainerTxn,
   type CreateTTLTxn,
@@ -17,11 +18,11 @@ import {
   isSequential,
   isSpecialPath,
   isTtl,
+  MAX_ACL_BYTES,
   MAX_TTL_MS,
   nodeKind,
   OPEN_ACL_UNSAFE,
   OpCode,
-  type OwnerRules,
   ownerTtlMs,
   Perms,
   pathProblem,
@@ -34,7 +35,7 @@ import {
   type TxnHeader,
   ttlOwner,
 } from "@vivarium/protocol";
-import type { AuthRegistry } from "./auth/auth-registry.ts";
+import { type AuthRegistry, bytesOfAcl } from "./auth/auth-registry.ts";
 import { Roles, RolesError } from "./auth/roles.ts";
 import type { ChangeRecord, ChangeRecords } from "./change-records.ts";
 import type { DataTree } from "./data-tree.ts";
@@ -45,29 +46,7 @@ import { writtenPathBytes } from "./owned-nodes.ts";
 import { quotaExceeded } from "./quota.ts";
 import type { TxnDraft } from "./txn-draft.ts";
 import type { WriteOp, WriteRequest } from "./write-request.ts";
-
-export interface WriteRules extends OwnerRules {
-  /** Whether hard quotas refuse writes: `zookeeper.enforceQuota`. */
-  enforceQuota: boolean;
-  /**
-   * How many bytes the paths of one session's ephemerals may take in the transaction that ends it; left out: any number.
-   * That transaction is carried out at one go, and nobody else gets a turn meanwhile.
-   */
-  ephemeralPathBytes?: number | undefined;
-  /** Told of an ephemeral beyond that limit, which is refused. */
-  onTooManyEphemerals?: (sessionId: bigint) => void;
-  /** Told what is wrong with roles that somebody wants to write. */
-  onBadRoles?: (problem: string) => void;
-  /** Whether there is no memory for a write by which the tree grows by so many bytes: it is refused like one over a quota. */
-  isOutOfMemory?: (bytes: number) => boolean;
-  /** Told of a write beyond a quota of the subtree at `prefix`: "soft" lets it pass, "hard" refuses it. */
-  onQuotaExceeded?: (prefix: string, kind: "soft" | "hard") => void;
-  /**
-   * Whether the session may write: OK, SESSIONEXPIRED or SESSIONMOVED. With `ephemeral` the session must be a global
-   * one, and EPHEMERALONLOCALSESSION is possible too.
-   */
-  checkSession(request: WriteRequest, ephemeral: boolean): number;
-}
+import type { WriteRules } from "./write-rules.ts";
 
 export interface WriteJudgeOptions {
   tree: DataTree;
@@ -116,7 +95,8 @@ export class WriteJudge {
     if (refused !== ErrorCode.OK) return refused;
     if (op.nullPath) return ErrorCode.MARSHALLINGERROR;
     if (!hasParent(op.path)) return ErrorCode.BADARGUMENTS;
-    const acl = op.acl === OPEN_ACL_UNSAFE ? op.acl : this.#auth.fixupACL(op.acl, request.authInfo);
+    const aclBytesBefore = draft.aclBytes;
+    const acl = op.acl === OPEN_ACL_UNSAFE ? op.acl : this.#aclOf(op, request, draft);
     if (typeof acl === "number") return acl;
     const parent = this.#records.parentOf(op.path);
     if (parent === undefined) return ErrorCode.NONODE;
@@ -127,9 +107,8 @@ export class WriteJudge {
     if (node === undefined) return ErrorCode.NODEEXISTS;
     if (parent.kind === Kind.ephemeral) return ErrorCode.NOCHILDRENFOREPHEMERALS;
     const dataLength = op.data === null ? 0 : op.data.length;
-    if (this.#isOverQuota(path, 1, dataLength) || this.#isOutOfMemory(path.length + dataLength)) {
-      return ErrorCode.QUOTAEXCEEDED;
-    }
+    const bytes = path.length + dataLength + draft.aclBytes - aclBytesBefore;
+    if (this.#isOverQuota(path, 1, dataLength) || this.#isOutOfMemory(bytes)) return ErrorCode.QUOTAEXCEEDED;
     if (isEphemeral(op.flags) && this.#hasTooManyEphemerals(request.sessionId, op, path))
       return ErrorCode.QUOTAEXCEEDED;
 
@@ -254,19 +233,30 @@ export class WriteJudge {
     const refused = this.#rules.checkSession(request, false);
     if (refused !== ErrorCode.OK) return refused;
     if (pathProblem(op.path) !== undefined) return ErrorCode.BADARGUMENTS;
-    const acl = this.#auth.fixupACL(op.acl, request.authInfo);
+    const acl = this.#aclOf(op, request, draft);
     if (typeof acl === "number") return acl;
     const node = this.#records.find(op.path);
     if (node === undefined) return ErrorCode.NONODE;
     if (!this.may(node, Perms.ADMIN, request)) return ErrorCode.NOAUTH;
     if (!isExpected(node.aversion, op.version)) return ErrorCode.BADVERSION;
-    if (acl !== OPEN_ACL_UNSAFE && this.#isOutOfMemory(acl.length)) return ErrorCode.QUOTAEXCEEDED;
+    if (acl !== OPEN_ACL_UNSAFE && this.#isOutOfMemory(draft.aclBytes)) return ErrorCode.QUOTAEXCEEDED;
     const body = draft.write({ type: OpCode.setACL, path: node.path, acl, version: (node.aversion + 1) | 0 });
     this.#records.changing(node, draft.header.zxid);
     node.acl = acl;
     node.aversion = body.version;
     this.#records.changed(node);
     return body;
+  }
+
+  /** The ACL to store, or why not. */
+  #aclOf(op: WriteOp, request: WriteRequest, draft: TxnDraft): ACL[] | number {
+    const acl = this.#auth.fixupACL(op.acl, request.authInfo);
+    if (typeof acl === "number") return acl;
+    const bytes = bytesOfAcl(acl);
+    draft.aclBytes += bytes;
+    return bytes > MAX_ACL_BYTES || draft.aclBytes > (this.#rules.aclBytes ?? MAX_ACL_BYTES)
+      ? ErrorCode.INVALIDACL
+      : acl;
   }
 
   #check(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
@@ -314,7 +304,7 @@ export class WriteJudge {
     const limit = this.#rules.ephemeralPathBytes;
     if (limit === undefined) return false;
     const pathLength = op.pathEnd - op.pathAt + path.length - op.path.length;
-    const isTooMuch = this.#tree.owned.ephemeralPathBytes(sessionId) + writtenPathBytes(pathLength) > limit;
+    const isTooMuch = this.#records.ephemeralPathBytes(sessionId) + writtenPathBytes(pathLength) > limit;
     if (isTooMuch) this.#rules.onTooManyEphemerals?.(sessionId);
     return isTooMuch;
   }

@@ -5,6 +5,7 @@
  *   request ─► readAudited ─► (its transaction is applied) ─► eventsOf ─► audit file, or the server's own log
  */
 import type { Reader } from "@vivarium/jute";
+import type { Id } from "@vivarium/protocol";
 import type { AuthRegistry, TxnResult } from "@vivarium/tree";
 import { type ClientConnection, sessionHex } from "../clients/client-connection.ts";
 import type { AuditEvent } from "./audit-event.ts";
@@ -17,8 +18,13 @@ export interface AuditTrailOptions {
   readonly record: (event: AuditEvent) => void;
 }
 
+/** Longer names stand in a client's first line only: anybody can make them up, and would flood the log with them. */
+const REPEATED_NAMES_LENGTH = 256;
+
 export class AuditTrail {
   readonly #options: AuditTrailOptions;
+  /** Whose long names have been written. */
+  readonly #introduced = new WeakSet<readonly Id[]>();
 
   constructor(options: AuditTrailOptions) {
     this.#options = options;
@@ -28,14 +34,32 @@ export class AuditTrail {
   asked(connection: ClientConnection, type: number, reader: Reader): AuditedRequest | null {
     const write = readAudited(type, reader);
     if (write === undefined) return null;
-    const users = this.#options.auth.clientInfo(connection.authInfo).map(({ user }) => user);
-    const user = users.filter((name) => name.trim() !== "").join(",") || undefined;
     const session = `0x${sessionHex(connection.sessionId)}`;
-    return { write, who: { session, user, ip: connection.socket.remoteAddress } };
+    return { write, authInfo: connection.authInfo, who: { session, ip: connection.socket.remoteAddress } };
   }
 
-  done({ write, who }: AuditedRequest, result: TxnResult): void {
-    for (const event of eventsOf(write, result)) this.#options.record({ ...who, ...event });
+  done({ write, authInfo, who }: AuditedRequest, result: TxnResult): void {
+    const names = this.#namesOf(authInfo);
+    for (const event of eventsOf(write, result)) {
+      this.#options.record({ ...who, user: this.#shortened(names, authInfo) || undefined, ...event });
+    }
+  }
+
+  /** Somebody has been let in to a guarded command of the admin server. */
+  commanded(command: string, ids: readonly Id[], ip: string): void {
+    this.#options.record({ user: this.#namesOf(ids), ip, operation: `admin:${command}`, result: "invoked" });
+  }
+
+  #namesOf(ids: readonly Id[]): string {
+    const users = this.#options.auth.clientInfo(ids).map(({ user }) => user);
+    return users.filter((name) => name.trim() !== "").join(",");
+  }
+
+  #shortened(names: string, ids: readonly Id[]): string {
+    if (names.length <= REPEATED_NAMES_LENGTH) return names;
+    if (this.#introduced.has(ids)) return `${names.slice(0, REPEATED_NAMES_LENGTH)}...`;
+    this.#introduced.add(ids);
+    return names;
   }
 
   /** A session has ended, and these ephemeral nodes with it. */

@@ -10,6 +10,7 @@ import {
   CreateTTLRequest,
   DeleteRequest,
   ErrorCode,
+  type Id,
   type MultiOp,
   MultiRequest,
   OpCode,
@@ -23,7 +24,8 @@ import type { AuditEvent } from "./audit-event.ts";
 /** A write on its way, and who has asked for it, as he was known then. */
 export interface AuditedRequest {
   readonly write: AuditedWrite;
-  readonly who: Pick<AuditEvent, "session" | "user" | "ip">;
+  readonly authInfo: readonly Id[];
+  readonly who: Pick<AuditEvent, "session" | "ip">;
 }
 
 /** What is known before the answer. */

@@ -14,8 +14,8 @@ export interface RotatingFileOptions {
   readonly onLoss: (lines: number, error: Error | null) => void;
 }
 
-/** What may wait for the disk, in letters. */
-const MAX_WAITING = 16 << 20;
+/** What may wait for the disk, in letters: the lines of the largest multi, twice. */
+const MAX_WAITING = 64 << 20;
 
 export class RotatingFile {
   readonly #options: RotatingFileOptions;

@@ -10,10 +10,10 @@
 import { ProofEnds, type ServerAuth } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
 import { buffer, encode, int, number, ProtocolError, type Reader, record } from "@vivarium/jute";
-import { AuthPacket, ErrorCode, type Id, MAX_IDENTITIES, SaslToken } from "@vivarium/protocol";
+import { AuthPacket, ErrorCode, type Id, MAX_IDENTITIES, MAX_IDENTITIES_BYTES, SaslToken } from "@vivarium/protocol";
 import type { Clock } from "@vivarium/runtime";
 import { SaslError } from "@vivarium/sasl";
-import { type AuthContext, lengthOfIds, type Proof, withIds } from "@vivarium/tree";
+import { type AuthContext, bytesOfIds, type Proof, withIds } from "@vivarium/tree";
 import type { ClientConnection } from "../clients/client-connection.ts";
 import { Reason } from "../clients/reading.ts";
 import type { ServerStats } from "../figures/server-stats.ts";
@@ -33,7 +33,7 @@ export interface IdentificationOptions {
 /** A whole reply with an error and, unlike others, a body: Java clients read a token from every answer to a token. */
 const RefusedToken = record({ size: int, xid: int, zxid: number, err: int, token: buffer });
 const REFUSED_TOKEN_BYTES = 20;
-const TOO_MANY = `a connection may have ${MAX_IDENTITIES} identities, together no longer than jute.maxbuffer`;
+const TOO_MANY = `a connection may have ${MAX_IDENTITIES} identities, of ${MAX_IDENTITIES_BYTES} bytes together`;
 
 interface AskedAuth {
   readonly connection: ClientConnection;
@@ -120,13 +120,17 @@ export class Identification {
     const isTaken = proof !== undefined && this.#add(connection, proof.ids);
     connection.outlet.reply({ xid, zxid: 0, err: isTaken ? ErrorCode.OK : ErrorCode.AUTHFAILED });
     if (isTaken) return this.#ends.proven(connection, proof);
+    // The log is throttled by message, so nothing that a stranger has made up may stand in one.
+    if (this.#options.auth.registry.provider(scheme ?? "") === undefined) {
+      return this.#failed(connection, "authentication failed", `there is no scheme ${scheme?.slice(0, 64)}`);
+    }
     this.#failed(connection, `authentication failed for scheme ${scheme}`, proof === undefined ? reason : TOO_MANY);
   }
 
   /** False: they would be too many. Anybody can make up digests, and a leader hangs up on a follower that sends it more. */
   #add(connection: ClientConnection, ids: readonly Id[]): boolean {
     const all = withIds(connection.authInfo, ids);
-    if (all.length > MAX_IDENTITIES || lengthOfIds(all) > this.#options.config.maxBufferBytes) return false;
+    if (all.length > MAX_IDENTITIES || bytesOfIds(all) > MAX_IDENTITIES_BYTES) return false;
     connection.authInfo = all;
     return true;
   }

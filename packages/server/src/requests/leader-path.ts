@@ -112,6 +112,7 @@ export class LeaderPath implements WritePath {
         extendedTypes: config.extendedTypesEnabled,
         emulate353Ttl: config.emulate353TtlNodes,
         enforceQuota: config.enforceQuota,
+        aclBytes: config.maxBufferBytes,
         ephemeralPathBytes: pathBytes === -1 ? undefined : pathBytes,
         onTooManyEphemerals: (sessionId) =>
           log.warn("refused an ephemeral: its session has too many", { session: `0x${sessionHex(sessionId)}` }),

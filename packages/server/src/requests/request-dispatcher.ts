@@ -229,7 +229,8 @@ export class RequestDispatcher {
     if (type === TRACE_CONTEXT_OP && this.traffic?.takesTraces)
       return this.traffic.traced(connection, xid, this.#reader.ustring());
     connection.outlet.reply({ xid, zxid: -1, err: ErrorCode.UNIMPLEMENTED });
-    this.#dispatch.log("warn", `refused a request that clients may not send: ${opName(type)}`, {
+    this.#dispatch.log("warn", "refused a request that clients may not send", {
+      type: opName(type),
       client: connection.describe(),
     });
     connection.close("unknown request");
@@ -301,6 +302,8 @@ export class RequestDispatcher {
   drainPending(connection: ClientConnection): void {
     const { pending } = connection.intake;
     for (let next = pending.peek(); next?.frame && !isWaiting(next); next = pending.peek()) {
+      // These cannot wait for the socket: the session's next write is applied whether they are answered or not.
+      if (connection.outlet.isOverLimit) return connection.close("it asks for more than it takes");
       pending.shift();
       if (next.frame === BARRIER) {
         this.throttle.release(connection, next);

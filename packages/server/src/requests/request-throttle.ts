@@ -76,7 +76,7 @@ export class RequestThrottle {
   }
 
   #reconsider(connection: ClientConnection): void {
-    if (connection.intake.outstanding === 0 && this.#queue.delete(connection)) this.#ready.add(connection);
+    if (connection.intake.pending.length === 0 && this.#queue.delete(connection)) this.#ready.add(connection);
   }
 
   /** Stops reading a connection that has a reason to wait; returns whether it has. */
@@ -100,7 +100,9 @@ export class RequestThrottle {
   #isFullFor(connection: ClientConnection): boolean {
     const { globalOutstandingLimit, requestThrottleMaxRequests } = this.#limits;
     if (requestThrottleMaxRequests > 0 && this.#inProcess >= requestThrottleMaxRequests) return true;
-    return globalOutstandingLimit > 0 && this.outstanding > globalOutstandingLimit && connection.intake.outstanding > 0;
+    if (globalOutstandingLimit <= 0) return false;
+    // By all that is in process: a client chooses its xids.
+    return this.#inProcess > globalOutstandingLimit && connection.intake.pending.length > 0;
   }
 
   /** The connection's socket has taken all it was given. */

@@ -36,6 +36,8 @@ export interface AuthProvider {
   readonly scheme: string;
   /** Whether an id of this scheme was proven by a secret, so that ACLs of the scheme "auth" stand for it. */
   readonly isAuthenticated: boolean;
+  /** True: `matches` is equality, so that an id can be looked up in a long ACL. */
+  readonly isLiteral?: boolean;
   /** The identities that an auth packet proves; none of them when it proves nothing: undefined. */
   authenticate(auth: Uint8Array, context: AuthContext): Id[] | undefined;
   /**

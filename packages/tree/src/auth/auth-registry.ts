@@ -8,17 +8,20 @@
  *
  * Source: client protocol facts, section 11. @see ProviderRegistry, PrepRequestProcessor.fixupACL, ZooKeeperServer.checkACL
  */
-import { type ACL, type ClientInfo, ErrorCode, type Id } from "@vivarium/protocol";
+import { utf8Length } from "@vivarium/jute";
+import { type ACL, type ClientInfo, ErrorCode, type Id, MAX_ACL_BYTES } from "@vivarium/protocol";
 import type { AuthContext, AuthProvider, Proof } from "./auth-provider.ts";
 import type { Roles } from "./roles.ts";
 
 const NO_DATA = new Uint8Array(0);
-/** How long all that "auth" stands for in one ACL may be: entries times identities would be gigabytes. */
-const MAX_EXPANDED_LENGTH = 1 << 20;
+/** Entries times identities from which on it pays to look up and to remember, instead of comparing each with each. */
+const MANY_PAIRS = 256;
 
 export class AuthRegistry {
   readonly #providers = new Map<string, AuthProvider>();
   readonly #skipAcl: boolean;
+  /** What long lists have granted to whoever asked last: one multi may ask the same 50,000 times. */
+  readonly #lastGrants = new WeakMap<readonly ACL[], { readonly authInfo: readonly Id[]; readonly perms: number }>();
 
   /** `skipAcl` lets everybody do everything: `zookeeper.skipACL`. */
   constructor(providers: Iterable<AuthProvider>, options: { skipAcl?: boolean } = {}) {
@@ -54,10 +57,25 @@ export class AuthRegistry {
   /** Whether a connection with these ids has one of the permissions `perms` under this ACL. */
   checkACL(acl: readonly ACL[], perms: number, authInfo: readonly Id[]): boolean {
     if (acl.length === 0 || this.isUnlimited(authInfo)) return true;
+    if (acl.length * authInfo.length > MANY_PAIRS) return (this.#granted(acl, authInfo) & perms) !== 0;
     for (const entry of acl) {
       if ((entry.perms & perms) !== 0 && this.#means(entry.id, authInfo)) return true;
     }
     return false;
+  }
+
+  /** All permissions that a list gives. Anybody can make up 20,000 entries and 1,000 digests, and that must not take seconds. */
+  #granted(acl: readonly ACL[], authInfo: readonly Id[]): number {
+    const last = this.#lastGrants.get(acl);
+    if (last?.authInfo === authInfo) return last.perms;
+    const keyOf = ({ scheme, id }: Id): string => JSON.stringify([scheme, id]);
+    const isLiteral = ({ scheme }: Id): boolean => this.#providers.get(scheme ?? "")?.isLiteral === true;
+    const literal = new Set(authInfo.filter(isLiteral).map(keyOf));
+    const others = authInfo.filter((id) => !isLiteral(id));
+    let perms = 0;
+    for (const entry of acl) if (literal.has(keyOf(entry.id)) || this.#means(entry.id, others)) perms |= entry.perms;
+    this.#lastGrants.set(acl, { authInfo, perms });
+    return perms;
   }
 
   /** Whether one of the roles gives such a connection one of the permissions `perms` at this path. */
@@ -89,12 +107,13 @@ export class AuthRegistry {
   fixupACL(acl: readonly ACL[], authInfo: readonly Id[]): ACL[] | number {
     if (acl.length === 0) return ErrorCode.INVALIDACL;
     const fixed: ACL[] = [];
-    let expandedLength = 0;
+    let expandedBytes = 0;
     for (const entry of withoutDuplicates(acl)) {
       if (entry.id.scheme === "auth") {
         const proven = authInfo.filter((id) => this.#isProven(id));
-        expandedLength += lengthOfIds(proven);
-        if (proven.length === 0 || expandedLength > MAX_EXPANDED_LENGTH) return ErrorCode.INVALIDACL;
+        // Entries times identities would be gigabytes.
+        expandedBytes += bytesOfIds(proven);
+        if (proven.length === 0 || expandedBytes > MAX_ACL_BYTES) return ErrorCode.INVALIDACL;
         for (const id of proven) fixed.push({ perms: entry.perms, id });
       } else {
         const refused = this.#refuseId(entry.id);
@@ -132,9 +151,16 @@ export function withIds(authInfo: readonly Id[], ids: readonly Id[]): readonly I
   return added.length === 0 ? authInfo : [...authInfo, ...added];
 }
 
-/** The characters of all their schemes and names. */
-export function lengthOfIds(ids: readonly Id[]): number {
-  return ids.reduce((sum, { scheme, id }) => sum + (scheme?.length ?? 0) + (id?.length ?? 0), 0);
+const bytesOfId = ({ scheme, id }: Id): number => 8 + utf8Length(scheme ?? "") + utf8Length(id ?? "");
+
+/** As they are written. That can be thrice what was read: a byte that is no UTF-8 has become U+FFFD. */
+export function bytesOfIds(ids: readonly Id[]): number {
+  return ids.reduce((sum, id) => sum + bytesOfId(id), 0);
+}
+
+/** As a snapshot has it, with its number. */
+export function bytesOfAcl(acl: readonly ACL[]): number {
+  return acl.reduce((sum, { id }) => sum + 4 + bytesOfId(id), 12);
 }
 
 /** The ACL as someone without ADMIN may see it: password hashes are hidden. */

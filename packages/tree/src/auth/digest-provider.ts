@@ -17,6 +17,7 @@ export interface DigestProviderOptions {
 export class DigestProvider implements AuthProvider {
   readonly scheme = "digest";
   readonly isAuthenticated = true;
+  readonly isLiteral = true;
   readonly #hash: (bytes: Uint8Array) => Uint8Array;
   readonly #superDigest: string | undefined;
 
@@ -40,8 +41,7 @@ export class DigestProvider implements AuthProvider {
 
   /** Exactly two parts; colons at the very end do not count, as in Java's split. */
   isValid(expression: string): boolean {
-    const parts = expression.replace(/:+$/, "").split(":");
-    return parts.length === 2;
+    return /^[^:]*:[^:]+:*$/.test(expression);
   }
 
   matches(id: string, expression: string): boolean {

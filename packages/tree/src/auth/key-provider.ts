@@ -13,6 +13,7 @@ const MAX = 2 ** 31;
 export class KeyProvider implements AuthProvider {
   readonly scheme = "key";
   readonly isAuthenticated = true;
+  readonly isLiteral = true;
 
   authenticate(auth: Uint8Array, { dataOf }: AuthContext): Id[] | undefined {
     const data = dataOf?.(KEY_PATH);

@@ -21,8 +21,8 @@ import { IpProvider } from "../auth/ip-provider.ts";
 import { DataTree, type TxnResult } from "../data-tree.ts";
 import { Prepare, type PrepareOptions } from "../prepare.ts";
 import type { Prepared } from "../txn-draft.ts";
-import type { WriteRules } from "../write-judge.ts";
 import type { WriteRequest } from "../write-request.ts";
+import type { WriteRules } from "../write-rules.ts";
 
 export const here: Id = { scheme: "ip", id: "127.0.0.1" };
 export const digestProvider = new DigestProvider({
