@@ -71,6 +71,10 @@ test("admin.needClientAuth wants a certificate that is trusted, and ACLs know it
     String(problems(bed)),
     /no certificate, and admin\.needClientAuth asks for one,its certificate is not trusted/,
   );
+  // Many, for a refusal that closed the socket under TLS crashed the process only now and then.
+  for (let i = 0; i < 20; i++) {
+    for (const who of [{}, { as: "stranger.pem" }]) assert.equal(await ask(bed, "https:/commands/ruok", who), "closed");
+  }
   assert.equal((await ask(bed, "https:/commands/ruok", { as: "bob.pem" }))[0], 200);
   assert.equal((await ask(bed, "https:/commands/snapshot?streaming=false", { as: "bob.pem", headers }))[0], 200);
 });

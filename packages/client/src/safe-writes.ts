@@ -17,6 +17,7 @@ import {
   inDoubt,
   NodeExistsError,
   NoNodeError,
+  NotEmptyError,
   RequestError,
   RequestTimeoutError,
   SessionExpiredError,
@@ -188,7 +189,9 @@ export async function guaranteedDelete<Options extends Call>(
   } catch (error) {
     const { version } = options;
     const given = version === undefined ? {} : { version };
-    if (isUncertain(zk, error)) void inBackground(zk, (limits) => zk.delete(path, { ...given, ...limits }));
+    const isRefused = error instanceof BadVersionError || error instanceof NotEmptyError;
+    if (!isRefused && isUncertain(zk, error))
+      void inBackground(zk, (limits) => zk.delete(path, { ...given, ...limits }));
     throw error;
   }
 }

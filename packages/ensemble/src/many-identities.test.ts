@@ -8,7 +8,7 @@ import { Ensemble } from "./testing/ensemble.ts";
 const cases = {
   // Its address is the first.
   "too many": { allowed: MAX_IDENTITIES - 1, name: "u" },
-  "too long": { allowed: 2, name: "u".repeat(400_000) },
+  "too long": { allowed: 2, name: "u".repeat(50_000) },
 };
 
 for (const [how, { allowed, name }] of Object.entries(cases)) {

@@ -20,6 +20,9 @@ export function quotaStatsPath(path: string): string {
   return `${QUOTA_PATH}${path}/${STATS_NODE}`;
 }
 
+/** Four numbers with their names take half of this. Anybody may write more, and it would be read anew at each change below. */
+const MAX_TRACK_BYTES = 256;
+
 export class StatsTrack {
   readonly #values = new Map<string, number>();
 
@@ -27,7 +30,7 @@ export class StatsTrack {
   static parse(data: Uint8Array | null): StatsTrack {
     const track = new StatsTrack();
     if (data === null) return track;
-    for (const pair of utf8Read(data, 0, data.length).split(/[,;]+/)) {
+    for (const pair of utf8Read(data, 0, Math.min(data.length, MAX_TRACK_BYTES)).split(/[,;]+/)) {
       const [key = "", value = ""] = pair.split("=");
       if (key !== "") track.#values.set(key, /^-?\d+$/.test(value) ? Number(value) : UNLIMITED);
     }

@@ -116,17 +116,18 @@ export class Https {
     const { certificateNeededBy: neededBy, prefix, config } = this.#options;
     const requestCert = neededBy !== null || (prefix === "ssl." && config.clientTls.clientAuth !== "none");
     const secured = serverSocket(socket, this.#current.context, requestCert);
-    secured.on("error", (error) => socket.destroy(error));
+    // Ended from the top: closing the socket under TLS in the middle of its work corrupts the memory of Node.js.
+    secured.on("error", (error) => socket.emit("error", error));
     secured.once("secure", () => {
       const problem = requestCert ? distrust(secured, neededBy) : null;
-      if (problem !== null) return socket.destroy(new Error(problem));
+      if (problem !== null) return secured.destroy(new Error(problem));
       const { revocations } = this.#current;
       const chain = revocations && chainOf(secured);
       if (revocations === null || chain === null) return onReady(secured);
       void revocations.problemOf(chain).then((revoked) => {
         if (secured.destroyed) return;
         if (revoked === null) onReady(secured);
-        else socket.destroy(new Error(revoked));
+        else secured.destroy(new Error(revoked));
       });
     });
   }

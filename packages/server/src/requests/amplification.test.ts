@@ -46,6 +46,14 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     assert.deepEqual([await client.outcome(getData("/n")), await client.outcome(setData("/n", ""))], ["OK", "NOAUTH"]);
     assert.equal(await (await bed.client()).outcome(getData("/n")), "NOAUTH");
   },
+  async "a quota's count with 100,000 keys"(client) {
+    const stats = "/zookeeper/quota/n/zookeeper_stats";
+    for (const path of ["/n", "/zookeeper/quota/n", "/zookeeper/quota/n/zookeeper_limits", stats])
+      await client.call(create(path));
+    await client.call(setData(stats, times(100_000, String).join()));
+    await client.call(setData("/n", "x"));
+    assert.ok((await client.call(getData(stats))).body.length < 1000);
+  },
   async "a multiRead of gigabytes"(client) {
     await client.call(create("/n", { data: "x".repeat(1e6) }));
     assert.equal(await client.outcome(multiRead("/n", 50_000)), "MARSHALLINGERROR");

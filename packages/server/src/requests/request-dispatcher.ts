@@ -303,7 +303,15 @@ export class RequestDispatcher {
     const { pending } = connection.intake;
     for (let next = pending.peek(); next?.frame && !isWaiting(next); next = pending.peek()) {
       // These cannot wait for the socket: the session's next write is applied whether they are answered or not.
-      if (connection.outlet.isOverLimit) return connection.close("it asks for more than it takes");
+      if (connection.outlet.isOverLimit) {
+        const client = connection.describe();
+        this.#dispatch.log(
+          "warn",
+          "closed a connection whose reads behind a write are too large: await the write first",
+          { client },
+        );
+        return connection.close("it asks for more than it takes");
+      }
       pending.shift();
       if (next.frame === BARRIER) {
         this.throttle.release(connection, next);

@@ -15,13 +15,13 @@ import type { Roles } from "./roles.ts";
 
 const NO_DATA = new Uint8Array(0);
 /** Entries times identities from which on it pays to look up and to remember, instead of comparing each with each. */
-const MANY_PAIRS = 256;
+const MANY_PAIRS = 16;
 
 export class AuthRegistry {
   readonly #providers = new Map<string, AuthProvider>();
   readonly #skipAcl: boolean;
-  /** What long lists have granted to whoever asked last: one multi may ask the same 50,000 times. */
-  readonly #lastGrants = new WeakMap<readonly ACL[], { readonly authInfo: readonly Id[]; readonly perms: number }>();
+  /** What long lists grant to whom: one multi may ask the same 50,000 times, and for each watcher. */
+  readonly #grants = new WeakMap<readonly ACL[], WeakMap<readonly Id[], number>>();
 
   /** `skipAcl` lets everybody do everything: `zookeeper.skipACL`. */
   constructor(providers: Iterable<AuthProvider>, options: { skipAcl?: boolean } = {}) {
@@ -66,15 +66,16 @@ export class AuthRegistry {
 
   /** All permissions that a list gives. Anybody can make up 20,000 entries and 1,000 digests, and that must not take seconds. */
   #granted(acl: readonly ACL[], authInfo: readonly Id[]): number {
-    const last = this.#lastGrants.get(acl);
-    if (last?.authInfo === authInfo) return last.perms;
+    const grants = this.#grants.get(acl) ?? new WeakMap<readonly Id[], number>();
+    const known = grants.get(authInfo);
+    if (known !== undefined) return known;
     const keyOf = ({ scheme, id }: Id): string => JSON.stringify([scheme, id]);
     const isLiteral = ({ scheme }: Id): boolean => this.#providers.get(scheme ?? "")?.isLiteral === true;
     const literal = new Set(authInfo.filter(isLiteral).map(keyOf));
     const others = authInfo.filter((id) => !isLiteral(id));
     let perms = 0;
     for (const entry of acl) if (literal.has(keyOf(entry.id)) || this.#means(entry.id, others)) perms |= entry.perms;
-    this.#lastGrants.set(acl, { authInfo, perms });
+    this.#grants.set(acl, grants.set(authInfo, perms));
     return perms;
   }
 
