@@ -43,7 +43,9 @@ const DOUBT = " (the change may have been made all the same)";
 
 /** The error of a later attempt, which knows nothing of an earlier one that got no answer. */
 export function inDoubt(error: RequestError): RequestError {
-  return error.mayHaveHappened ? error : Object.assign(error, { mayHaveHappened: true, message: error.message + DOUBT });
+  return error.mayHaveHappened
+    ? error
+    : Object.assign(error, { mayHaveHappened: true, message: error.message + DOUBT });
 }
 
 function messageOf(code: number, context: ErrorContext): string {
