@@ -182,8 +182,7 @@ class NodeConnection implements Connection {
   /** What the socket under TLS still says is for TLS alone, but for its errors. */
   #hear(socket: net.Socket): void {
     const isTop = () => socket === this.#socket;
-    // As a plain array: code that meets Buffers as well is slower with both.
-    socket.on("data", (chunk: Buffer) => this.onData(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)));
+    socket.on("data", (chunk: Buffer) => this.onData(chunk));
     socket.on("drain", () => isTop() && this.onDrain());
     socket.on("end", () => isTop() && this.onEnd());
     socket.on("error", (error) => {
