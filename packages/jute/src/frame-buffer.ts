@@ -144,6 +144,11 @@ export class FrameBuffer {
     return true;
   }
 
+  /** Undoes the `next` just before: its frame will be handed out again. */
+  putBack(): void {
+    this.#read = this.start - 4;
+  }
+
   /** Takes `size` bytes that are no frame (a four-letter word's argument), or undefined until they are there. */
   take(size: number): Uint8Array | undefined {
     if (this.#filled - this.#read < size) return undefined;

@@ -4,6 +4,8 @@
  * @see ReferenceCountedACLCache
  */
 import { type ACL, OPEN_ACL_UNSAFE, Perms } from "@vivarium/protocol";
+import { heapOfAcl } from "./heap-size.ts";
+import { hashOfText, mixed } from "./text-hash.ts";
 
 /** The id of the open ACL, world:anyone with all permissions. It is in no table and in no snapshot's table either. */
 export const OPEN_ACL_ID = -1;
@@ -16,14 +18,25 @@ const NOBODY: readonly ACL[] = [{ perms: 0, id: { scheme: "world", id: "anyone" 
 
 interface Entry {
   readonly acl: readonly ACL[];
-  readonly key: string;
+  readonly hash: number;
   uses: number;
 }
 
 export class AclTable {
   readonly #entries = new Map<number, Entry>();
-  readonly #ids = new Map<string, number>();
+  /** By hash. Of two lists with the same one only the later is found again, and the other may be kept twice. */
+  readonly #ids = new Map<number, number>();
+  readonly #seed: number;
   #lastId = 0;
+  #heapBytes = 0;
+
+  constructor(hashSeed = 0) {
+    this.#seed = hashSeed;
+  }
+
+  get heapBytes(): number {
+    return this.#heapBytes;
+  }
 
   get size(): number {
     return this.#entries.size;
@@ -43,15 +56,24 @@ export class AclTable {
   /** The id of a list, which is used once more from now on. */
   acquire(acl: readonly ACL[]): number {
     if (isOpen(acl)) return OPEN_ACL_ID;
-    const key = keyOf(acl);
-    let id = this.#ids.get(key);
+    const hash = hashOfAcl(this.#seed, acl);
+    let id = this.#idOf(acl, hash);
     if (id === undefined) {
       id = ++this.#lastId;
-      this.#entries.set(id, { acl: [...acl], key, uses: 0 });
-      this.#ids.set(key, id);
+      this.#add(id, { acl: [...acl], hash, uses: 0 });
     }
     this.use(id);
     return id;
+  }
+
+  /** Whether one more node with this list would take no more memory here. */
+  has(acl: readonly ACL[]): boolean {
+    return isOpen(acl) || this.#idOf(acl, hashOfAcl(this.#seed, acl)) !== undefined;
+  }
+
+  #idOf(acl: readonly ACL[], hash: number): number | undefined {
+    const id = this.#ids.get(hash);
+    return id !== undefined && isSame(this.get(id), acl) ? id : undefined;
   }
 
   /** Counts one more use. */
@@ -69,9 +91,7 @@ export class AclTable {
 
   /** Takes an entry of a snapshot's table, used by nobody yet. */
   load(id: number, acl: readonly ACL[]): void {
-    const key = keyOf(acl);
-    this.#entries.set(id, { acl, key, uses: 0 });
-    this.#ids.set(key, id);
+    this.#add(id, { acl, hash: hashOfAcl(this.#seed, acl), uses: 0 });
     if (id > this.#lastId) this.#lastId = id;
   }
 
@@ -84,9 +104,16 @@ export class AclTable {
     return [...this.#entries].map(([id, entry]) => [id, [...entry.acl]]);
   }
 
+  #add(id: number, entry: Entry): void {
+    this.#entries.set(id, entry);
+    this.#ids.set(entry.hash, id);
+    this.#heapBytes += heapOfAcl(entry.acl);
+  }
+
   #drop(id: number, entry: Entry): void {
+    this.#heapBytes -= heapOfAcl(entry.acl);
     this.#entries.delete(id);
-    if (this.#ids.get(entry.key) === id) this.#ids.delete(entry.key);
+    if (this.#ids.get(entry.hash) === id) this.#ids.delete(entry.hash);
   }
 }
 
@@ -97,6 +124,15 @@ function isOpen(acl: readonly ACL[]): boolean {
 }
 
 // Two lists are the same when they have the same entries in the same order.
-function keyOf(acl: readonly ACL[]): string {
-  return JSON.stringify(acl.map(({ perms, id }) => [perms, id.scheme, id.id]));
+function isSame(one: readonly ACL[], other: readonly ACL[]): boolean {
+  if (one.length !== other.length) return false;
+  return one.every(({ perms, id }, i) => {
+    const entry = other[i] as ACL;
+    return perms === entry.perms && id.scheme === entry.id.scheme && id.id === entry.id.id;
+  });
+}
+
+function hashOfAcl(seed: number, acl: readonly ACL[]): number {
+  const withText = (hash: number, text: string | null) => hashOfText(mixed(hash, text?.length ?? -1), text ?? "");
+  return acl.reduce((hash, { perms, id }) => withText(withText(mixed(hash, perms), id.scheme), id.id), seed);
 }

@@ -16,6 +16,7 @@ import { BUSY_NODES, type DataTree } from "./data-tree.ts";
 import { Kind } from "./node-record.ts";
 import { NONE, type NodeId } from "./node-store.ts";
 import { writtenPathBytes } from "./owned-nodes.ts";
+import { PathMap } from "./path-map.ts";
 import { DIGEST_STAT_BYTES, TreeDigest } from "./tree-digest.ts";
 
 const UNCHANGED: Zxid = -1;
@@ -95,7 +96,7 @@ export class ChangeRecords {
   readonly digest = new TreeDigest();
   readonly #tree: DataTree;
   readonly #crc32: Crc32;
-  readonly #byPath = new Map<string, ChangeRecord>();
+  readonly #byPath: PathMap<ChangeRecord>;
   /** Ephemerals among the records, by session, with the bytes of the paths that the tree does not have yet. */
   readonly #owned = new Map<bigint, { readonly records: Map<ChangeRecord, number>; bytes: number }>();
   /**
@@ -115,6 +116,7 @@ export class ChangeRecords {
 
   constructor(options: { tree: DataTree; crc32?: Crc32 | undefined }) {
     this.#tree = options.tree;
+    this.#byPath = new PathMap(options.tree.hashSeed);
     this.#crc32 = options.crc32 ?? portableCrc32;
     this.digest.assign(options.tree.nodes.treeDigest);
   }
@@ -235,7 +237,7 @@ export class ChangeRecords {
     const isAnyChanging = this.#byPath.size > 0;
     for (const node of owned.ephemerals(sessionId)) {
       const path = nodes.path(node);
-      if (isAnyChanging && this.#byPath.has(path)) continue;
+      if (isAnyChanging && this.#byPath.get(path) !== undefined) continue;
       if (paths.push(path) % BUSY_NODES === 0) this.#tree.whileBusy();
       this.digest.subtract(nodes.digest(node));
       const parent = nodes.parent(node);

@@ -69,6 +69,7 @@ export class DataTree {
   readonly quotas: QuotaStats;
   readonly digests: DigestHistory;
   readonly digestEnabled: boolean;
+  readonly hashSeed: number | undefined;
   readonly whileBusy: () => void;
   /** Timeout in milliseconds by session id. */
   readonly sessions = new Map<bigint, number>();
@@ -90,6 +91,7 @@ export class DataTree {
     this.#onApplied = options.onApplied;
     this.whileBusy = options.whileBusy ?? (() => {});
     this.digestEnabled = digest;
+    this.hashSeed = hashSeed;
     for (const path of ["", PROC_PATH, QUOTA_PATH]) this.#addInitial(path, OPEN_ACL_ID, ZERO_STAT);
     this.#addConfigNode();
   }
@@ -102,6 +104,11 @@ export class DataTree {
   /** Who may do what where, beside the ACLs; null where the tree has no roles. */
   get roles(): Roles | null {
     return this.#znodes.roles;
+  }
+
+  /** About what ACLs, quotas, containers and TTL nodes take on the heap; nodes and their data lie outside of it. */
+  get heapBytes(): number {
+    return this.acls.heapBytes + this.quotas.heapBytes + this.owned.heapBytes;
   }
 
   /** Paths of the nodes that a session owns. */

@@ -17,6 +17,7 @@ export { Kind } from "./node-record.ts";
 export { NONE, type NodeId, type NodeStore, ROOT } from "./node-store.ts";
 export { Prepare, type PrepareOptions } from "./prepare.ts";
 export { type QuotaChange, quotaExceeded } from "./quota.ts";
+export { PARSED_BYTE_WEIGHT, readWeight } from "./read-weight.ts";
 export { type Caller, type ReadableTree, Reads } from "./reads.ts";
 export { SnapshotLoader } from "./snapshot-loader.ts";
 export { TreeDigest } from "./tree-digest.ts";

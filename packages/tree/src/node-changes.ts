@@ -5,6 +5,7 @@
  */
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import type { Hints } from "./hints.ts";
+import { LARGE_DATA_BYTES } from "./node-extras.ts";
 import type { NodeId, NodeMemory } from "./node-memory.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { copyPath, pathLength } from "./node-path.ts";
@@ -52,6 +53,7 @@ export class NodeChanges {
     if (digests.isUndigested(id)) memory.extras.setInt(extras.ensure(id, crc), at.FLAGS, at.UNDIGESTED);
     if (aclId !== OPEN_ACL_ID) memory.extras.setInt(extras.ensure(id, crc), at.ACL_ID, aclId);
     if (owner !== 0n) extras.setOwner(extras.ensure(id, crc), owner);
+    if (memory.records.int(id, at.DATA_LENGTH) > LARGE_DATA_BYTES) extras.ensure(id, crc);
     digests.renew(id, crc, digest);
   }
 

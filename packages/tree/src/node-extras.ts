@@ -13,6 +13,9 @@ const AS_BORN = [
   [at.PZXID, at.CZXID],
 ] as const;
 
+/** A node with more data has an extra from its birth, which keeps its checksum: a multi can ask for that 50,000 times. */
+export const LARGE_DATA_BYTES = 4096;
+
 export class NodeExtras {
   readonly #memory: NodeMemory;
   readonly #digests: NodeDigests;

@@ -20,7 +20,9 @@ export class NodeLinks {
   join(parent: NodeId, id: NodeId, pathLength: number): void {
     const { records, extras } = this.#memory;
     const extra = this.#extras.ensure(parent);
-    this.#link(this.#branchOf(extra), id);
+    const branch = this.#branchOf(extra);
+    this.#link(branch, id);
+    this.#countName(branch, records.int(id, at.NAME_LENGTH));
     extras.setInt(extra, at.NUM_CHILDREN, extras.int(extra, at.NUM_CHILDREN) + 1);
     const record = records.chunk(id);
     const r = records.start(id);
@@ -40,6 +42,7 @@ export class NodeLinks {
     invariant(branch !== at.NO_BRANCH, "a node's parent has children");
     this.countBelow(parent, -1, -Math.max(0, records.int(id, at.DATA_LENGTH)));
     this.#unlink(branch, id);
+    this.#countName(branch, -records.int(id, at.NAME_LENGTH));
     const numChildren = extras.int(extra, at.NUM_CHILDREN) - 1;
     extras.setInt(extra, at.NUM_CHILDREN, numChildren);
     if (numChildren === 0) {
@@ -65,6 +68,11 @@ export class NodeLinks {
       if (nodes !== 0) branches.setInt(branch, at.DESCENDANTS, branches.int(branch, at.DESCENDANTS) + nodes);
       if (bytes !== 0) branches.setNumber(branch, at.BYTES_BELOW, branches.number(branch, at.BYTES_BELOW) + bytes);
     }
+  }
+
+  #countName(branch: number, bytes: number): void {
+    const { branches } = this.#memory;
+    branches.setNumber(branch, at.NAME_BYTES, branches.number(branch, at.NAME_BYTES) + bytes);
   }
 
   #link(branch: number, id: NodeId): void {
@@ -97,6 +105,7 @@ export class NodeLinks {
     branches.setInt(branch, at.FIRST_CHILD, NONE);
     branches.setInt(branch, at.DESCENDANTS, 0);
     branches.setNumber(branch, at.BYTES_BELOW, 0);
+    branches.setNumber(branch, at.NAME_BYTES, 0);
     extras.setInt(extra, at.BRANCH, branch);
     return branch;
   }

@@ -7,6 +7,7 @@ import type { SnapshotNode } from "@vivarium/protocol";
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import { crc32OfView } from "./crc32.ts";
 import { LastParent } from "./last-parent.ts";
+import { LARGE_DATA_BYTES } from "./node-extras.ts";
 import { NONE, type NodeId, ROOT } from "./node-memory.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { isAt } from "./node-path.ts";
@@ -93,7 +94,7 @@ export class NodeLoader {
     copyLong(view, statAt, record, r + at.CZXID);
     copyLong(view, statAt + 16, record, r + at.CTIME);
     const crc = digests.isEnabled ? this.#withData(pathCrc, given) : 0;
-    const hasExtra = (record[r + at.EXTRA] as number) !== at.NO_EXTRA;
+    const hasExtra = (record[r + at.EXTRA] as number) !== at.NO_EXTRA || given.dataLength > LARGE_DATA_BYTES;
     if (hasExtra || isUndigested || aclId !== OPEN_ACL_ID || !isAsBorn(view, statAt)) {
       this.#readExtra(extras.ensure(id, crc), given, { crc, isUndigested });
     }

@@ -53,7 +53,9 @@ export const FIRST_CHILD = 0;
 /** Number of all nodes below it, and the bytes of their data. */
 export const DESCENDANTS = 1;
 export const BYTES_BELOW = 2;
-export const BRANCH_INTS = 4;
+/** Of its children's names together. */
+export const NAME_BYTES = 4;
+export const BRANCH_INTS = 6;
 
 export const NO_BRANCH = 0;
 

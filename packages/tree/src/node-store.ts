@@ -148,6 +148,11 @@ export class NodeStore {
     return this.#memory.branches.number(this.#memory.extraInt(id, at.BRANCH), at.BYTES_BELOW);
   }
 
+  /** Bytes of the names of its children. */
+  childNameBytes(id: NodeId): number {
+    return this.#memory.branches.number(this.#memory.extraInt(id, at.BRANCH), at.NAME_BYTES);
+  }
+
   // What it holds
 
   /** Length of the data in bytes, or -1 for null. */

@@ -3,6 +3,7 @@
  * the reaper. @see ContainerManager
  */
 import { ownerTtlMs } from "@vivarium/protocol";
+import { heapOfPath } from "./heap-size.ts";
 import { Kind } from "./node-record.ts";
 import type { NodeId, NodeStore } from "./node-store.ts";
 
@@ -29,6 +30,7 @@ export class OwnedNodes {
   /** Whose node was removed last: the next is mostly of the same session, which has ended. */
   #lastLoser = NOBODYS;
   #ephemeralCount = 0;
+  #heapBytes = 0;
 
   constructor(nodes: NodeStore) {
     this.#nodes = nodes;
@@ -36,6 +38,11 @@ export class OwnedNodes {
 
   get ephemeralCount(): number {
     return this.#ephemeralCount;
+  }
+
+  /** Of containers and TTL nodes, with the paths that the reaper makes of them. */
+  get heapBytes(): number {
+    return this.#heapBytes;
   }
 
   /** Sessions that own at least one node. */
@@ -64,9 +71,11 @@ export class OwnedNodes {
         break;
       case Kind.container:
         this.containers.add(id);
+        this.#heapBytes += heapOfPath(this.#nodes.pathLength(id));
         break;
       case Kind.ttl:
         this.ttls.add(id);
+        this.#heapBytes += heapOfPath(this.#nodes.pathLength(id));
         break;
     }
   }
@@ -79,9 +88,11 @@ export class OwnedNodes {
         break;
       case Kind.container:
         this.containers.delete(id);
+        this.#heapBytes -= heapOfPath(this.#nodes.pathLength(id));
         break;
       case Kind.ttl:
         this.ttls.delete(id);
+        this.#heapBytes -= heapOfPath(this.#nodes.pathLength(id));
         break;
     }
   }

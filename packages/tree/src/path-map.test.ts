@@ -5,7 +5,7 @@ import { PathMap } from "./path-map.ts";
 test("it holds what a Map holds, small and large, also while it is read and emptied", () => {
   const map = new PathMap<number>();
   const model = new Map<string, number>();
-  const pathOf = (i: number) => `/services/${i % 7}/member-${i}`;
+  const pathOf = (i: number) => `/services/${i % 7}/member-${i}`.padStart(i % 400 < 2 ? 20_000 : 0, "/long");
   const compare = () => {
     assert.equal(map.size, model.size);
     assert.deepEqual(new Map(map), model);

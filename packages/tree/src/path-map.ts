@@ -1,26 +1,36 @@
 /**
  * A map by path that may get very large. A single Map moves all its entries at once whenever it grows or shrinks, which
  * takes tenths of a second with a million of them; a large one is therefore made of many, each of which does so on its own.
+ * Very long paths, which a Map would compare one by one, are found by our own hash.
  */
+import { HASHED_LENGTH, hashOfText } from "./text-hash.ts";
 
 /** More entries than this are spread over many maps. */
 const SPLIT_ABOVE = 16 * 1024;
-const PARTS = 256;
+const PART_BITS = 8;
 
 export class PathMap<V> {
+  readonly #seed: number;
   #parts: Map<string, V>[] = [new Map()];
+  /** The parts of long paths, by their hash; none is empty. */
+  #longParts: Map<number, Map<string, V>> | undefined = undefined;
   #size = 0;
+
+  constructor(hashSeed = 0) {
+    this.#seed = hashSeed | 0;
+  }
 
   get size(): number {
     return this.#size;
   }
 
   get(path: string): V | undefined {
-    return this.#partOf(path).get(path);
+    if (path.length <= HASHED_LENGTH) return this.#partOf(path).get(path);
+    return this.#longParts?.get(hashOfText(this.#seed, path))?.get(path);
   }
 
   set(path: string, value: V): void {
-    const part = this.#partOf(path);
+    const part = path.length <= HASHED_LENGTH ? this.#partOf(path) : this.#longPartFor(path);
     const before = part.size;
     part.set(path, value);
     this.#size += part.size - before;
@@ -28,35 +38,49 @@ export class PathMap<V> {
   }
 
   delete(path: string): boolean {
-    const isThere = this.#partOf(path).delete(path);
-    if (isThere) this.#size--;
+    const isThere = path.length <= HASHED_LENGTH ? this.#partOf(path).delete(path) : this.#deleteLong(path);
+    if (isThere && --this.#size === 0 && this.#parts.length > 1) this.#parts = [new Map()];
     return isThere;
   }
 
   /** Entries may be deleted meanwhile; whether one is met that is added meanwhile is open. */
   *[Symbol.iterator](): Iterator<[path: string, value: V]> {
-    for (const part of this.#parts) yield* part;
+    for (const part of this.#allParts()) yield* part;
   }
 
   *keys(): Iterable<string> {
-    for (const part of this.#parts) yield* part.keys();
+    for (const part of this.#allParts()) yield* part.keys();
+  }
+
+  *#allParts(): Iterable<Map<string, V>> {
+    yield* this.#parts;
+    yield* this.#longParts?.values() ?? [];
   }
 
   #partOf(path: string): Map<string, V> {
-    return this.#parts[this.#parts.length === 1 ? 0 : partNumber(path)] as Map<string, V>;
+    const number = this.#parts.length === 1 ? 0 : hashOfText(this.#seed, path) >>> (32 - PART_BITS);
+    return this.#parts[number] as Map<string, V>;
+  }
+
+  #longPartFor(path: string): Map<string, V> {
+    const hash = hashOfText(this.#seed, path);
+    this.#longParts ??= new Map();
+    const part = this.#longParts.get(hash) ?? new Map<string, V>();
+    this.#longParts.set(hash, part);
+    return part;
+  }
+
+  #deleteLong(path: string): boolean {
+    const hash = hashOfText(this.#seed, path);
+    const part = this.#longParts?.get(hash);
+    if (!part?.delete(path)) return false;
+    if (part.size === 0) this.#longParts?.delete(hash);
+    return true;
   }
 
   #split(): void {
     const entries = this.#parts[0] as Map<string, V>;
-    this.#parts = Array.from({ length: PARTS }, () => new Map());
+    this.#parts = Array.from({ length: 1 << PART_BITS }, () => new Map());
     for (const [path, value] of entries) this.#partOf(path).set(path, value);
   }
-}
-
-/** Depends on the last characters, in which siblings differ. */
-function partNumber(path: string): number {
-  const { length } = path;
-  let hash = length;
-  for (let i = Math.max(0, length - 4); i < length; i++) hash = Math.imul(hash, 31) + path.charCodeAt(i);
-  return (hash ^ (hash >>> 8)) & (PARTS - 1);
 }

@@ -15,31 +15,37 @@ import {
   STATS_NODE,
   StatsTrack,
 } from "@vivarium/protocol";
+import { heapOfSubtree } from "./heap-size.ts";
 import type { NodeChanges } from "./node-changes.ts";
 import { NONE, type NodeStore } from "./node-store.ts";
+import { SubtreeMap } from "./subtree-map.ts";
 
 export class QuotaStats {
   readonly #nodes: NodeStore;
   readonly #changes: NodeChanges;
-  readonly #prefixes = new Set<string>();
+  readonly #prefixes: SubtreeMap<true>;
+  #heapBytes = 0;
 
-  constructor(nodes: NodeStore, changes: NodeChanges) {
+  constructor(nodes: NodeStore, changes: NodeChanges, hashSeed?: number) {
     this.#nodes = nodes;
     this.#changes = changes;
+    this.#prefixes = new SubtreeMap(hashSeed);
+  }
+
+  get heapBytes(): number {
+    return this.#heapBytes;
   }
 
   /** The deepest path at or above this one that has a quota. */
   prefixOf(path: string): string | undefined {
-    if (this.#prefixes.size === 0) return undefined;
-    for (let prefix = path; prefix !== ""; prefix = parentPath(prefix)) {
-      if (this.#prefixes.has(prefix)) return prefix;
-    }
+    if (this.#prefixes.isEmpty) return undefined;
+    for (const { top } of this.#prefixes.candidates(path)) if (path.startsWith(top)) return top;
     return undefined;
   }
 
   /** Every quota, and what its subtree has. */
   *all(): Generator<{ path: string; limits: StatsTrack; stats: StatsTrack }, void, void> {
-    for (const path of this.#prefixes) {
+    for (const { top: path } of this.#prefixes) {
       yield { path, limits: this.#track(quotaLimitsPath(path)), stats: this.#track(quotaStatsPath(path)) };
     }
   }
@@ -57,7 +63,7 @@ export class QuotaStats {
 
   /** After a node was deleted that had so much data. */
   deleted(path: string, dataLength: number): void {
-    if (path.startsWith(QUOTA_PATH) && baseName(path) === LIMITS_NODE) this.#prefixes.delete(limitedPath(path));
+    if (path.startsWith(QUOTA_PATH) && baseName(path) === LIMITS_NODE) this.#unregister(limitedPath(path));
     this.#add(path, -1, -dataLength);
   }
 
@@ -68,7 +74,7 @@ export class QuotaStats {
 
   /** Registers what a loaded tree has under /zookeeper/quota and counts it all anew. */
   reload(): void {
-    this.#prefixes.clear();
+    for (const { top } of [...this.#prefixes]) this.#unregister(top);
     const quota = this.#nodes.findPath(QUOTA_PATH);
     if (quota === NONE) return;
     for (let id = quota; id !== NONE; id = this.#nodes.nextInSubtree(id, quota)) {
@@ -86,7 +92,15 @@ export class QuotaStats {
   }
 
   #register(path: string): void {
-    if (path !== "") this.#prefixes.add(path);
+    if (path === "" || this.#prefixes.get(path)) return;
+    this.#prefixes.set(path, true);
+    this.#heapBytes += heapOfSubtree(path);
+  }
+
+  #unregister(path: string): void {
+    if (!this.#prefixes.get(path)) return;
+    this.#prefixes.delete(path);
+    this.#heapBytes -= heapOfSubtree(path);
   }
 
   #add(path: string, countDiff: number, byteDiff: number): void {

@@ -49,11 +49,18 @@ export class Reads {
   readonly #nodes: NodeStore;
   readonly #auth: AuthRegistry;
   readonly #multiReadMaxBytes: number;
+  readonly #getChildrenMaxBytes: number;
   // Where the path of the request at hand lies in its frame; a pair to return would be an allocation per request.
   #pathStart = 0;
   #pathEnd = 0;
 
-  constructor(options: { tree: ReadableTree; auth: AuthRegistry; multiReadMaxBytes?: number }) {
+  constructor(options: {
+    tree: ReadableTree;
+    auth: AuthRegistry;
+    multiReadMaxBytes?: number;
+    getChildrenMaxBytes?: number;
+  }) {
+    this.#getChildrenMaxBytes = options.getChildrenMaxBytes ?? Number.POSITIVE_INFINITY;
     this.#multiReadMaxBytes = options.multiReadMaxBytes ?? Number.POSITIVE_INFINITY;
     this.#tree = options.tree;
     this.#nodes = options.tree.nodes;
@@ -132,10 +139,16 @@ export class Reads {
     const node = this.#find(reader);
     const err = this.#check(node, Perms.READ, caller);
     if (err !== ErrorCode.OK) return err;
+    this.#checkListable(node);
     if (watch) this.#tree.watches.addChild(this.#path(reader), caller.watcher);
     writeChildren(writer, this.#nodes, node);
     if (type === OpCode.getChildren2) writeStat(writer, this.#nodes, node);
     return ErrorCode.OK;
+  }
+
+  #checkListable(node: NodeId): void {
+    const bytes = 4 * this.#nodes.numChildren(node) + this.#nodes.childNameBytes(node);
+    if (bytes > this.#getChildrenMaxBytes) throw new ProtocolError(`a list of children of ${bytes} bytes`);
   }
 
   #getACL(caller: Caller, reader: Reader, writer: Writer): number {
@@ -199,6 +212,7 @@ export class Reads {
     if (err !== ErrorCode.OK) {
       writer.int(err);
     } else if (type === OpCode.getChildren) {
+      this.#checkListable(node);
       writeChildren(writer, this.#nodes, node);
     } else {
       writeData(writer, this.#nodes, node);

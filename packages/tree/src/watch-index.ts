@@ -6,7 +6,9 @@
  * not listed. A path with one watcher, by far the most common, needs no set of its own: a million watches stay small.
  */
 import { invariant } from "@vivarium/foundation";
+import { heapOfPath, heapOfSubtree } from "./heap-size.ts";
 import { PathMap } from "./path-map.ts";
+import { SubtreeMap } from "./subtree-map.ts";
 
 /** Someone who waits for events: the server's end of one connection. */
 export interface Watcher {
@@ -30,13 +32,36 @@ export interface WatchEvent {
 export const WatchMode = { STANDARD: 1, PERSISTENT: 2, RECURSIVE: 4, ANY: 7 } as const;
 export type WatchMode = (typeof WatchMode)[keyof typeof WatchMode];
 
-const REMOVED_AT_A_TIME = 1024;
+/** A thousand watches, or fewer with long paths. */
+const REMOVED_AT_A_TIME_BYTES = 1024 * heapOfPath(16);
+
+/** The modes in which one watcher waits, by path. */
+class Watched extends PathMap<number> {
+  heapBytes = 0;
+}
 
 export class WatchIndex {
-  readonly #watchers = new PathMap<Watcher | Set<Watcher>>();
-  readonly #modes = new Map<Watcher, PathMap<number>>();
+  readonly #hashSeed: number;
+  readonly #watchers: PathMap<Watcher | Set<Watcher>>;
+  readonly #modes = new Map<Watcher, Watched>();
+  /** The recursive ones once more. */
+  readonly #recursive: SubtreeMap<Set<Watcher>>;
   #watches = 0;
-  #recursive = 0;
+  #heapBytes = 0;
+
+  constructor(hashSeed = 0) {
+    this.#hashSeed = hashSeed;
+    this.#watchers = new PathMap(hashSeed);
+    this.#recursive = new SubtreeMap(hashSeed);
+  }
+
+  get heapBytes(): number {
+    return this.#heapBytes;
+  }
+
+  heapBytesOf(watcher: Watcher): number {
+    return this.#modes.get(watcher)?.heapBytes ?? 0;
+  }
 
   /** Number of watches, counting a path and watcher once whatever the modes. */
   get size(): number {
@@ -59,9 +84,10 @@ export class WatchIndex {
     const after = before | mode;
     if (after === before) return;
     paths.set(path, after);
-    if (mode & WatchMode.RECURSIVE) this.#recursive++;
+    if (mode & WatchMode.RECURSIVE) this.#listRecursive(path, watcher);
     if (before !== 0) return;
     this.#watches++;
+    this.#charge(paths, heapOfPath(path.length));
     this.#list(path, watcher);
   }
 
@@ -74,13 +100,12 @@ export class WatchIndex {
     const paths = this.#modes.get(watcher);
     const before = paths?.get(path) ?? 0;
     if (paths === undefined || (before & mode) === 0) return false;
-    if (before & mode & WatchMode.RECURSIVE) this.#recursive--;
+    if (before & mode & WatchMode.RECURSIVE) this.#unlistRecursive(path, watcher);
     const after = before & ~mode;
     if (after !== 0) {
       paths.set(path, after);
     } else {
-      paths.delete(path);
-      this.#watches--;
+      this.#forget(paths, path);
       this.#unlist(path, watcher);
     }
     return true;
@@ -88,10 +113,13 @@ export class WatchIndex {
 
   /** Takes away all that a watcher has, a thousand watches at each step; what is left in between is as it was. */
   *removal(watcher: Watcher): Generator<void, void, void> {
-    let removed = 0;
+    let removedBytes = 0;
     for (const path of this.#modes.get(watcher)?.keys() ?? []) {
       this.remove(path, watcher, WatchMode.ANY);
-      if (++removed % REMOVED_AT_A_TIME === 0) yield;
+      removedBytes += heapOfPath(path.length);
+      if (removedBytes < REMOVED_AT_A_TIME_BYTES) continue;
+      removedBytes = 0;
+      yield;
     }
     this.#modes.delete(watcher);
   }
@@ -103,12 +131,10 @@ export class WatchIndex {
   take(path: string): Watcher[] {
     const taken: Watcher[] = [];
     this.#takeAt(path, taken);
-    if (this.#recursive === 0) return taken;
+    if (this.#recursive.isEmpty) return taken;
     const seen = new Set(taken);
-    for (let above = parentOf(path); above !== undefined; above = parentOf(above)) {
-      for (const watcher of this.watchersOf(above)) {
-        if (!seen.has(watcher) && this.has(above, watcher, WatchMode.RECURSIVE)) seen.add(watcher);
-      }
+    for (const { top, value: watchers } of this.#recursive.candidates(path)) {
+      for (const watcher of watchers) if (!seen.has(watcher) && path.startsWith(top)) seen.add(watcher);
     }
     return seen.size === taken.length ? taken : [...seen];
   }
@@ -134,16 +160,26 @@ export class WatchIndex {
 
   /** Takes the standard watch away, and leaves it to the caller to unlist the watcher: true if it has no other here. */
   #useUp(path: string, watcher: Watcher): boolean {
-    const paths = this.#modes.get(watcher);
-    const before = paths?.get(path) ?? 0;
+    const paths = this.#pathsOf(watcher);
+    const before = paths.get(path) ?? 0;
     const after = before & ~WatchMode.STANDARD;
     if (after !== 0) {
-      if (after !== before) paths?.set(path, after);
+      if (after !== before) paths.set(path, after);
       return false;
     }
-    paths?.delete(path);
-    this.#watches--;
+    this.#forget(paths, path);
     return true;
+  }
+
+  #forget(paths: Watched, path: string): void {
+    paths.delete(path);
+    this.#watches--;
+    this.#charge(paths, -heapOfPath(path.length));
+  }
+
+  #charge(paths: Watched, bytes: number): void {
+    paths.heapBytes += bytes;
+    this.#heapBytes += bytes;
   }
 
   watchersOf(path: string): Iterable<Watcher> {
@@ -162,13 +198,26 @@ export class WatchIndex {
     for (const [watcher, paths] of this.#modes) if (paths.size > 0) yield [watcher, paths.keys()];
   }
 
-  #pathsOf(watcher: Watcher): PathMap<number> {
+  #pathsOf(watcher: Watcher): Watched {
     let paths = this.#modes.get(watcher);
     if (paths === undefined) {
-      paths = new PathMap();
+      paths = new Watched(this.#hashSeed);
       this.#modes.set(watcher, paths);
     }
     return paths;
+  }
+
+  #listRecursive(path: string, watcher: Watcher): void {
+    const others = this.#recursive.get(path);
+    if (others === undefined) this.#recursive.set(path, new Set([watcher]));
+    else others.add(watcher);
+    this.#charge(this.#pathsOf(watcher), heapOfSubtree(path));
+  }
+
+  #unlistRecursive(path: string, watcher: Watcher): void {
+    const others = this.#recursive.get(path);
+    if (others?.delete(watcher) && others.size === 0) this.#recursive.delete(path);
+    this.#charge(this.#pathsOf(watcher), -heapOfSubtree(path));
   }
 
   #list(path: string, watcher: Watcher): void {
@@ -187,9 +236,3 @@ export class WatchIndex {
 }
 
 const NOBODY: readonly Watcher[] = [];
-
-function parentOf(path: string): string | undefined {
-  if (path === "/") return undefined;
-  const slash = path.lastIndexOf("/");
-  return slash <= 0 ? "/" : path.slice(0, slash);
-}

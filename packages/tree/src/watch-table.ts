@@ -15,10 +15,33 @@ import { AddWatchMode, EventType, WatcherType } from "@vivarium/protocol";
 import { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watch-index.ts";
 
 export class WatchTable {
-  readonly data = new WatchIndex();
-  readonly child = new WatchIndex();
+  readonly data: WatchIndex;
+  readonly child: WatchIndex;
   /** Hears how many watchers a change had, in each of the tables where it had any. */
   onWatched: ((type: EventType, watchers: number) => void) | undefined = undefined;
+
+  constructor(hashSeed = 0) {
+    this.data = new WatchIndex(hashSeed);
+    this.child = new WatchIndex(hashSeed);
+  }
+
+  /** About what all watches take. */
+  get heapBytes(): number {
+    return this.data.heapBytes + this.child.heapBytes;
+  }
+
+  heapBytesOf(watcher: Watcher): number {
+    return this.data.heapBytesOf(watcher) + this.child.heapBytesOf(watcher);
+  }
+
+  /** Whose watches take most. */
+  largestWatcher(): Watcher | undefined {
+    let largest: Watcher | undefined;
+    for (const [watcher] of [...this.data.byWatcher(), ...this.child.byWatcher()]) {
+      if (largest === undefined || this.heapBytesOf(watcher) > this.heapBytesOf(largest)) largest = watcher;
+    }
+    return largest;
+  }
 
   /** True when nobody watches anything, so that a write need not even name its paths. */
   get isEmpty(): boolean {

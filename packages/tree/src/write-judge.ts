@@ -26,10 +26,7 @@ import {
   ownerTtlMs,
   Perms,
   pathProblem,
-  quotaLimitsPath,
-  quotaStatsPath,
   ROLES_PATH,
-  StatsTrack,
   sequenceSuffix,
   type TxnBody,
   type TxnHeader,
@@ -41,10 +38,8 @@ import type { ChangeRecord, ChangeRecords } from "./change-records.ts";
 import type { DataTree } from "./data-tree.ts";
 import type { Hints } from "./hints.ts";
 import { Kind } from "./node-record.ts";
-import { NONE } from "./node-store.ts";
-import { writtenPathBytes } from "./owned-nodes.ts";
-import { quotaExceeded } from "./quota.ts";
 import type { TxnDraft } from "./txn-draft.ts";
+import { WriteLimits } from "./write-limits.ts";
 import type { WriteOp, WriteRequest } from "./write-request.ts";
 import type { WriteRules } from "./write-rules.ts";
 
@@ -60,12 +55,14 @@ export class WriteJudge {
   readonly #records: ChangeRecords;
   readonly #auth: AuthRegistry;
   readonly #rules: WriteRules;
+  readonly #limits: WriteLimits;
 
   constructor(options: WriteJudgeOptions) {
     this.#tree = options.tree;
     this.#records = options.records;
     this.#auth = options.auth;
     this.#rules = options.rules;
+    this.#limits = new WriteLimits(options);
   }
 
   /** The body of the transaction, or the ErrorCode with which the operation is refused. */
@@ -108,8 +105,10 @@ export class WriteJudge {
     if (parent.kind === Kind.ephemeral) return ErrorCode.NOCHILDRENFOREPHEMERALS;
     const dataLength = op.data === null ? 0 : op.data.length;
     const bytes = path.length + dataLength + draft.aclBytes - aclBytesBefore;
-    if (this.#isOverQuota(path, 1, dataLength) || this.#isOutOfMemory(bytes)) return ErrorCode.QUOTAEXCEEDED;
-    if (isEphemeral(op.flags) && this.#hasTooManyEphemerals(request.sessionId, op, path))
+    if (this.#limits.isOverQuota(path, 1, dataLength) || this.#limits.isOutOfMemory(bytes))
+      return ErrorCode.QUOTAEXCEEDED;
+    if (this.#limits.isOutOfHeap(op, acl)) return ErrorCode.QUOTAEXCEEDED;
+    if (isEphemeral(op.flags) && this.#limits.hasTooManyEphemerals(request.sessionId, op, path))
       return ErrorCode.QUOTAEXCEEDED;
 
     const { header } = draft;
@@ -200,10 +199,10 @@ export class WriteJudge {
     }
     if (!this.may(node, Perms.WRITE, request)) return ErrorCode.NOAUTH;
     const dataLength = op.data === null ? 0 : op.data.length;
-    if (this.#isOverQuota(op.path, 0, dataLength - node.dataLength)) return ErrorCode.QUOTAEXCEEDED;
+    if (this.#limits.isOverQuota(op.path, 0, dataLength - node.dataLength)) return ErrorCode.QUOTAEXCEEDED;
     if (!isExpected(node.version, op.version)) return ErrorCode.BADVERSION;
     const version = (node.version + 1) | 0;
-    if (this.#isOutOfMemory(dataLength - node.dataLength)) return ErrorCode.QUOTAEXCEEDED;
+    if (this.#limits.isOutOfMemory(dataLength - node.dataLength)) return ErrorCode.QUOTAEXCEEDED;
     return this.writeData(OpCode.setData, node, { data: op.data, version }, draft);
   }
 
@@ -239,7 +238,8 @@ export class WriteJudge {
     if (node === undefined) return ErrorCode.NONODE;
     if (!this.may(node, Perms.ADMIN, request)) return ErrorCode.NOAUTH;
     if (!isExpected(node.aversion, op.version)) return ErrorCode.BADVERSION;
-    if (acl !== OPEN_ACL_UNSAFE && this.#isOutOfMemory(draft.aclBytes)) return ErrorCode.QUOTAEXCEEDED;
+    if (acl !== OPEN_ACL_UNSAFE && this.#limits.isOutOfMemory(draft.aclBytes)) return ErrorCode.QUOTAEXCEEDED;
+    if (this.#limits.isOutOfHeap(op, acl)) return ErrorCode.QUOTAEXCEEDED;
     const body = draft.write({ type: OpCode.setACL, path: node.path, acl, version: (node.aversion + 1) | 0 });
     this.#records.changing(node, draft.header.zxid);
     node.acl = acl;
@@ -293,35 +293,6 @@ export class WriteJudge {
       this.#rules.onBadRoles?.(error.message);
       return ErrorCode.BADARGUMENTS;
     }
-  }
-
-  #isOutOfMemory(bytes: number): boolean {
-    return bytes > 0 && this.#rules.isOutOfMemory?.(bytes) === true;
-  }
-
-  /** Judged by what is committed, as quotas are. */
-  #hasTooManyEphemerals(sessionId: bigint, op: WriteOp, path: string): boolean {
-    const limit = this.#rules.ephemeralPathBytes;
-    if (limit === undefined) return false;
-    const pathLength = op.pathEnd - op.pathAt + path.length - op.path.length;
-    const isTooMuch = this.#records.ephemeralPathBytes(sessionId) + writtenPathBytes(pathLength) > limit;
-    if (isTooMuch) this.#rules.onTooManyEphemerals?.(sessionId);
-    return isTooMuch;
-  }
-
-  /** Judged by what is committed, as in Apache: a burst of writes may pass a limit by what is still under way. */
-  #isOverQuota(path: string, count: number, bytes: number): boolean {
-    if (!this.#rules.enforceQuota) return false;
-    const prefix = this.#tree.quotas.prefixOf(path);
-    if (prefix === undefined) return false;
-    const { nodes } = this.#tree;
-    const limits = nodes.findPath(quotaLimitsPath(prefix));
-    const stats = nodes.findPath(quotaStatsPath(prefix));
-    if (limits === NONE || stats === NONE) return false;
-    const [limit, now] = [StatsTrack.parse(nodes.data(limits)), StatsTrack.parse(nodes.data(stats))];
-    const exceeded = quotaExceeded(limit, now, { count, bytes });
-    if (exceeded !== undefined) this.#rules.onQuotaExceeded?.(prefix, exceeded);
-    return exceeded === "hard";
   }
 
   /** The body's data becomes a window on the entry, in which it was written at `start`; the checksum is brought up to it. */

@@ -21,6 +21,9 @@ export interface WriteRules extends OwnerRules {
   onBadRoles?: (problem: string) => void;
   /** Whether there is no memory for a write by which the tree grows by so many bytes: it is refused like one over a quota. */
   isOutOfMemory?: (bytes: number) => boolean;
+  /** While `DataTree.heapBytes` is above this, writes that would add to it are refused likewise; left out: never. */
+  heapBytes?: number;
+  onOutOfHeap?: () => void;
   /** Told of a write beyond a quota of the subtree at `prefix`: "soft" lets it pass, "hard" refuses it. */
   onQuotaExceeded?: (prefix: string, kind: "soft" | "hard") => void;
   /**

@@ -65,8 +65,8 @@ const SLASH = 0x2f;
 
 export class Znodes {
   readonly nodes: NodeStore;
-  readonly acls = new AclTable();
-  readonly watches = new WatchTable();
+  readonly acls: AclTable;
+  readonly watches: WatchTable;
   readonly owned: OwnedNodes;
   readonly quotas: QuotaStats;
   /** Null where the tree has none. */
@@ -85,8 +85,10 @@ export class Znodes {
     this.#parts = new NodeParts(options);
     this.#changes = new NodeChanges(this.#parts);
     this.nodes = this.#parts.nodes;
+    this.acls = new AclTable(options.hashSeed);
+    this.watches = new WatchTable(options.hashSeed);
     this.owned = new OwnedNodes(this.nodes);
-    this.quotas = new QuotaStats(this.nodes, this.#changes);
+    this.quotas = new QuotaStats(this.nodes, this.#changes, options.hashSeed);
   }
 
   create(

@@ -11,17 +11,15 @@
 import { utf8Length } from "@vivarium/jute";
 import { type ACL, type ClientInfo, ErrorCode, type Id, MAX_ACL_BYTES } from "@vivarium/protocol";
 import type { AuthContext, AuthProvider, Proof } from "./auth-provider.ts";
+import { Grants, isAnyone } from "./grants.ts";
 import type { Roles } from "./roles.ts";
 
 const NO_DATA = new Uint8Array(0);
-/** Entries times identities from which on it pays to look up and to remember, instead of comparing each with each. */
-const MANY_PAIRS = 16;
 
 export class AuthRegistry {
   readonly #providers = new Map<string, AuthProvider>();
   readonly #skipAcl: boolean;
-  /** What long lists grant to whom: one multi may ask the same 50,000 times, and for each watcher. */
-  readonly #grants = new WeakMap<readonly ACL[], WeakMap<readonly Id[], number>>();
+  readonly #grants = new Grants(this.#providers);
 
   /** `skipAcl` lets everybody do everything: `zookeeper.skipACL`. */
   constructor(providers: Iterable<AuthProvider>, options: { skipAcl?: boolean } = {}) {
@@ -56,52 +54,22 @@ export class AuthRegistry {
 
   /** Whether a connection with these ids has one of the permissions `perms` under this ACL. */
   checkACL(acl: readonly ACL[], perms: number, authInfo: readonly Id[]): boolean {
-    if (acl.length === 0 || this.isUnlimited(authInfo)) return true;
-    if (acl.length * authInfo.length > MANY_PAIRS) return (this.#granted(acl, authInfo) & perms) !== 0;
-    for (const entry of acl) {
-      if ((entry.perms & perms) !== 0 && this.#means(entry.id, authInfo)) return true;
-    }
-    return false;
-  }
-
-  /** All permissions that a list gives. Anybody can make up 20,000 entries and 1,000 digests, and that must not take seconds. */
-  #granted(acl: readonly ACL[], authInfo: readonly Id[]): number {
-    const grants = this.#grants.get(acl) ?? new WeakMap<readonly Id[], number>();
-    const known = grants.get(authInfo);
-    if (known !== undefined) return known;
-    const keyOf = ({ scheme, id }: Id): string => JSON.stringify([scheme, id]);
-    const isLiteral = ({ scheme }: Id): boolean => this.#providers.get(scheme ?? "")?.isLiteral === true;
-    const literal = new Set(authInfo.filter(isLiteral).map(keyOf));
-    const others = authInfo.filter((id) => !isLiteral(id));
-    let perms = 0;
-    for (const entry of acl) if (literal.has(keyOf(entry.id)) || this.#means(entry.id, others)) perms |= entry.perms;
-    this.#grants.set(acl, grants.set(authInfo, perms));
-    return perms;
+    const first = acl[0];
+    if (first === undefined || this.#skipAcl || ((first.perms & perms) !== 0 && isAnyone(first.id))) return true;
+    return (this.#grants.of(acl, authInfo) & perms) !== 0;
   }
 
   /** Whether one of the roles gives such a connection one of the permissions `perms` at this path. */
   checkRoles(roles: Roles, path: string, perms: number, authInfo: readonly Id[]): boolean {
-    if (this.isUnlimited(authInfo)) return true;
     for (const rule of roles.about(path)) {
-      if ((rule.perms & perms) !== 0 && rule.members.some((member) => this.#means(member, authInfo))) return true;
+      if ((rule.perms & perms) !== 0 && this.#grants.of(rule.acl, authInfo) !== 0) return true;
     }
-    return false;
+    return this.isUnlimited(authInfo);
   }
 
   /** Whether these ids may do everything. */
   isUnlimited(authInfo: readonly Id[]): boolean {
     return this.#skipAcl || isSuper(authInfo);
-  }
-
-  #means(meant: Id, authInfo: readonly Id[]): boolean {
-    if (isAnyone(meant)) return true;
-    if (meant.scheme === null || meant.id === null) return false;
-    const provider = this.#providers.get(meant.scheme);
-    if (provider === undefined) return false;
-    for (const id of authInfo) {
-      if (id.scheme === meant.scheme && id.id !== null && provider.matches(id.id, meant.id)) return true;
-    }
-    return false;
   }
 
   /** The ACL to store for one that a client sent, or the ErrorCode with which it is refused. */
@@ -177,10 +145,6 @@ export function maskDigests(acl: readonly ACL[]): ACL[] {
 function isSuper(authInfo: readonly Id[]): boolean {
   for (const id of authInfo) if (id.scheme === "super") return true;
   return false;
-}
-
-function isAnyone(id: Id): boolean {
-  return id.scheme === "world" && id.id === "anyone";
 }
 
 function sameId(a: Id, b: Id): boolean {

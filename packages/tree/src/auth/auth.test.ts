@@ -178,3 +178,24 @@ test("auth in an ACL cannot make a small request into a huge transaction", () =>
   assert.deepEqual(registry.fixupACL(many.slice(0, 1), [long]), [{ perms: 31, id: long }]);
   assert.equal(registry.fixupACL(many, [long]), ErrorCode.INVALIDACL);
 });
+
+test("a long ACL is compared with an address once, though each forwarded write brings its ids anew", () => {
+  let compared = 0;
+  class Counting extends IpProvider {
+    override matches(id: string, expression: string): boolean {
+      compared++;
+      return super.matches(id, expression);
+    }
+  }
+  const counting = new AuthRegistry([digest, new Counting()]);
+  const long = Array.from({ length: 100 }, (_, i) => acl(Perms.READ, "ip", `127.0.0.${i}`));
+  long.push({ perms: Perms.WRITE, id: bob }, { perms: Perms.DELETE, id: bob });
+  const granted = (ids: Id[]) =>
+    [Perms.READ, Perms.WRITE, Perms.DELETE, Perms.ADMIN].map((perms) =>
+      counting.checkACL(long, perms, structuredClone(ids)),
+    );
+  assert.deepEqual(granted([here, bob]), [true, true, true, false]);
+  assert.deepEqual(granted([here]), [true, false, false, false]);
+  assert.equal(compared, 100);
+  assert.deepEqual(granted([ipId("10.0.0.1")]), [false, false, false, false]);
+});

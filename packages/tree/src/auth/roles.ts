@@ -11,7 +11,7 @@
  * the number of roles.
  */
 import { utf8Read } from "@vivarium/jute";
-import { type Id, pathProblem, permsOf } from "@vivarium/protocol";
+import { type ACL, type Id, Perms, pathProblem, permsOf } from "@vivarium/protocol";
 
 /** One path of a role. */
 export interface Rule {
@@ -20,6 +20,8 @@ export interface Rule {
   /** Sum of Perms bits. */
   readonly perms: number;
   readonly members: readonly Id[];
+  /** The same, as an ACL that lets them in; one for all rules of a role. */
+  readonly acl: readonly ACL[];
 }
 
 /** What is said about nodes at one place of the tree. */
@@ -54,6 +56,7 @@ export class Roles {
     const found: Rule[] = [];
     let branches = [this.#top];
     for (const name of namesOf(path)) {
+      if (branches.length === 0) break;
       for (const { below } of branches) found.push(...below);
       branches = branches.flatMap((branch) => fitting(branch, name));
     }
@@ -129,12 +132,13 @@ function readRole(role: string, entry: unknown): Rule[] {
   if (!Array.isArray(members)) throw new RolesError(`role ${role}: "members" must be a list, such as ["sasl:alice"]`);
   if (!isObject(paths)) throw new RolesError(`role ${role}: "paths" must be an object, such as {"/app/**": "rw"}`);
   const ids = members.map((member) => readMember(role, member));
+  const acl = ids.map((id) => ({ perms: Perms.ALL, id }));
   return Object.entries(paths).map(([path, letters]) => {
     const problem = pathProblem(path) ?? starProblem(path);
     if (problem !== undefined) throw new RolesError(`role ${role}: path "${path}": ${problem}`);
     const perms = typeof letters === "string" ? permsOf(letters) : undefined;
     if (perms === undefined) throw new RolesError(`role ${role}: "${path}" needs permissions, letters of "cdrwa"`);
-    return { role, path, perms, members: ids };
+    return { role, path, perms, members: ids, acl };
   });
 }
 

@@ -1,0 +1,116 @@
+/**
+ * Which permissions an ACL gives to a list of ids. Anybody can make up 35,000 entries and 1,000 digests, and ask 50,000 times
+ * in one multi, so nothing here compares each with each:
+ *
+ *   asked before, of the same two lists ─► remembered
+ *   ids that are meant only by themselves (digests, tokens) ─► the shorter list is looked up in the longer one
+ *   the others (addresses, logins), of which nobody has many ─► compared with the entries, once for a long ACL
+ *
+ * Invariants: neither list changes, and providers judge by their input alone; what is remembered has a bound.
+ */
+import type { ACL, Id } from "@vivarium/protocol";
+import type { AuthProvider } from "./auth-provider.ts";
+
+/** An ACL with more entries keeps its index for as long as it lives. */
+export const LONG_ACL_ENTRIES = 16;
+/** After so many answers all are forgotten. */
+const REMEMBERED = 1 << 16;
+const ALL_BITS = -1;
+
+/** Entries, or the ids of who asks, by how they are found. Keys are "scheme:id". */
+interface Index {
+  /** What is given to everybody. */
+  anyone: number;
+  readonly literal: Map<string, number>;
+  readonly others: ACL[];
+  /** What those others give to the ids that have asked lately. */
+  matched: Map<string, number> | undefined;
+}
+
+interface Asker {
+  readonly index: Index;
+  readonly answers: WeakMap<readonly ACL[], number>;
+}
+
+export class Grants {
+  readonly #providers: ReadonlyMap<string, AuthProvider>;
+  readonly #ofLongAcls = new WeakMap<readonly ACL[], Index>();
+  #askers = new WeakMap<readonly Id[], Asker>();
+  #answers = 0;
+
+  constructor(providers: ReadonlyMap<string, AuthProvider>) {
+    this.#providers = providers;
+  }
+
+  /** A sum of Perms bits. */
+  of(acl: readonly ACL[], ids: readonly Id[]): number {
+    const asker = this.#askers.get(ids) ?? this.#newAsker(ids);
+    const known = asker.answers.get(acl);
+    if (known !== undefined) return known;
+    const perms = this.#given(this.#ofLongAcls.get(acl) ?? this.#newIndex(acl), asker.index);
+    asker.answers.set(acl, perms);
+    if (++this.#answers % REMEMBERED === 0) this.#askers = new WeakMap();
+    return perms;
+  }
+
+  #given(acl: Index, asker: Index): number {
+    let perms = acl.anyone;
+    const [few, many] = acl.literal.size < asker.literal.size ? [acl, asker] : [asker, acl];
+    for (const [key, bits] of few.literal) perms |= bits & (many.literal.get(key) ?? 0);
+    for (const { id } of asker.others) perms |= id.scheme === "super" ? ALL_BITS : this.#matched(acl, id);
+    return perms;
+  }
+
+  #matched({ others, matched }: Index, id: Id): number {
+    const known = matched?.get(keyOf(id));
+    if (known !== undefined) return known;
+    const provider = this.#providers.get(id.scheme ?? "");
+    let perms = 0;
+    for (const { id: meant, perms: bits } of others) {
+      if (meant.scheme !== id.scheme || meant.id === null || id.id === null) continue;
+      if (provider?.matches(id.id, meant.id)) perms |= bits;
+    }
+    if (matched !== undefined && matched.size > others.length) matched.clear();
+    matched?.set(keyOf(id), perms);
+    return perms;
+  }
+
+  #newAsker(ids: readonly Id[]): Asker {
+    const asker = { index: this.#indexOf(ids.map((id) => ({ perms: ALL_BITS, id }))), answers: new WeakMap() };
+    this.#askers.set(ids, asker);
+    return asker;
+  }
+
+  #newIndex(acl: readonly ACL[]): Index {
+    const index = this.#indexOf(acl);
+    if (acl.length > LONG_ACL_ENTRIES) {
+      index.matched = new Map();
+      this.#ofLongAcls.set(acl, index);
+    }
+    return index;
+  }
+
+  #indexOf(entries: readonly ACL[]): Index {
+    const index: Index = { anyone: 0, literal: new Map(), others: [], matched: undefined };
+    for (const entry of entries) {
+      const { id, perms } = entry;
+      if (isAnyone(id)) {
+        index.anyone |= perms;
+      } else if (id.id !== null && this.#providers.get(id.scheme ?? "")?.isLiteral) {
+        const key = keyOf(id);
+        index.literal.set(key, perms | (index.literal.get(key) ?? 0));
+      } else {
+        index.others.push(entry);
+      }
+    }
+    return index;
+  }
+}
+
+export function isAnyone(id: Id): boolean {
+  return id.scheme === "world" && id.id === "anyone";
+}
+
+function keyOf({ scheme, id }: Id): string {
+  return `${scheme}:${id}`;
+}

@@ -1,0 +1,69 @@
+/**
+ * How much work a read would be now, without doing it. The unit is a byte of data that is copied into an answer; what is
+ * done for each of many names, entries or paths counts for as many bytes as could be copied meanwhile, roughly.
+ */
+import { ProtocolError, type Reader } from "@vivarium/jute";
+import { MultiHeader, OpCode } from "@vivarium/protocol";
+import { bytesOfAcl, bytesOfIds } from "./auth/auth-registry.ts";
+import type { DataTree } from "./data-tree.ts";
+import { NONE } from "./node-store.ts";
+import type { Caller } from "./reads.ts";
+
+const CHILD_WEIGHT = 64;
+/** A byte that is part of a text or a record, and is decoded or encoded. */
+export const PARSED_BYTE_WEIGHT = 8;
+
+export interface ReadToWeigh {
+  readonly type: number;
+  readonly caller: Caller;
+  /** Stands at the request's record, and is left there. */
+  readonly reader: Reader;
+  /** What each node that it asks for may have grown by when it is answered. */
+  readonly growthBytes: number;
+}
+
+export function readWeight(tree: DataTree, read: ReadToWeigh): number {
+  const { reader } = read;
+  const at = reader.offset;
+  let weight = reader.remaining * PARSED_BYTE_WEIGHT;
+  try {
+    if (read.type !== OpCode.multiRead) return weight + weightOfAnswer(tree, read.type, read);
+    for (let part = MultiHeader.read(reader); !part.done; part = MultiHeader.read(reader)) {
+      if (part.type !== OpCode.getData && part.type !== OpCode.getChildren) break;
+      weight += weightOfAnswer(tree, part.type, read);
+      reader.bool();
+    }
+    return weight;
+  } catch (error) {
+    // Whoever answers it gets as far, and says so.
+    if (error instanceof ProtocolError) return weight;
+    throw error;
+  } finally {
+    reader.offset = at;
+  }
+}
+
+function weightOfAnswer(tree: DataTree, type: number, { caller, reader, growthBytes }: ReadToWeigh): number {
+  switch (type) {
+    case OpCode.getData:
+    case OpCode.getChildren:
+    case OpCode.getChildren2:
+    case OpCode.getACL:
+      return growthBytes + weightOfNode(tree, type, reader);
+    case OpCode.getEphemerals:
+      return (growthBytes + tree.owned.ephemeralPathBytes(caller.sessionId)) * PARSED_BYTE_WEIGHT;
+    case OpCode.whoAmI:
+      return bytesOfIds(caller.authInfo) * PARSED_BYTE_WEIGHT;
+    default:
+      return 0;
+  }
+}
+
+function weightOfNode({ nodes, acls }: DataTree, type: number, reader: Reader): number {
+  const pathAt = reader.skip(Math.max(0, reader.size()));
+  const node = nodes.find(reader.bytes, pathAt, reader.offset);
+  if (node === NONE) return 0;
+  if (type === OpCode.getData) return nodes.dataLength(node);
+  if (type === OpCode.getACL) return bytesOfAcl(acls.get(nodes.aclId(node))) * PARSED_BYTE_WEIGHT;
+  return nodes.numChildren(node) * CHILD_WEIGHT + nodes.childNameBytes(node);
+}

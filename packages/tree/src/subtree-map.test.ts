@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SubtreeMap } from "./subtree-map.ts";
+import { hashOfText } from "./text-hash.ts";
+import { WatchIndex, WatchMode } from "./watch-index.ts";
+
+test("a node is in the subtrees of itself and its ancestors, the smallest first", () => {
+  const map = new SubtreeMap<true>(7);
+  for (const top of ["", "/", "/a", "/a/", "/ab", "/a/b", "/a/b/c", "/gone"]) map.set(top, true);
+  map.delete("/gone");
+  const cases = { "/": ["/"], "/a/b": ["/a/b", "/a", "/"], "/abc": ["/"], "/ab/c": ["/ab", "/"], "/gone/x": ["/"] };
+  for (const [path, tops] of Object.entries(cases))
+    assert.deepEqual(
+      map.candidates(path).map(({ top }) => top),
+      tops,
+    );
+});
+
+test("two paths with one hash are watched apart", () => {
+  const [one, other] = collision();
+  const index = new WatchIndex(0);
+  const [first, second] = [
+    { id: 1, process() {} },
+    { id: 2, process() {} },
+  ];
+  index.add(one, first, WatchMode.RECURSIVE);
+  index.add(other, second, WatchMode.RECURSIVE);
+  assert.deepEqual([index.take(`${one}/x`), index.take(`${other}/x`)], [[first], [second]]);
+  index.remove(one, first, WatchMode.ANY);
+  assert.deepEqual([index.take(`${one}/x`), index.take(`${other}/x`)], [[], [second]]);
+});
+
+/** The birthday paradox finds one within some 100,000. */
+function collision(): [string, string] {
+  const seen = new Map<number, string>();
+  for (let i = 0; ; i++) {
+    const path = `/${1e9 + i * 997}`;
+    const other = seen.get(hashOfText(0, path));
+    if (other !== undefined) return [path, other];
+    seen.set(hashOfText(0, path), path);
+  }
+}
