@@ -111,6 +111,12 @@ export const requestSettings = {
     default: "1000",
     doc: "Requests that may be in work at a time; above it the server stops reading from its connections.",
   }),
+  globalOutstandingBytes: built("globalOutstandingBytes", {
+    form: "property",
+    kind: integer({ min: 1, unit: "bytes" }),
+    default: "16777216",
+    doc: "While large writes (above 16 KiB) of so many bytes are under way from this server, the next ones wait their turn. Vivarium's own.",
+  }),
   largeRequestThresholdBytes: built("largeRequestThreshold", {
     form: "property",
     kind: integer({ min: -1, unit: "bytes" }),
@@ -129,11 +135,29 @@ export const requestSettings = {
     default: "33554432",
     doc: "A multiRead whose answer has grown beyond this, and that asks for more, is refused with MARSHALLINGERROR.",
   }),
+  getChildrenMaxBytes: built("getChildrenMaxBytes", {
+    form: "property",
+    kind: integer({ min: 0, unit: "bytes" }),
+    default: "134217728",
+    doc: "A list of children that would be larger is refused with MARSHALLINGERROR. Vivarium's own.",
+  }),
   memoryLimit: built("memoryLimit", {
     form: "property",
     kind: bytesOrShare,
     default: "90%",
     doc: "While the server holds more memory than this, writes that make the tree grow are refused with QUOTAEXCEEDED. A share is one of the machine's memory, or of the control group's (cgroup) where that is less. 0: no limit. Vivarium's own.",
+  }),
+  watchMemoryLimit: built("watchMemoryLimit", {
+    form: "property",
+    kind: bytesOrShare,
+    default: "40%",
+    doc: "While watches take more than this, about 200 bytes each, the connection that has most is closed. A share is one of Node's heap (`--max-old-space-size`). 0: no limit. Vivarium's own.",
+  }),
+  treeHeapLimit: built("treeHeapLimit", {
+    form: "property",
+    kind: bytesOrShare,
+    default: "25%",
+    doc: "While distinct ACLs, quotas and the lists of containers and TTL nodes take more than this, new ones are refused with QUOTAEXCEEDED. A share is one of Node's heap. 0: no limit. Vivarium's own.",
   }),
   requestThrottleMaxRequests: built("request_throttle_max_requests", {
     form: "property",

@@ -254,7 +254,7 @@ export class LeaderTerm implements Term {
     this.#expiry.start();
     this.#housekeeping = new Housekeeping(server);
     this.#housekeeping.start();
-    server.closeOrphanedSessions();
+    server.sessionEnds.closeOrphaned();
     this.#peer.serve(this.name, server, epoch);
   }
 

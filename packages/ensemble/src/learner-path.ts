@@ -80,7 +80,8 @@ export class LearnerPath implements WritePath {
     const result = this.#server.tree.apply(txn);
     const waiting = this.#take(header);
     this.#server.applied(txn, waiting?.connection ?? null);
-    if (waiting === undefined || isPassedOver(waiting)) return;
+    if (waiting === undefined) return;
+    closeIfPassedOver(waiting);
     const isLocal = waiting.connection?.session?.isLocal === true;
     replyToWrite(this.#server, waiting, { zxid: header.zxid, result: isLocal ? toLocalSession(result) : result });
   }
@@ -109,8 +110,7 @@ function toLocalSession(result: TxnResult): TxnResult {
  * A leader decides a session's requests in their order. If it has left one out, that will never be answered, and its
  * client has to learn so: the connection ends.
  */
-function isPassedOver({ connection, request }: Waiting): boolean {
-  if (connection?.state !== "open" || request === null || connection.intake.pending.peek() === request) return false;
+function closeIfPassedOver({ connection, request }: Waiting): void {
+  if (connection?.state !== "open" || request === null || connection.intake.pending.peek() === request) return;
   connection.close("the leader has left out one of its requests");
-  return true;
 }

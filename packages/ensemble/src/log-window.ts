@@ -3,9 +3,8 @@ import { isFault } from "@vivarium/foundation";
 import type { Zxid } from "@vivarium/protocol";
 import type { Database } from "@vivarium/server";
 import type { Storage } from "@vivarium/storage";
-import { CommittedLog, type LogEntry } from "@vivarium/zab";
+import { CommittedLog, type LogEntry, MAX_CATCH_UP_BYTES } from "@vivarium/zab";
 
-const RECALL_BYTES = 64 << 20;
 const MIN_WINDOW_BYTES = 1 << 20;
 
 /**
@@ -41,8 +40,8 @@ export function readLogForLearner(
   { tree, storage }: Database,
   { from, through, snapshotSizeFactor }: { from: Zxid; through: Zxid; snapshotSizeFactor: number },
 ): Promise<LogEntry[] | null> {
-  const limitBytes = Math.max(MIN_WINDOW_BYTES, tree.nodes.approximateDataSize * snapshotSizeFactor);
-  return readLogWindow(storage, { from, through, limitBytes });
+  const worthBytes = Math.max(MIN_WINDOW_BYTES, tree.nodes.approximateDataSize * snapshotSizeFactor);
+  return readLogWindow(storage, { from, through, limitBytes: Math.min(worthBytes, MAX_CATCH_UP_BYTES) });
 }
 
 /** The end of the log on disk, as the committed log in memory would hold it had this server not been restarted. */
@@ -53,7 +52,8 @@ export async function recallCommitted(
   const nothing = new CommittedLog(last, limit, keptBytes);
   if (last <= 0) return nothing;
   const from = Math.max(0, last - limit);
-  const [first, ...more] = (await readLogWindow(storage, { from, through: last, limitBytes: RECALL_BYTES })) ?? [];
+  const [first, ...more] =
+    (await readLogWindow(storage, { from, through: last, limitBytes: MAX_CATCH_UP_BYTES })) ?? [];
   if (first === undefined) return nothing;
   // The entry at `from` itself is where the log begins; any other first one is part of it.
   const log = new CommittedLog(first.zxid === from ? from : first.zxid - 1, limit, keptBytes);

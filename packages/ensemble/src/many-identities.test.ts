@@ -24,3 +24,17 @@ for (const [how, { allowed, name }] of Object.entries(cases)) {
     assert.equal(await other.outcome(create("/other")), "OK");
   });
 }
+
+test("writes that their identities make heavy are forwarded a few at a time, and all are answered", async () => {
+  const ensemble = await Ensemble.start({ servers: 3, settings: { globalOutstandingBytes: 100_000 } });
+  const [follower] = ensemble.followers;
+  assert.ok(follower);
+  const client = await ensemble.client(follower);
+  await client.call(auth("digest", `${"u".repeat(20_000)}:x`));
+  const { server } = follower.peer;
+  const underWay: number[] = [];
+  server.tree.watches.addPersistent("/", { id: 0, process: () => underWay.push(server.dispatcher.outstanding) }, 1);
+  const xids = Array.from({ length: 20 }, (_, i) => client.send(create(`/n${i}`)));
+  await ensemble.until("all are answered", () => xids.every((xid) => client.replyTo(xid)?.err === 0));
+  assert.equal(Math.max(...underWay), 2);
+});

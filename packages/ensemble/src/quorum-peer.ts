@@ -8,22 +8,13 @@
  * A change of role is a barrier: clients are let go, the log is drained, and what is on disk but not in the tree is
  * replayed, before the next vote. So every vote speaks for what is on disk.
  */
-import { buildAuth } from "@vivarium/access";
+import { buildAuth, NO_AUDIT, openAudit } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
 import { broken, isFault } from "@vivarium/foundation";
 import { ServerState } from "@vivarium/protocol";
 import { type Logger, LogThrottle } from "@vivarium/runtime";
 import type { Address, RunningServer, ServerFacts, ServerPorts, ZooKeeperServer } from "@vivarium/server";
-import {
-  ClientPort,
-  Database,
-  NO_AUDIT,
-  Outcome,
-  openAudit,
-  ServerStats,
-  supervised,
-  supervisedPorts,
-} from "@vivarium/server";
+import { ClientPort, Database, Outcome, ServerStats, supervised, supervisedPorts } from "@vivarium/server";
 import { listenPersistently } from "@vivarium/wire";
 import { CommittedLog, type LogEntry, type Membership, type Vote } from "@vivarium/zab";
 import { checkAgainstData } from "./configured-membership.ts";

@@ -2,12 +2,11 @@
  * Makes what a member serves its clients with: a server for each term, and one for reads alone while there is no quorum.
  * What outlives terms is kept here: the ids that were given to sessions, and the sessions that no other server knows.
  */
-import type { ServerAuth } from "@vivarium/access";
+import type { AuditTrail, ServerAuth } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
 import { firstSessionId, makeZxid } from "@vivarium/protocol";
 import type { Logger } from "@vivarium/runtime";
 import {
-  type AuditTrail,
   type ClientListener,
   type Database,
   ReadOnlyPath,

@@ -24,3 +24,8 @@ export function zxidCounter(zxid: Zxid): number {
 export function zxidHex(zxid: Zxid): string {
   return zxid < 0 ? BigInt.asUintN(64, BigInt(zxid)).toString(16) : zxid.toString(16);
 }
+
+/** A session's id, likewise. */
+export function sessionHex(id: bigint): string {
+  return BigInt.asUintN(64, id).toString(16);
+}

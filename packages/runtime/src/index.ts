@@ -1,4 +1,6 @@
 /** The ports to the outside world: Clock, Random, Network, Disk, each as an interface with its forms. */
+
+export { account } from "./account.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
 export { DirectoryLockedError, type Disk, type DiskFile, type DiskLock, type FileInfo, OpenMode } from "./disk.ts";
 export { maxOpenFiles } from "./file-descriptors.ts";

@@ -5,6 +5,8 @@ import { totalmem } from "node:os";
 export interface MemoryGauge {
   /** What it may hold in bytes: the memory of the machine, or less where its control group (cgroup) says so. It may change. */
   readonly totalBytes: number;
+  /** What its objects may take: V8 ends the process beyond that (`--max-old-space-size`). */
+  readonly heapBytes: number;
   /** What it holds, in bytes. */
   residentBytes(): number;
   /** What is left of its address space, in bytes: infinite unless limited (`ulimit -v`). */
@@ -14,6 +16,7 @@ export interface MemoryGauge {
 /** For servers that share a process, as in a simulation: none of them ever has too little. */
 export const boundlessMemory: MemoryGauge = {
   totalBytes: Number.POSITIVE_INFINITY,
+  heapBytes: Number.POSITIVE_INFINITY,
   residentBytes: () => 0,
   addressSpaceLeftBytes: () => Number.POSITIVE_INFINITY,
 };
@@ -37,6 +40,10 @@ export class NodeMemoryGauge implements MemoryGauge {
     // 0 where nothing is known of a limit, and an absurd number where there is none.
     this.#totalBytes = Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
     return this.#totalBytes;
+  }
+
+  get heapBytes(): number {
+    return Math.min(process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit, this.totalBytes);
   }
 
   residentBytes(): number {

@@ -1,8 +1,6 @@
 /** One ZooKeeper server: alone through `StandaloneServer`, and the parts of which `ensemble` makes a member. */
 
-export type { AuditTrail } from "./audit/audit-trail.ts";
-export { NO_AUDIT, openAudit } from "./audit/open-audit.ts";
-export { ClientConnection, sessionHex } from "./clients/client-connection.ts";
+export { ClientConnection } from "./clients/client-connection.ts";
 export type { ClientListener } from "./clients/client-listener.ts";
 export { type Address, ClientPort } from "./clients/client-port.ts";
 export type { PendingRequest } from "./clients/intake.ts";
@@ -20,7 +18,7 @@ export { watchForPauses } from "./pause-monitor.ts";
 export { LeaderPath } from "./requests/leader-path.ts";
 export { ReadOnlyPath } from "./requests/read-only-path.ts";
 export { replyToWrite } from "./requests/reply-to-write.ts";
-export { isWrite } from "./requests/request-dispatcher.ts";
+export { isWrite } from "./requests/routes.ts";
 export type { Read, TrafficHost, TrafficWatch } from "./requests/traffic-watch.ts";
 export type { OwnedWrite, WriteHost, WritePath } from "./requests/write-path.ts";
 export { type RunningServer, started } from "./running-server.ts";

@@ -8,6 +8,10 @@ const KIB = 1024;
 export interface RequestLimits {
   /** Unanswered requests of all connections above which those that have some are not read. 0: no limit. */
   globalOutstandingLimit: number;
+  /** Heavy writes under way, in bytes, from which on the next ones wait. */
+  globalOutstandingBytes: number;
+  /** The largest request. */
+  maxBufferBytes: number;
   /** Requests larger than this count as large, in bytes; -1: none do. */
   largeRequestThresholdBytes: number;
   /** Large requests on the way, in bytes altogether; one that would exceed this closes its connection. */
@@ -23,6 +27,8 @@ export interface RequestLimits {
 export function requestLimits(config: ServerConfig): RequestLimits {
   return {
     globalOutstandingLimit: config.globalOutstandingLimit,
+    globalOutstandingBytes: config.globalOutstandingBytes,
+    maxBufferBytes: config.maxBufferBytes,
     largeRequestThresholdBytes: config.largeRequestThresholdBytes,
     largeRequestMaxBytes: config.largeRequestMaxBytes,
     requestThrottleMaxRequests: config.requestThrottleMaxRequests,

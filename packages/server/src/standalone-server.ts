@@ -3,11 +3,10 @@
  * back. Nothing is acknowledged after the log has failed: the server stops, and its `stopped` promise says why.
  */
 
-import { buildAuth, type ServerAuth } from "@vivarium/access";
+import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
 import { firstSessionId, type Zxid } from "@vivarium/protocol";
 import type { Logger } from "@vivarium/runtime";
-import { NO_AUDIT, openAudit } from "./audit/open-audit.ts";
 import { type Address, ClientPort } from "./clients/client-port.ts";
 import { crc32, Database } from "./database.ts";
 import { ServerStats } from "./figures/server-stats.ts";
@@ -118,7 +117,7 @@ export class StandaloneServer implements RunningServer {
   /** Clients are served on the tree that there is now. */
   async #serve(database: Database, auth: ServerAuth): Promise<void> {
     const server = this.#beginService(database, auth);
-    server.closeOrphanedSessions();
+    server.sessionEnds.closeOrphaned();
     await database.storage.drained();
     this.#expiry = new SessionExpiry(server);
     this.#expiry.start();

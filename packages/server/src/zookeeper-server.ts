@@ -8,7 +8,7 @@
  *
  * It knows no files, no peers and no processes.
  */
-import type { ServerAuth, SessionPasswords } from "@vivarium/access";
+import type { AuditTrail, ServerAuth, SessionPasswords } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
 import { broken } from "@vivarium/foundation";
 import { encode, int, Reader } from "@vivarium/jute";
@@ -16,21 +16,23 @@ import { type Id, OpCode, PathRequest, Perms, type Txn, type Zxid } from "@vivar
 import type { Clock, MemoryGauge, Random } from "@vivarium/runtime";
 import { type Logger, LogThrottle } from "@vivarium/runtime";
 import { type AuthRegistry, type DataTree, NONE, OPEN_ACL_ID, Reads, type WatchEvent } from "@vivarium/tree";
-import type { AuditTrail } from "./audit/audit-trail.ts";
-import { type ClientConnection, sessionHex } from "./clients/client-connection.ts";
+import type { ClientConnection } from "./clients/client-connection.ts";
 import type { ClientListener, ClientService } from "./clients/client-listener.ts";
 import { type ConnectionKind, ConnectionThrottle } from "./clients/connection-throttle.ts";
 import type { PendingRequest } from "./clients/intake.ts";
-import { LooseEnds } from "./clients/loose-ends.ts";
 import { Reason } from "./clients/reading.ts";
+import { WatchLimit } from "./clients/watch-limit.ts";
 import type { ServerStats } from "./figures/server-stats.ts";
 import { Identification } from "./requests/identification.ts";
-import { isWrite, RequestDispatcher } from "./requests/request-dispatcher.ts";
+import { limitInBytes } from "./requests/memory-limit.ts";
+import { RequestDispatcher } from "./requests/request-dispatcher.ts";
+import { isWrite } from "./requests/routes.ts";
 import type { TrafficWatch } from "./requests/traffic-watch.ts";
 import type { WriteHost, WritePath } from "./requests/write-path.ts";
 import { requestLimits, throttleOptions } from "./server-limits.ts";
 import { LocalSessionPath } from "./sessions/local-session-path.ts";
 import type { Session } from "./sessions/session.ts";
+import { SessionEnds } from "./sessions/session-ends.ts";
 import { SessionEstablisher } from "./sessions/session-establisher.ts";
 import { OWN_CLIENTS } from "./sessions/session-tracker.ts";
 import type { Sessions } from "./sessions/sessions.ts";
@@ -58,10 +60,6 @@ export interface ZooKeeperServerOptions {
   establishedZxid?: Zxid;
 }
 
-/** Sessions closed in one turn at most when many expire together, and between looks at the clock. */
-const EXPIRE_LIMIT = 192;
-const EXPIRE_SLICE = 16;
-
 export class ZooKeeperServer implements ClientService, WriteHost {
   readonly config: ServerConfig;
   readonly tree: DataTree;
@@ -74,6 +72,9 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   readonly audit: AuditTrail | null;
   readonly listener: ClientListener;
   readonly sessions: Sessions;
+  readonly sessionEnds: SessionEnds = new SessionEnds(this, (id) =>
+    this.#submitOwn(id, OpCode.closeSession, new Uint8Array(0)),
+  );
   readonly dispatcher: RequestDispatcher;
   readonly connectionThrottle: ConnectionThrottle;
   readonly startedMs: number;
@@ -81,7 +82,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   readonly #identification: Identification;
   readonly #establisher: SessionEstablisher;
   readonly #bySession = new Map<bigint, ClientConnection>();
-  readonly #looseEnds: LooseEnds;
+  readonly #watchLimit: WatchLimit;
   #path: WritePath = NO_PATH;
 
   constructor(options: ZooKeeperServerOptions) {
@@ -97,7 +98,8 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.audit = options.audit;
     tree.watches.onWatched = (type, watchers) => this.stats.watched(type, watchers);
     this.listener = listener;
-    this.#looseEnds = new LooseEnds({ clock, budget: listener.budget });
+    const limitBytes = limitInBytes(config.watchMemoryLimit, options.memory.heapBytes);
+    this.#watchLimit = new WatchLimit({ watches: tree.watches, limitBytes, listener, clock, log: this.log });
     this.startedMs = clock.monotonicMs();
     this.#establishedZxid = options.establishedZxid ?? 0;
     this.sessions = options.sessions;
@@ -133,44 +135,9 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   // Sessions
 
-  /** Ephemerals whose session does not exist have no one to delete them: their session ends now. */
-  closeOrphanedSessions(): void {
-    for (const owner of [...this.tree.owned.sessions()]) {
-      if (this.tree.sessions.has(owner)) continue;
-      this.logger.warn("deleting the ephemerals of a session that is not on disk", { session: sessionHex(owner) });
-      this.closeSession(owner);
-    }
-  }
-
-  /** Expires what is due, as far as one turn has time; returns whether there is more. */
-  expireSessions(): boolean {
-    const { budget } = this.listener;
-    const nowMs = this.clock.monotonicMs();
-    budget.beginShare(nowMs);
-    let expired = 0;
-    let isMore = true;
-    while (isMore && expired < EXPIRE_LIMIT && !(expired > 0 && budget.isOver())) {
-      const due = this.sessions.expire(nowMs, EXPIRE_SLICE);
-      for (const session of due) this.#expire(session);
-      expired += due.length;
-      isMore = due.length === EXPIRE_SLICE;
-    }
-    this.listener.flush();
-    return isMore;
-  }
-
-  #expire({ id, timeoutMs, isLocal }: Session): void {
-    this.stats.sessionsExpired++;
-    this.logger.info(isLocal ? "local session expired" : "session expired", {
-      session: `0x${sessionHex(id)}`,
-      timeoutMs,
-    });
-    this.closeSession(id);
-  }
-
   /** Proposes the end of a session on the server's own account. */
   closeSession(sessionId: bigint): void {
-    this.#submitOwn(sessionId, OpCode.closeSession, new Uint8Array(0));
+    this.sessionEnds.close(sessionId);
   }
 
   /** Deletes an empty container or a TTL node whose time is over, unless that has changed meanwhile. */
@@ -216,8 +183,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   closing(connection: ClientConnection): void {
     this.dispatcher.closing(connection);
     this.#identification.forget(connection);
-    const watchesLeft = this.tree.watches.removeWatcher(connection);
-    if (watchesLeft !== undefined) this.#looseEnds.push(watchesLeft);
+    this.#watchLimit.forget(connection);
     const { session } = connection;
     if (session !== null && this.#bySession.get(session.id) === connection) this.#bySession.delete(session.id);
   }
@@ -233,6 +199,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     } else if (body.type === OpCode.closeSession) {
       this.audit?.sessionEnded(header.clientId, body.paths2Delete);
       this.sessionEnded(header.clientId, connection);
+      this.sessionEnds.ended(header.clientId);
     }
   }
 
@@ -297,8 +264,10 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   #makeDispatcher(traffic: TrafficWatch | undefined): RequestDispatcher {
     const { tree, auth } = this;
-    const reads = new Reads({ tree, auth, multiReadMaxBytes: this.config.multiReadMaxBytes });
+    const { multiReadMaxBytes, getChildrenMaxBytes } = this.config;
+    const reads = new Reads({ tree, auth, multiReadMaxBytes, getChildrenMaxBytes });
     return new RequestDispatcher({
+      tree,
       limits: requestLimits(this.config),
       stats: this.stats,
       identification: this.#identification,
@@ -329,6 +298,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
         this.#count(connection, request, zxid);
         // The end of a session that only this server knew.
         if (request.type === OpCode.closeSession) this.sessionEnded(connection.sessionId);
+        this.#watchLimit.enforce(connection);
       },
     });
   }

@@ -1,8 +1,8 @@
 /** Which requests get a span, and what it says: those that their clients trace, and a share of the others. The room `admin` sends them. */
 import type { Reader } from "@vivarium/jute";
-import { OpCode, opName } from "@vivarium/protocol";
+import { OpCode, opName, sessionHex } from "@vivarium/protocol";
 import type { Clock, Random } from "@vivarium/runtime";
-import { type ClientConnection, type PendingRequest, sessionHex } from "@vivarium/server";
+import type { ClientConnection, PendingRequest } from "@vivarium/server";
 import { type Onlooker, type Outcome, pathsOf, shortened } from "./onlooker.ts";
 
 /** A request that is answered just now. */

@@ -4,9 +4,9 @@
  * some thousand requests however many there are. The gaps are drawn by lot, for clients ask in rhythms.
  */
 import type { Reader } from "@vivarium/jute";
-import { OpCode } from "@vivarium/protocol";
+import { OpCode, sessionHex } from "@vivarium/protocol";
 import type { Random } from "@vivarium/runtime";
-import { type ClientConnection, isWrite, type PendingRequest, sessionHex } from "@vivarium/server";
+import { type ClientConnection, isWrite, type PendingRequest } from "@vivarium/server";
 import { identityOf, nameOf, type Onlooker, type Outcome, pathsOf, shortened } from "./onlooker.ts";
 
 /** Estimates for the whole time of the sample. Each part of a multi counts. */

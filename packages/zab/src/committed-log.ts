@@ -18,6 +18,9 @@ export interface LogEntry {
 /** Apache's `zookeeper.commitLogCount`. */
 export const COMMIT_LOG_COUNT = 500;
 
+/** No more is kept for the sake of that count: a learner gets it at one go, and one who is sent too much is cut off. */
+export const MAX_CATCH_UP_BYTES = 64 << 20;
+
 /** What an entry takes beside its bytes. */
 const ENTRY_BYTES = 64;
 
@@ -74,7 +77,7 @@ export class CommittedLog {
     if (checked && !isSuccessor(zxid, this.last)) this.reset(zxid - 1);
     this.#entries.push({ zxid, entry });
     this.#bytes += entry.length + ENTRY_BYTES;
-    while (this.length > this.#limit && this.#bytes > this.#keptBytes) {
+    while ((this.length > this.#limit || this.#bytes > MAX_CATCH_UP_BYTES) && this.#bytes > this.#keptBytes) {
       const oldest = this.#entries[this.#first] as LogEntry;
       if (oldest.zxid > this.keepAfter) break;
       this.#before = oldest.zxid;

@@ -5,9 +5,8 @@
  *   request ─► readAudited ─► (its transaction is applied) ─► eventsOf ─► audit file, or the server's own log
  */
 import type { Reader } from "@vivarium/jute";
-import type { Id } from "@vivarium/protocol";
+import { type Id, sessionHex } from "@vivarium/protocol";
 import type { AuthRegistry, TxnResult } from "@vivarium/tree";
-import { type ClientConnection, sessionHex } from "../clients/client-connection.ts";
 import type { AuditEvent } from "./audit-event.ts";
 import { type AuditedRequest, eventsOf, readAudited } from "./audited-write.ts";
 
@@ -16,6 +15,13 @@ export interface AuditTrailOptions {
   /** As whom the server runs. */
   readonly serverUser: string;
   readonly record: (event: AuditEvent) => void;
+}
+
+/** A server's end of the connection that a request has come by. */
+interface AuditedClient {
+  readonly sessionId: bigint;
+  readonly authInfo: readonly Id[];
+  readonly socket: { readonly remoteAddress: string };
 }
 
 /** Longer names stand in a client's first line only: anybody can make them up, and would flood the log with them. */
@@ -31,7 +37,7 @@ export class AuditTrail {
   }
 
   /** `reader` stands at the request's record, and is left there. Null: this is not audited. */
-  asked(connection: ClientConnection, type: number, reader: Reader): AuditedRequest | null {
+  asked(connection: AuditedClient, type: number, reader: Reader): AuditedRequest | null {
     const write = readAudited(type, reader);
     if (write === undefined) return null;
     const session = `0x${sessionHex(connection.sessionId)}`;

@@ -1,16 +1,14 @@
 /** The audit log that a server's settings ask for, from its start to its end. */
 import { ConfigError, type ServerConfig } from "@vivarium/config";
-import type { Logger } from "@vivarium/runtime";
+import { account, type Clock, type Disk, type Logger } from "@vivarium/runtime";
 import type { AuthRegistry } from "@vivarium/tree";
-import type { ServerPorts } from "../server-ports.ts";
-import { userName } from "../words/environment.ts";
 import { type AuditEvent, apacheFormat, fieldsOf, jsonFormat } from "./audit-event.ts";
 import { AuditTrail } from "./audit-trail.ts";
 import { RotatingFile } from "./rotating-file.ts";
 
 export interface OpenAuditOptions {
   readonly config: ServerConfig;
-  readonly ports: ServerPorts;
+  readonly ports: { readonly clock: Clock; readonly disk: Disk };
   readonly logger: Logger;
   readonly auth: AuthRegistry;
 }
@@ -36,7 +34,11 @@ export async function openAudit(options: OpenAuditOptions): Promise<Audit> {
     if (file === null) logger.info("audit", Object.fromEntries(fieldsOf(event)));
     else file.write(format(event, ports.clock.wallMs()));
   };
-  const trail = new AuditTrail({ auth, serverUser: config.clientLogin?.kerberos?.principal ?? userName(), record });
+  const trail = new AuditTrail({
+    auth,
+    serverUser: config.clientLogin?.kerberos?.principal ?? account().username,
+    record,
+  });
   trail.serverStarted();
   return {
     trail,

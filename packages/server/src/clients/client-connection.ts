@@ -8,7 +8,7 @@
  * transaction.
  */
 import { Writer } from "@vivarium/jute";
-import { formatHostAndPort, type Id, KeeperState, SpecialXid, WatcherEvent } from "@vivarium/protocol";
+import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/protocol";
 import type { Connection } from "@vivarium/runtime";
 import { type Caller, ipId, type WatchEvent, type Watcher } from "@vivarium/tree";
 import { ConnectionFigures } from "../figures/connection-figures.ts";
@@ -40,6 +40,8 @@ export class ClientConnection implements Watcher, Caller, Expiring {
   dueMs = 0;
   /** Identities proven so far, the peer's address first. */
   authInfo: readonly Id[];
+  /** What those beyond the address take on their way to a leader. */
+  provenBytes = 0;
   session: Session | null = null;
   /**
    * "new" until its first bytes; then "answering" a four-letter word, or "establishing" until the answer to its
@@ -123,10 +125,6 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     const session = this.session === null ? "no session" : `session 0x${sessionHex(this.session.id)}`;
     return `${this.peer} (${session})`;
   }
-}
-
-export function sessionHex(id: bigint): string {
-  return BigInt.asUintN(64, id).toString(16);
 }
 
 function notification(event: WatchEvent): Uint8Array {

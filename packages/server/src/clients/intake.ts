@@ -2,10 +2,12 @@
  * What one client has sent: the bytes that are not yet cut into requests, and the requests that are not yet answered, in
  * their order. Whoever takes from here also decides, by `reading`, whether more may come.
  */
+
+import type { AuditedRequest } from "@vivarium/access";
 import { Fifo } from "@vivarium/foundation";
 import { FrameBuffer, SpareMemory } from "@vivarium/jute";
+import { ErrorCode } from "@vivarium/protocol";
 import { type Connection, freeMemory } from "@vivarium/runtime";
-import type { AuditedRequest } from "../audit/audited-write.ts";
 import { Reading } from "./reading.ts";
 
 /** A request that has arrived and is not yet answered. */
@@ -17,6 +19,8 @@ export interface PendingRequest {
   frame: RequestFrame | null;
   /** Bytes of the whole request. */
   size: number;
+  /** What it counts for among the heavy writes; 0 for nearly all. */
+  heavyBytes: number;
   /** The error to answer without doing anything: the throttles have refused it. OK for nearly all. */
   refusal: number;
   /** A sync whose answer from the leader is still to come. */
@@ -25,6 +29,21 @@ export interface PendingRequest {
   isHeld: boolean;
   /** What the audit log is to say of a write; null for nearly all. */
   audited: AuditedRequest | null;
+}
+
+export function newRequest(): PendingRequest {
+  return {
+    xid: 0,
+    type: 0,
+    receivedMs: 0,
+    frame: null,
+    size: 0,
+    heavyBytes: 0,
+    refusal: ErrorCode.OK,
+    isSyncing: false,
+    isHeld: false,
+    audited: null,
+  };
 }
 
 /** Where a request's record lies. */
@@ -44,6 +63,11 @@ export class Intake {
   /** Of the pending requests: syncs that are not answered, and writes that wait for them. */
   syncs = 0;
   heldWrites = 0;
+  /** Since nothing was last pending: the largest write, and the weight of what has waited. @see Backlog */
+  largestWriteBytes = 0;
+  #backlog = 0;
+  /** Its next request is not taken up before nothing is pending. */
+  awaitsBacklog = false;
   /** Requests with an xid above 0 that are not yet answered. */
   outstanding = 0;
   /** When the last bytes came, by the monotonic clock: what is read of them later has waited since then. */
@@ -56,6 +80,22 @@ export class Intake {
     this.reading = new Reading(socket);
     this.frames = new FrameBuffer(maxFrameBytes, undefined, frameMemory);
     this.arrivedMs = nowMs;
+  }
+
+  /** False: it would be more than the limit, and stays as it is. */
+  addBacklog(weight: number, limit: number): boolean {
+    if (this.#backlog + weight > limit) return false;
+    this.#backlog += weight;
+    return true;
+  }
+
+  /** Nothing is pending. Returns whether its next request has waited for that. */
+  clearBacklog(): boolean {
+    const { awaitsBacklog } = this;
+    this.awaitsBacklog = false;
+    this.largestWriteBytes = 0;
+    this.#backlog = 0;
+    return awaitsBacklog;
   }
 
   /** The client will send no more. */

@@ -22,10 +22,17 @@ export class LooseEnds {
     if (this.#pieces.length === 1) this.#clock.defer(() => this.#goOn());
   }
 
+  /** Does some of the work now; false if there is none. */
+  step(): boolean {
+    const piece = this.#pieces.peek();
+    if (piece?.next().done) this.#pieces.shift();
+    return piece !== undefined;
+  }
+
   #goOn(): void {
     this.#budget.beginShare(this.#clock.monotonicMs());
     do {
-      if (this.#pieces.peek()?.next().done) this.#pieces.shift();
+      this.step();
       if (this.#pieces.length === 0) return;
     } while (!this.#budget.isOver());
     this.#clock.defer(() => this.#goOn());

@@ -1,6 +1,6 @@
 /** Figures of the process. With `metricsProvider.exportJvmInfo` the Prometheus page adds those of Node.js itself. */
 import { maxOpenFiles } from "@vivarium/runtime";
-import { memoryLimitBytes } from "../requests/memory-limit.ts";
+import { limitInBytes } from "../requests/memory-limit.ts";
 import { distribution, type FigureRow, gauge } from "./figure.ts";
 import { openFiles, residentBytes } from "./process-figures.ts";
 
@@ -17,7 +17,8 @@ export const processFigures: readonly FigureRow[] = [
     "bytes",
     "What it may occupy: with more, writes are refused (`memoryLimit`).",
     (context) => {
-      const limit = context.server === null ? Infinity : memoryLimitBytes(context.server.config, context.server.memory);
+      const { server } = context;
+      const limit = server === null ? Infinity : limitInBytes(server.config.memoryLimit, server.memory.totalBytes);
       return limit === Infinity ? undefined : limit;
     },
   ),

@@ -2,7 +2,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "@vivarium/jute";
-import { auth, create, createBody, getData, multi, raw, setData } from "@vivarium/probe";
+import {
+  addWatch,
+  auth,
+  create,
+  createBody,
+  exists,
+  getChildren,
+  getData,
+  multi,
+  raw,
+  remove,
+  setACL,
+  setData,
+  sync,
+  watchAll,
+} from "@vivarium/probe";
 import { CreateMode, ErrorCode, MultiHeader, OpCode, Perms } from "@vivarium/protocol";
 import { TestBed } from "../testing/test-bed.ts";
 
@@ -58,12 +73,23 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     await client.call(create("/n", { data: "x".repeat(1e6) }));
     assert.equal(await client.outcome(multiRead("/n", 50_000)), "MARSHALLINGERROR");
   },
-  async "reads of a gigabyte behind a write"(client, bed) {
-    await client.call(create("/n", { data: "x".repeat(1e6) }));
-    client.connection.pause();
-    for (const request of [create("/other"), ...times(900, () => getData("/n"))]) client.send(request);
+  async "a node that grows by another's hand while reads of it wait"(client, bed) {
+    const other = await bed.client();
+    await client.call(create("/n"));
+    other.send(setData("/n", "x".repeat(1e6)));
+    for (const request of [create("/other"), ...times(900, () => multiRead("/n", 40))]) client.send(request);
     await bed.settle();
-    assert.equal(bed.server.connectionOf(client.session.sessionId), undefined);
+    assert.ok(client.isClosed && client.replies.length < 5);
+  },
+  async "long paths of one length, watched"(client, bed) {
+    for (let i = 0; i < 2000; i++) client.send(exists(`/${"x".repeat(16_400)}${10_000 + i}`, true));
+    await bed.settle();
+    assert.equal(bed.server.tree.watches.size, 2000);
+  },
+  async "a large node that is checked 50,000 times"(client) {
+    await client.call(create("/n", { data: "x".repeat(1e6) }));
+    const checks = multi(...times(50_000, () => ({ type: OpCode.check, path: "/n", version: 0 })));
+    assert.equal(await client.outcome(checks), "OK");
   },
   async "requests without an xid behind a slow write"(client, bed) {
     bed.disk.syncDelayMs = 100;
@@ -108,5 +134,141 @@ test("a long name stands in the audit log once", async () => {
     lines.map(({ fields }) => String(fields["user"]).length),
     [100_009, 259, 259],
   );
+  await bed.stop();
+});
+
+for (const [what, read] of Object.entries({ getData: getData("/n"), multiRead: multiRead("/n", 2) })) {
+  test(`much more than 64 MiB by ${what} between two writes: little is held, and all comes, in its order`, async () => {
+    const bed = await TestBed.start();
+    const client = await bed.client();
+    client.connection.pause();
+    const requests = [create("/n", { data: "x".repeat(1e6) }), ...times(100, () => read), setData("/n", ""), read];
+    const xids = requests.map((request) => client.send(request));
+    await bed.settle();
+    assert.equal(bed.server.connectionOf(client.session.sessionId)?.outlet.isOverLimit, false);
+    client.connection.resume();
+    await bed.settle();
+    const large = (i: number) => i >= 1 && i <= 100;
+    assert.deepEqual(
+      client.replies.map(({ xid, body }) => [xid, body.length > 1e6]),
+      xids.map((xid, i) => [xid, large(i)]),
+    );
+    await bed.stop();
+  });
+}
+
+test("heavy writes wait their turn, also behind those of a client who has gone; light ones do not", async () => {
+  const bed = await TestBed.start({ globalOutstandingBytes: 100_000 });
+  const [gone, impatient, greedy, modest, light] = [
+    await bed.client(),
+    await bed.client(),
+    await bed.client(),
+    await bed.client(),
+    await bed.client(),
+  ];
+  const pending = (client: Client) => bed.server.connectionOf(client.session.sessionId)?.intake.pending.length;
+  const heavy = (name: string) => create(`/${name}`, { data: "x".repeat(100_000) });
+  await light.call(addWatch("/", 1));
+  bed.disk.syncDelayMs = 10;
+  gone.send(heavy("gone"));
+  impatient.send(heavy("impatient"));
+  for (const name of ["a", "b"]) greedy.send(heavy(name));
+  modest.send(heavy("modest"));
+  light.send(create("/light"));
+  await bed.settle();
+  for (const { session } of [gone, impatient]) bed.server.connectionOf(session.sessionId)?.abandon();
+  await bed.settle();
+  assert.deepEqual([greedy, modest, light].map(pending), [0, 0, 1]);
+  await bed.clock.run(200);
+  assert.deepEqual(
+    light.packets.flatMap((packet) => (packet.kind === "event" ? [packet.path] : [])),
+    ["/gone", "/light", "/a", "/modest", "/b"],
+  );
+  await bed.stop();
+});
+
+test("small writes in which auth stands for a megabyte are heavy, behind a sync too", async () => {
+  const bed = await TestBed.start({ globalOutstandingBytes: 4e6 });
+  const client = await bed.client();
+  await client.call(auth("digest", `${"u".repeat(130_000)}:x`));
+  const grown = setACL(
+    "/n",
+    times(8, (i) => entry("auth", "", Perms.ALL - i)),
+  );
+  bed.disk.syncDelayMs = 10;
+  for (const request of [create("/n"), sync("/"), ...times(20, () => grown)]) client.send(request);
+  await bed.settle();
+  assert.equal(bed.server.connectionOf(client.session.sessionId)?.intake.heldWrites, 3);
+  await bed.clock.run(500);
+  assert.equal(client.replies.filter(({ xid, err }) => xid > 0 && err === ErrorCode.OK).length, 22);
+  await bed.stop();
+});
+
+test("a write behind a sync is not made by whom its client becomes later", async () => {
+  const bed = await TestBed.start();
+  const client = await bed.client();
+  const requests = [create("/n"), sync("/"), setACL("/n", [entry("auth", "")]), auth("digest", "u:x")];
+  const xids = requests.map((request) => client.send(request));
+  await bed.settle();
+  assert.deepEqual(
+    xids.map((xid) => client.replyTo(xid)?.err),
+    [0, 0, ErrorCode.INVALIDACL, 0],
+  );
+  await bed.stop();
+});
+
+test("large sessions that expire together end one after the other, and a small one does not wait", async () => {
+  const bed = await TestBed.start({ globalOutstandingBytes: 20_000 });
+  const ended: number[] = [];
+  for (const length of [20_001, 20_002, 20_003, 4])
+    await (await bed.client()).call(create("/".padEnd(length, "n"), { mode: CreateMode.EPHEMERAL }));
+  bed.server.tree.watches.addPersistent("/", { id: 0, process: ({ path }) => ended.push(path.length) }, 1);
+  await bed.clock.run(60_000);
+  assert.deepEqual(ended, [20_001, 4, 20_002, 20_003]);
+  await bed.stop();
+});
+
+test("when watches take too much, who has most is closed, not who has set the last", async () => {
+  const bed = await TestBed.start({ watchMemoryLimit: 1e6 });
+  const [greedy, modest] = [await bed.client(), await bed.client()];
+  await greedy.call(watchAll(times(6000, (i) => `/greedy${i}`)));
+  assert.equal(greedy.isClosed, false);
+  await modest.call(watchAll(times(3000, (i) => `/modest${i}`)));
+  assert.deepEqual([greedy.isClosed, modest.isClosed, bed.server.tree.watches.size], [true, false, 3000]);
+  for (const request of [addWatch("/a", 0), addWatch("/a", 1), create("/modest1")]) await modest.call(request);
+  modest.connection.destroy();
+  await bed.settle();
+  assert.equal(bed.server.tree.watches.heapBytes, 0);
+  await bed.stop();
+});
+
+test("when ACLs fill the heap, only what would add to it is refused, after a restart too, until some go", async () => {
+  const bed = await TestBed.start({ treeHeapLimit: 100_000 });
+  const acl = (name: string) => [entry("world", "anyone"), entry("digest", `${name}:x`)];
+  const first = await bed.client();
+  await first.call(create("/known", { acl: acl("known") }));
+  await first.call(create("/large", { acl: acl("u".repeat(60_000)) }));
+  await bed.restart();
+  const client = await bed.client();
+  const container = { ...create("/container", { mode: CreateMode.CONTAINER }), type: OpCode.createContainer };
+  const needHeap = [
+    create("/new", { acl: acl("new") }),
+    setACL("/known", acl("other")),
+    container,
+    create("/zookeeper/quota/n"),
+  ];
+  for (const request of needHeap) assert.equal(await client.outcome(request), "QUOTAEXCEEDED");
+  for (const request of [create("/open"), create("/same", { acl: acl("known") }), remove("/large"), ...needHeap])
+    assert.equal(await client.outcome(request), "OK");
+  await bed.stop();
+});
+
+test("a list of children that is too large is refused", async () => {
+  const bed = await TestBed.start({ getChildrenMaxBytes: 11 });
+  const client = await bed.client();
+  for (const path of ["/n", "/n/a", "/n/bb", "/n/bb/below", "/n/c"]) await client.call(create(path));
+  assert.equal(await client.outcome(getChildren("/n")), "MARSHALLINGERROR");
+  await client.call(remove("/n/c"));
+  assert.equal(await client.outcome(getChildren("/n")), "OK");
   await bed.stop();
 });

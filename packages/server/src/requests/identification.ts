@@ -81,9 +81,9 @@ export class Identification {
     if (!certificate) return true;
     const { sslAuthProvider: scheme } = this.#options.config;
     const ids = this.#options.auth.registry.authenticate(scheme, new Uint8Array(0), this.#contextOf(connection));
-    if (ids !== undefined) connection.authInfo = withIds(connection.authInfo, ids);
-    else this.#failed(connection, `a certificate makes no id of the scheme ${scheme}`, certificate.subject);
-    return ids !== undefined;
+    if (ids !== undefined && this.#add(connection, ids)) return true;
+    this.#failed(connection, `a certificate makes no id of the scheme ${scheme}`, certificate.subject);
+    return false;
   }
 
   auth(connection: ClientConnection, xid: number, reader: Reader): void {
@@ -132,6 +132,7 @@ export class Identification {
     const all = withIds(connection.authInfo, ids);
     if (all.length > MAX_IDENTITIES || bytesOfIds(all) > MAX_IDENTITIES_BYTES) return false;
     connection.authInfo = all;
+    connection.provenBytes = bytesOfIds(all.slice(1));
     return true;
   }
 

@@ -9,14 +9,15 @@
  */
 import type { ServerConfig } from "@vivarium/config";
 import { Fifo, invariant } from "@vivarium/foundation";
-import { ErrorCode, OpCode, type Txn, type Zxid } from "@vivarium/protocol";
+import { ErrorCode, OpCode, sessionHex, type Txn, type Zxid } from "@vivarium/protocol";
 import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/runtime";
 import { type AuthRegistry, type Crc32, Prepare, type Prepared, type WriteRequest } from "@vivarium/tree";
-import { type ClientConnection, sessionHex } from "../clients/client-connection.ts";
+import type { ClientConnection } from "../clients/client-connection.ts";
 import type { PendingRequest } from "../clients/intake.ts";
 import type { TurnBudget } from "../clients/turn-budget.ts";
 import type { SessionTracker } from "../sessions/session-tracker.ts";
-import { MemoryLimit, ZNODE_BYTES } from "./memory-limit.ts";
+import { LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
+import { limitInBytes, MemoryLimit, ZNODE_BYTES } from "./memory-limit.ts";
 import { replyToWrite } from "./reply-to-write.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
 
@@ -101,7 +102,7 @@ export class LeaderPath implements WritePath {
     const memory = new MemoryLimit({
       gauge: server.memory,
       limit: config.memoryLimit,
-      treeSize: () => tree.nodes.approximateDataSize + tree.nodes.size * ZNODE_BYTES,
+      treeSize: () => tree.nodes.approximateDataSize + tree.nodes.size * ZNODE_BYTES + tree.heapBytes,
       log,
     });
     const pathBytes = config.ephemeralNodesTotalByteLimit;
@@ -118,6 +119,9 @@ export class LeaderPath implements WritePath {
           log.warn("refused an ephemeral: its session has too many", { session: `0x${sessionHex(sessionId)}` }),
         onBadRoles: (problem) => log.warn("refused roles that make no sense", { problem }),
         isOutOfMemory: (bytes) => memory.refuses(bytes),
+        heapBytes: limitInBytes(config.treeHeapLimit, server.memory.heapBytes),
+        onOutOfHeap: () =>
+          log.warn("refused a new ACL, quota, container or TTL node: delete some, or raise treeHeapLimit"),
         onQuotaExceeded: (path, kind) => {
           if (kind === "hard") stats.quotaRefused(path);
           log.warn(`a ${kind} quota is exceeded`, { path });
@@ -206,9 +210,11 @@ export class LeaderPath implements WritePath {
     let isCut = false;
     let applied = 0;
     this.#isApplying = true;
-    while (!isCut && this.#applyNext()) {
+    while (!isCut) {
+      const bytes = this.#applyNext();
+      if (bytes === 0) break;
       applied++;
-      isCut = applied % APPLY_SLICE === 0 && budget.isOver();
+      isCut = (applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isOver();
     }
     if (isCut) this.#server.clock.defer(() => this.#applyLater());
     if (applied > 0) this.#onApplied(this.#server.tree.lastProcessedZxid);
@@ -232,9 +238,10 @@ export class LeaderPath implements WritePath {
     }
   }
 
-  #applyNext(): boolean {
+  /** Returns the size of the transaction; 0 if there is none. */
+  #applyNext(): number {
     const proposal = this.#proposals.peek();
-    if (proposal === undefined || proposal.prepared.txn.header.zxid > this.#committedZxid) return false;
+    if (proposal === undefined || proposal.prepared.txn.header.zxid > this.#committedZxid) return 0;
     this.#proposals.shift();
     const { txn, hints } = proposal.prepared;
     const { zxid } = txn.header;
@@ -244,6 +251,6 @@ export class LeaderPath implements WritePath {
     this.#prepare.applied(zxid);
     this.#server.applied(txn, proposal.connection);
     replyToWrite(this.#server, proposal, { zxid, result });
-    return true;
+    return proposal.prepared.entry.length;
   }
 }

@@ -29,10 +29,10 @@ const SPARE_ADDRESS_BYTES = 256 << 20;
 /** When the process has grown by this share in spite of the limit, the tree's present size counts. */
 const TOLERANCE = 0.02;
 
-/** What a process may hold; infinite for no limit. `memoryLimit` is in bytes, or up to 1 a share of all that there is. */
-export function memoryLimitBytes({ memoryLimit }: { memoryLimit: number }, gauge: MemoryGauge): number {
-  if (memoryLimit === 0) return Number.POSITIVE_INFINITY;
-  return memoryLimit <= 1 ? Math.floor(memoryLimit * gauge.totalBytes) : memoryLimit;
+/** A limit that is given in bytes, or up to 1 as a share of so many; infinite for 0, which is no limit. */
+export function limitInBytes(limit: number, allBytes: number): number {
+  if (limit === 0) return Number.POSITIVE_INFINITY;
+  return limit <= 1 ? Math.floor(limit * allBytes) : limit;
 }
 
 export class MemoryLimit {
@@ -61,7 +61,7 @@ export class MemoryLimit {
 
   #look(): void {
     const { gauge, treeSize, limit } = this.#options;
-    const limitBytes = memoryLimitBytes({ memoryLimit: limit }, gauge);
+    const limitBytes = limitInBytes(limit, gauge.totalBytes);
     this.#sinceLookBytes = 0;
     const residentBytes = gauge.residentBytes();
     const isAbove = residentBytes > limitBytes;

@@ -13,6 +13,7 @@ export function replyToWrite(
 ): void {
   const { connection, request } = waiting;
   if (connection === null || request === null) return;
+  server.dispatcher.heavyWrites.release(request);
   if (request.audited !== null) server.audit?.done(request.audited, applied.result);
   if (connection.state !== "open") {
     server.stats.staleReplies++;

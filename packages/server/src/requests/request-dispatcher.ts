@@ -11,56 +11,20 @@
  */
 import { ProtocolError, Reader } from "@vivarium/jute";
 import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/protocol";
+import type { DataTree } from "@vivarium/tree";
 import type { ClientConnection } from "../clients/client-connection.ts";
-import type { PendingRequest, RequestFrame } from "../clients/intake.ts";
+import { newRequest, type PendingRequest, type RequestFrame } from "../clients/intake.ts";
+import { Reason } from "../clients/reading.ts";
 import type { ServerStats } from "../figures/server-stats.ts";
 import type { RequestLimits } from "../server-limits.ts";
 import type { Session } from "../sessions/session.ts";
+import { Backlog } from "./backlog.ts";
+import { HeavyWrites, LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 import type { Identification } from "./identification.ts";
 import { RecordMemory } from "./record-memory.ts";
 import { RequestThrottle } from "./request-throttle.ts";
+import { mayTakeLong, type Route, routeOf, sendsEvents } from "./routes.ts";
 import type { Read, TrafficWatch } from "./traffic-watch.ts";
-
-/** What happens to requests of each type. */
-type Route = "read" | "write" | "auth" | "sasl" | "unimplemented";
-
-const routes = new Map<number, Route>();
-for (const type of [
-  OpCode.exists,
-  OpCode.getData,
-  OpCode.getACL,
-  OpCode.getChildren,
-  OpCode.getChildren2,
-  OpCode.sync,
-  OpCode.ping,
-  OpCode.multiRead,
-  OpCode.setWatches,
-  OpCode.setWatches2,
-  OpCode.addWatch,
-  OpCode.checkWatches,
-  OpCode.removeWatches,
-  OpCode.getEphemerals,
-  OpCode.getAllChildrenNumber,
-  OpCode.whoAmI,
-]) {
-  routes.set(type, "read");
-}
-for (const type of [
-  OpCode.create,
-  OpCode.create2,
-  OpCode.createContainer,
-  OpCode.createTTL,
-  OpCode.delete,
-  OpCode.setData,
-  OpCode.setACL,
-  OpCode.multi,
-  OpCode.reconfig,
-  OpCode.closeSession,
-]) {
-  routes.set(type, "write");
-}
-routes.set(OpCode.auth, "auth");
-routes.set(OpCode.sasl, "sasl");
 
 /** The record of a request that is refused without being looked at again. */
 const NO_RECORD = { bytes: new Uint8Array(0), start: 0, end: 0 };
@@ -72,6 +36,7 @@ const REQUESTS_SLICE = 8;
 
 /** What the dispatcher needs of the rest of the server. */
 export interface Dispatch {
+  readonly tree: DataTree;
   readonly limits: RequestLimits;
   readonly stats: ServerStats;
   readonly identification: Identification;
@@ -103,6 +68,8 @@ export class RequestDispatcher {
   /** Of the requests that wait. */
   readonly #records = new RecordMemory();
   readonly #read: Read;
+  readonly #backlog: Backlog;
+  readonly heavyWrites: HeavyWrites;
   readonly throttle: RequestThrottle;
   readonly traffic: TrafficWatch | undefined;
 
@@ -110,7 +77,10 @@ export class RequestDispatcher {
     this.#dispatch = dispatch;
     this.traffic = dispatch.traffic;
     this.#read = dispatch.traffic?.beginTerm(dispatch) ?? dispatch.read;
-    this.throttle = new RequestThrottle(dispatch.limits, dispatch.stats);
+    const { tree, limits, stats } = dispatch;
+    this.throttle = new RequestThrottle(limits, stats);
+    this.#backlog = new Backlog(tree, limits);
+    this.heavyWrites = new HeavyWrites({ tree, limits, wake: (connection) => this.#wake(connection) });
   }
 
   /** Requests with an xid above 0 that are not yet answered. */
@@ -128,8 +98,9 @@ export class RequestDispatcher {
       let taken = 0;
       while (connection.state === "open" && !reading.isHeldBack && frames.next()) {
         if (taken++ === 0 && !this.#showsLife(connection, nowMs)) return;
-        this.#request(connection, nowMs);
-        if (!this.throttle.holdsBack(connection) && taken % REQUESTS_SLICE === 0 && this.#dispatch.isTurnOver())
+        const endsSlice = this.#request(connection, nowMs) || taken % REQUESTS_SLICE === 0;
+        if (reading.isStoppedBy(Reason.weight)) return;
+        if (!this.throttle.holdsBack(connection) && endsSlice && this.#dispatch.isTurnOver())
           return this.#dispatch.postpone(connection);
       }
     } catch (error) {
@@ -164,8 +135,10 @@ export class RequestDispatcher {
     ) {
       if (session !== null && (request.frame === null || request.frame === BARRIER)) session.hasWritesUnderWay = true;
       this.throttle.release(connection, request);
+      if (request.frame !== null) this.heavyWrites.release(request);
     }
     this.throttle.forget(connection);
+    this.heavyWrites.forget(connection);
   }
 
   /**
@@ -182,18 +155,14 @@ export class RequestDispatcher {
     if (!this.#dispatch.sync(connection, request)) this.synced(connection, request);
   }
 
-  #request(connection: ClientConnection, nowMs: number): void {
+  /** Takes up the current frame, or puts it back. Returns whether that may have taken long. */
+  #request(connection: ClientConnection, nowMs: number): boolean {
     const { bytes, start, end } = connection.intake.frames;
     const reader = this.#reader;
     reader.reset(bytes, start, end);
     const xid = reader.int();
     const type = reader.int();
-    connection.countReceived();
-    const route = routes.get(type) ?? "unimplemented";
-    const { identification } = this.#dispatch;
-    if (route === "auth" || route === "sasl") return identification[route](connection, xid, reader);
-    if (identification.refuses(connection, xid)) return;
-    if (route === "unimplemented") return this.#foreign(connection, xid, type);
+    const route = routeOf(type);
     const isImmediate = route === "read" && type !== OpCode.sync && connection.intake.pending.length === 0;
     const request = isImmediate ? this.#immediate : newRequest();
     request.xid = xid;
@@ -201,26 +170,71 @@ export class RequestDispatcher {
     request.receivedMs = connection.intake.arrivedMs;
     request.size = end - start;
     request.refusal = ErrorCode.OK;
-    if (nowMs > request.receivedMs && this.#isStale(connection, request, nowMs)) return;
-    this.traffic?.asked(connection, request, reader, nowMs);
+    if (!isImmediate && !this.#hasRoom(connection, request, route)) {
+      connection.intake.frames.putBack();
+      connection.intake.reading.stop(Reason.weight);
+    } else if (this.#admits(connection, request, route, nowMs)) {
+      if (isImmediate) this.#answerRead(connection, request, reader);
+      else this.#enqueue(connection, request, route);
+    }
+    return request.size + request.heavyBytes > LIGHT_WRITE_BYTES || mayTakeLong(type);
+  }
+
+  /** If there is none, `wake` follows when there is. */
+  #hasRoom(connection: ClientConnection, request: PendingRequest, route: Route): boolean {
+    const { intake } = connection;
+    if (route === "write" || request.type === OpCode.sync) {
+      intake.awaitsBacklog = !this.#backlog.takesWrite(connection, request);
+      return !intake.awaitsBacklog && this.heavyWrites.hasRoom(connection, request);
+    }
+    // A write that is held is made by who its client was when he asked for it.
+    intake.awaitsBacklog =
+      route === "read" ? !this.#backlog.takesRead(connection, request, this.#reader) : intake.heldWrites > 0;
+    return !intake.awaitsBacklog;
+  }
+
+  #wake(connection: ClientConnection): void {
+    connection.intake.reading.lift(Reason.weight);
+    this.#dispatch.postpone(connection);
+    connection.intake.reading.goOn();
+  }
+
+  /** Counts a read or a write that is to be answered in its order. False: it is something else, and is dealt with. */
+  #admits(connection: ClientConnection, request: PendingRequest, route: Route, nowMs: number): boolean {
+    const { identification } = this.#dispatch;
+    connection.countReceived();
+    if (route === "auth" || route === "sasl") {
+      identification[route](connection, request.xid, this.#reader);
+      return false;
+    }
+    if (identification.refuses(connection, request.xid)) return false;
+    if (route === "unimplemented") {
+      this.#foreign(connection, request.xid, request.type);
+      return false;
+    }
+    if (nowMs > request.receivedMs && this.#isStale(connection, request, nowMs)) return false;
+    this.traffic?.asked(connection, request, this.#reader, nowMs);
     this.throttle.admit(connection, request);
-    if (isImmediate) return this.#answerRead(connection, request, reader);
+    return true;
+  }
+
+  #enqueue(connection: ClientConnection, request: PendingRequest, route: Route): void {
+    const reader = this.#reader;
+    const { bytes, end } = reader;
+    this.heavyWrites.begin(connection, request);
+    connection.intake.pending.push(request);
     if (route === "write" && request.refusal === ErrorCode.OK) {
-      connection.intake.pending.push(request);
       if (connection.intake.syncs > 0) this.#hold(connection, request, this.#records.keep(bytes, reader.offset, end));
       else this.#dispatch.submit(connection, request, reader);
-    } else if (type === OpCode.sync) {
+    } else if (request.type === OpCode.sync) {
       request.frame = this.#records.keep(bytes, reader.offset, end);
       request.isSyncing = true;
       connection.intake.syncs++;
-      connection.intake.pending.push(request);
       // On a leader with nothing on its way `synced` follows within this very call.
       if (!this.#dispatch.sync(connection, request)) this.synced(connection, request);
-    } else if (connection.intake.pending.length > 0) {
-      request.frame = this.#records.keep(bytes, reader.offset, end);
-      connection.intake.pending.push(request);
     } else {
-      this.#answerRead(connection, request, reader);
+      request.frame = this.#records.keep(bytes, reader.offset, end);
+      if (connection.intake.pending.length === 1) this.drainPending(connection);
     }
   }
 
@@ -302,24 +316,20 @@ export class RequestDispatcher {
   drainPending(connection: ClientConnection): void {
     const { pending } = connection.intake;
     for (let next = pending.peek(); next?.frame && !isWaiting(next); next = pending.peek()) {
-      // These cannot wait for the socket: the session's next write is applied whether they are answered or not.
-      if (connection.outlet.isOverLimit) {
-        const client = connection.describe();
-        this.#dispatch.log(
-          "warn",
-          "closed a connection whose reads behind a write are too large: await the write first",
-          { client },
-        );
-        return connection.close("it asks for more than it takes");
-      }
-      pending.shift();
-      if (next.frame === BARRIER) {
-        this.throttle.release(connection, next);
-        continue;
-      }
       this.#reader.reset(next.frame.bytes, next.frame.start, next.frame.end);
-      this.#answerRead(connection, next, this.#reader);
+      if (this.#backlog.isOverrun(connection, next, this.#reader)) return this.#cutOff(connection);
+      pending.shift();
+      this.heavyWrites.release(next);
+      if (next.frame === BARRIER) this.throttle.release(connection, next);
+      else this.#answerRead(connection, next, this.#reader);
     }
+    if (pending.length === 0 && connection.intake.clearBacklog()) this.#wake(connection);
+  }
+
+  #cutOff(connection: ClientConnection): void {
+    const client = connection.describe();
+    this.#dispatch.log("warn", "closed a connection whose reads have grown too large behind its write", { client });
+    connection.close("it asks for more than it takes");
   }
 
   #answerRead(connection: ClientConnection, request: PendingRequest, reader: Reader): void {
@@ -346,30 +356,7 @@ export class RequestDispatcher {
   }
 }
 
-function newRequest(): PendingRequest {
-  return {
-    xid: 0,
-    type: 0,
-    receivedMs: 0,
-    frame: null,
-    size: 0,
-    refusal: ErrorCode.OK,
-    isSyncing: false,
-    isHeld: false,
-    audited: null,
-  };
-}
-
 /** It has its bytes still, and may not be carried out yet. */
 function isWaiting({ isSyncing, isHeld }: PendingRequest): boolean {
   return isSyncing || isHeld;
-}
-
-function sendsEvents(type: number): boolean {
-  return type === OpCode.setWatches || type === OpCode.setWatches2;
-}
-
-/** Whether requests of this type become transactions. */
-export function isWrite(type: number): boolean {
-  return routes.get(type) === "write";
 }

@@ -1,7 +1,8 @@
 /** The seam at which a write leaves its server's own rooms: decided here and agreed on, or forwarded to the leader. */
+
+import type { AuditTrail } from "@vivarium/access";
 import type { Txn, Zxid } from "@vivarium/protocol";
 import type { DataTree, WriteRequest } from "@vivarium/tree";
-import type { AuditTrail } from "../audit/audit-trail.ts";
 import type { ClientConnection } from "../clients/client-connection.ts";
 import type { PendingRequest } from "../clients/intake.ts";
 import type { ServerStats } from "../figures/server-stats.ts";
@@ -29,6 +30,7 @@ export interface WriteHost {
   readonly audit: AuditTrail | null;
   readonly dispatcher: {
     readonly traffic: TrafficWatch | undefined;
+    readonly heavyWrites: { release(request: PendingRequest): void };
     /** Answers a pending request, without a transaction, once those before it are answered. */
     answer(connection: ClientConnection, request: PendingRequest, err: number): void;
     /** The leader has answered a sync. */

@@ -10,8 +10,8 @@
  */
 import type { SessionPasswords } from "@vivarium/access";
 import { encode, Reader } from "@vivarium/jute";
-import { ConnectRequest, ConnectResponse, PASSWORD_BYTES, TRACES_BYTE } from "@vivarium/protocol";
-import { type ClientConnection, sessionHex } from "../clients/client-connection.ts";
+import { ConnectRequest, ConnectResponse, PASSWORD_BYTES, sessionHex, TRACES_BYTE } from "@vivarium/protocol";
+import type { ClientConnection } from "../clients/client-connection.ts";
 import type { ConnectionKind } from "../clients/connection-throttle.ts";
 import type { Session } from "./session.ts";
 import type { Resumed, Resumption } from "./session-policy.ts";

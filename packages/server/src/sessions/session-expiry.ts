@@ -3,12 +3,12 @@
  * charge, else those that it alone knows.
  */
 import type { Clock, Timer } from "@vivarium/runtime";
+import type { SessionEnds } from "./session-ends.ts";
 
 export interface SessionExpiryHost {
   readonly clock: Clock;
   readonly config: { readonly tickTimeMs: number };
-  /** Ends what is due, as far as one turn has time; returns whether there is more. */
-  expireSessions(): boolean;
+  readonly sessionEnds: SessionEnds;
 }
 
 export class SessionExpiry {
@@ -30,7 +30,7 @@ export class SessionExpiry {
 
   #after(delayMs: number): void {
     this.#timer = this.#host.clock.setTimer(delayMs, () => {
-      if (this.#host.expireSessions()) this.#after(0);
+      if (this.#host.sessionEnds.expireDue()) this.#after(0);
       else this.start();
     });
   }

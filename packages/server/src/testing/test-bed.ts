@@ -37,6 +37,7 @@ export class TestBed {
   /** What the server believes to hold, and to be allowed to. */
   readonly memory = {
     totalBytes: 1e9,
+    heapBytes: 1e9,
     resident: 0,
     residentBytes: () => this.memory.resident,
     addressSpaceLeftBytes: () => Infinity,

@@ -1,6 +1,8 @@
 /** dump: sessions by the time at which they expire, ephemerals by session, connections by the time they are closed. */
+
+import { sessionHex } from "@vivarium/protocol";
 import type { Clock } from "@vivarium/runtime";
-import { type ClientConnection, sessionHex } from "../clients/client-connection.ts";
+import type { ClientConnection } from "../clients/client-connection.ts";
 import type { Session } from "../sessions/session.ts";
 import type { WordContext } from "./word-context.ts";
 

@@ -1,6 +1,7 @@
 /** envi. The java.* lines stay, because tools look for them; they tell what runs this server instead. */
 import os from "node:os";
 import process from "node:process";
+import { account } from "@vivarium/runtime";
 import { FULL_VERSION } from "../version.ts";
 
 const MIB = 1024 * 1024;
@@ -12,7 +13,7 @@ export function environment(): string {
 }
 
 export function environmentEntries(): readonly (readonly [key: string, value: string])[] {
-  const user = userInfo();
+  const user = account();
   const memory = process.memoryUsage();
   return [
     ["zookeeper.version", FULL_VERSION],
@@ -34,17 +35,4 @@ export function environmentEntries(): readonly (readonly [key: string, value: st
     ["os.memory.max", `${Math.floor(os.totalmem() / MIB)}MB`],
     ["os.memory.total", `${Math.floor(memory.rss / MIB)}MB`],
   ];
-}
-
-export function userName(): string {
-  return userInfo().username;
-}
-
-/** An account without an entry in the user database has no name. */
-function userInfo(): { username: string; homedir: string } {
-  try {
-    return os.userInfo();
-  } catch {
-    return { username: "<NA>", homedir: os.homedir() };
-  }
 }

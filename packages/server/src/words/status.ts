@@ -1,6 +1,6 @@
 /** srvr, stat, cons and conf. */
-import { Role, zxidHex } from "@vivarium/protocol";
-import { type ClientConnection, sessionHex } from "../clients/client-connection.ts";
+import { Role, sessionHex, zxidHex } from "@vivarium/protocol";
+import type { ClientConnection } from "../clients/client-connection.ts";
 import type { EnsembleFacts } from "../figures/ensemble-facts.ts";
 import { FULL_VERSION } from "../version.ts";
 import { average, whole } from "./figures.ts";

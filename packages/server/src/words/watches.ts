@@ -1,6 +1,8 @@
 /** wchs, wchc and wchp. As in Apache ZooKeeper they speak of data watches only. */
+
+import { sessionHex } from "@vivarium/protocol";
 import type { Watcher } from "@vivarium/tree";
-import { ClientConnection, sessionHex } from "../clients/client-connection.ts";
+import { ClientConnection } from "../clients/client-connection.ts";
 import type { WordContext } from "./word-context.ts";
 
 export function watchSummary({ server }: WordContext): string {

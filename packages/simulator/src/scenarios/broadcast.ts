@@ -18,7 +18,7 @@ const shortEpochs: Edit = {
 const slowToApply: readonly Edit[] = [
   {
     file: "server/requests/leader-path.ts",
-    from: "applied % APPLY_SLICE === 0 && budget.isOver()",
+    from: "(applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isOver()",
     to: "true",
   },
   {
@@ -100,7 +100,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "it is answered as a read",
-        file: "server/requests/request-dispatcher.ts",
+        file: "server/requests/routes.ts",
         from: "for (const type of [ OpCode.exists,",
         to: "for (const type of [ OpCode.check, OpCode.exists,",
         also: [

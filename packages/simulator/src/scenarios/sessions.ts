@@ -211,7 +211,7 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "it deletes the node in its own tree",
         file: "ensemble/leader-term.ts",
-        from: "server.closeOrphanedSessions();",
+        from: "server.sessionEnds.closeOrphaned();",
         to: "server.tree.removeOrphanedEphemerals();",
         fails: /what it does about that, all do|the tree differs|equal digest/,
       },

@@ -1,0 +1,95 @@
+/**
+ * Bounds the bytes of the writes that are under way from this server. Their number alone will not do: a thousand of a megabyte
+ * are more than a leader keeps for a follower, and it would lose its quorum. Light writes are not counted and never wait here.
+ *
+ *   heavy write ─┬─► there is room ────────────────────────────────┬─► under way ─► applied: room for the next
+ *                └─► its connection is not read, and stands in line ┘
+ *
+ * Invariants: first come, first served; a write is counted until it is applied, even if its client has gone.
+ */
+import { OpCode } from "@vivarium/protocol";
+import type { DataTree } from "@vivarium/tree";
+import type { ClientConnection } from "../clients/client-connection.ts";
+import type { PendingRequest } from "../clients/intake.ts";
+
+/** Up to here a write is light: globalOutstandingLimit of them are about as much as the heavy ones may be. */
+export const LIGHT_WRITE_BYTES = 16 << 10;
+/** The shortest entry of an ACL that says `auth`, and stands for all of its client's ids. */
+const AUTH_ENTRY_BYTES = 16;
+
+export interface HeavyWritesOptions {
+  readonly limits: { readonly globalOutstandingBytes: number; readonly maxBufferBytes: number };
+  readonly tree: DataTree;
+  /** It is this connection's turn: it asks `hasRoom` again. */
+  wake(connection: ClientConnection): void;
+}
+
+export class HeavyWrites {
+  readonly #options: HeavyWritesOptions;
+  /** With the bytes of their next writes. For those who are woken, room is kept. */
+  readonly #line = new Map<ClientConnection, number>();
+  readonly #woken = new Map<ClientConnection, number>();
+  #bytes = 0;
+
+  constructor(options: HeavyWritesOptions) {
+    this.#options = options;
+  }
+
+  /** If not, the connection is in line from now on. */
+  hasRoom(connection: ClientConnection, request: PendingRequest): boolean {
+    const { type, size } = request;
+    // Its client's ids go to the leader with it.
+    const bytes = size + connection.provenBytes + this.#growth(connection, type, size);
+    if (bytes <= LIGHT_WRITE_BYTES) return true;
+    request.heavyBytes = bytes;
+    if (!this.#isFull || this.#woken.has(connection)) return true;
+    this.#line.set(connection, bytes);
+    return false;
+  }
+
+  /** By how much its transaction can be larger than a request. */
+  #growth(connection: ClientConnection, type: number, size: number): number {
+    if (type === OpCode.setData || type === OpCode.delete || type === OpCode.sync) return 0;
+    if (type === OpCode.closeSession) return this.#options.tree.owned.ephemeralPathBytes(connection.sessionId);
+    const entries = Math.floor(size / AUTH_ENTRY_BYTES);
+    return Math.min(entries * connection.provenBytes, this.#options.limits.maxBufferBytes);
+  }
+
+  /** A request for which there was room is taken up. */
+  begin(connection: ClientConnection, { heavyBytes }: PendingRequest): void {
+    this.#bytes += heavyBytes;
+    if (this.#woken.size > 0) this.forget(connection);
+  }
+
+  /** The write is applied, or will never be. */
+  release(request: PendingRequest): void {
+    const { heavyBytes } = request;
+    if (heavyBytes === 0) return;
+    request.heavyBytes = 0;
+    this.#free(heavyBytes);
+  }
+
+  /** The connection wants no room any more. */
+  forget(connection: ClientConnection): void {
+    const keptBytes = this.#woken.get(connection) ?? 0;
+    this.#line.delete(connection);
+    this.#woken.delete(connection);
+    this.#free(keptBytes);
+  }
+
+  get #isFull(): boolean {
+    return this.#bytes >= this.#options.limits.globalOutstandingBytes;
+  }
+
+  /** After this there is no room, or nobody in line. */
+  #free(freedBytes: number): void {
+    this.#bytes -= freedBytes;
+    for (const [connection, bytes] of this.#line) {
+      if (this.#isFull) return;
+      this.#line.delete(connection);
+      this.#woken.set(connection, bytes);
+      this.#bytes += bytes;
+      this.#options.wake(connection);
+    }
+  }
+}

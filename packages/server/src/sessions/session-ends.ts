@@ -1,0 +1,99 @@
+/**
+ * The ends of sessions that a server proposes on its own account. Each names all ephemerals of its session, which can be 60 MB;
+ * large ones wait while `globalOutstandingBytes` of them are under way, as heavy writes of clients do.
+ */
+import type { ServerConfig } from "@vivarium/config";
+import { sessionHex } from "@vivarium/protocol";
+import type { Logger } from "@vivarium/runtime";
+import type { DataTree } from "@vivarium/tree";
+import type { ClientListener } from "../clients/client-listener.ts";
+import type { ServerStats } from "../figures/server-stats.ts";
+import { LIGHT_WRITE_BYTES } from "../requests/heavy-writes.ts";
+import type { Session } from "./session.ts";
+import type { Sessions } from "./sessions.ts";
+
+/** Sessions closed in one turn at most when many expire together, and between looks at the clock. */
+const EXPIRE_LIMIT = 192;
+const EXPIRE_SLICE = 16;
+
+export interface SessionEndsHost {
+  readonly config: ServerConfig;
+  readonly tree: DataTree;
+  readonly sessions: Sessions;
+  readonly listener: ClientListener;
+  readonly stats: ServerStats;
+  readonly logger: Logger;
+  readonly nowMs: number;
+}
+
+export class SessionEnds {
+  readonly #host: SessionEndsHost;
+  readonly #propose: (sessionId: bigint) => void;
+  readonly #waiting = new Set<bigint>();
+  /** The large ones, with their bytes. */
+  readonly #underWay = new Map<bigint, number>();
+  #bytes = 0;
+
+  constructor(host: SessionEndsHost, propose: (sessionId: bigint) => void) {
+    this.#host = host;
+    this.#propose = propose;
+  }
+
+  /** Ephemerals whose session does not exist have no one to delete them: their session ends now. */
+  closeOrphaned(): void {
+    const { tree, logger } = this.#host;
+    for (const owner of [...tree.owned.sessions()]) {
+      if (tree.sessions.has(owner)) continue;
+      logger.warn("deleting the ephemerals of a session that is not on disk", { session: sessionHex(owner) });
+      this.close(owner);
+    }
+  }
+
+  /** Expires what is due, as far as one turn has time; returns whether there is more. */
+  expireDue(): boolean {
+    const { listener, sessions, nowMs } = this.#host;
+    listener.budget.beginShare(nowMs);
+    let expired = 0;
+    let isMore = true;
+    while (isMore && expired < EXPIRE_LIMIT && !(expired > 0 && listener.budget.isOver())) {
+      const due = sessions.expire(nowMs, EXPIRE_SLICE);
+      for (const session of due) this.#expire(session);
+      expired += due.length;
+      isMore = due.length === EXPIRE_SLICE;
+    }
+    listener.flush();
+    return isMore;
+  }
+
+  #expire({ id, timeoutMs, isLocal }: Session): void {
+    const { stats, logger } = this.#host;
+    stats.sessionsExpired++;
+    logger.info(isLocal ? "local session expired" : "session expired", { session: `0x${sessionHex(id)}`, timeoutMs });
+    this.close(id);
+  }
+
+  close(sessionId: bigint): void {
+    if (this.#host.tree.owned.ephemeralPathBytes(sessionId) <= LIGHT_WRITE_BYTES) return this.#propose(sessionId);
+    if (!this.#underWay.has(sessionId)) this.#waiting.add(sessionId);
+    this.#goOn();
+  }
+
+  /** A session is over, whoever has asked for that. */
+  ended(sessionId: bigint): void {
+    this.#bytes -= this.#underWay.get(sessionId) ?? 0;
+    this.#waiting.delete(sessionId);
+    if (this.#underWay.delete(sessionId)) this.#goOn();
+  }
+
+  #goOn(): void {
+    const { tree, config } = this.#host;
+    for (const sessionId of this.#waiting) {
+      if (this.#bytes >= config.globalOutstandingBytes) return;
+      const bytes = tree.owned.ephemeralPathBytes(sessionId);
+      this.#waiting.delete(sessionId);
+      this.#underWay.set(sessionId, bytes);
+      this.#bytes += bytes;
+      this.#propose(sessionId);
+    }
+  }
+}
