@@ -81,7 +81,7 @@ export class LearnerPath implements WritePath {
     const waiting = this.#take(header);
     this.#server.applied(txn, waiting?.connection ?? null);
     if (waiting === undefined) return;
-    closeIfPassedOver(waiting);
+    closeIfPassedOver(this.#server, waiting);
     const isLocal = waiting.connection?.session?.isLocal === true;
     replyToWrite(this.#server, waiting, { zxid: header.zxid, result: isLocal ? toLocalSession(result) : result });
   }
@@ -110,7 +110,8 @@ function toLocalSession(result: TxnResult): TxnResult {
  * A leader decides a session's requests in their order. If it has left one out, that will never be answered, and its
  * client has to learn so: the connection ends.
  */
-function closeIfPassedOver({ connection, request }: Waiting): void {
+function closeIfPassedOver({ dispatcher }: WriteHost, { connection, request }: Waiting): void {
   if (connection?.state !== "open" || request === null || connection.intake.pending.peek() === request) return;
+  for (const pending of connection.intake.pending) dispatcher.heavyWrites.release(pending);
   connection.close("the leader has left out one of its requests");
 }

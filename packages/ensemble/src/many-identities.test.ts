@@ -36,5 +36,5 @@ test("writes that their identities make heavy are forwarded a few at a time, and
   server.tree.watches.addPersistent("/", { id: 0, process: () => underWay.push(server.dispatcher.outstanding) }, 1);
   const xids = Array.from({ length: 20 }, (_, i) => client.send(create(`/n${i}`)));
   await ensemble.until("all are answered", () => xids.every((xid) => client.replyTo(xid)?.err === 0));
-  assert.equal(Math.max(...underWay), 2);
+  assert.equal(Math.max(...underWay), 5);
 });

@@ -121,7 +121,8 @@ export class WatchIndex {
       removedBytes = 0;
       yield;
     }
-    this.#modes.delete(watcher);
+    // What was added meanwhile is left to the next removal.
+    if (this.#modes.get(watcher)?.size === 0) this.#modes.delete(watcher);
   }
 
   /**

@@ -175,3 +175,14 @@ test("all watchers of one event share it, so that its packet is serialised once"
   assert.equal(table.trigger("/a", EventType.NodeDataChanged, 9, 4), 3);
   assert.deepEqual([...events], [{ type: EventType.NodeDataChanged, path: "/a", zxid: 9, aclId: 4 }]);
 });
+
+test("a watcher that is removed in the middle of its setWatches, and again after it, leaves nothing", () => {
+  const table = new WatchTable();
+  const watcher = { id: 1, process() {} };
+  const removals = ["before", "after"].map((name) => {
+    for (let i = 0; i < 20_000; i++) table.addData(`/${name}${i}`, watcher);
+    return table.removeWatcher(watcher);
+  });
+  for (const removal of removals) while (removal?.next().done === false);
+  assert.deepEqual([table.size, table.heapBytes], [0, 0]);
+});

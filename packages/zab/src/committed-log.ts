@@ -84,7 +84,7 @@ export class CommittedLog {
       this.#bytes -= oldest.entry.length + ENTRY_BYTES;
       this.#first++;
     }
-    if (this.#first > Math.max(this.#limit, this.length)) {
+    if (this.#first > this.length) {
       this.#entries.splice(0, this.#first);
       this.#first = 0;
     }

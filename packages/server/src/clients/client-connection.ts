@@ -10,7 +10,7 @@
 import { Writer } from "@vivarium/jute";
 import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/protocol";
 import type { Connection } from "@vivarium/runtime";
-import { type Caller, ipId, type WatchEvent, type Watcher } from "@vivarium/tree";
+import { bytesOfIds, type Caller, ipId, type WatchEvent, type Watcher } from "@vivarium/tree";
 import { ConnectionFigures } from "../figures/connection-figures.ts";
 import type { Expiring } from "../sessions/expiry-queue.ts";
 import type { Session } from "../sessions/session.ts";
@@ -38,10 +38,8 @@ export class ClientConnection implements Watcher, Caller, Expiring {
 
   /** The connection's own deadline for showing life, in the listener's expiry queue. */
   dueMs = 0;
-  /** Identities proven so far, the peer's address first. */
-  authInfo: readonly Id[];
-  /** What those beyond the address take on their way to a leader. */
-  provenBytes = 0;
+  #authInfo: readonly Id[];
+  #provenBytes = 0;
   session: Session | null = null;
   /**
    * "new" until its first bytes; then "answering" a four-letter word, or "establishing" until the answer to its
@@ -67,7 +65,22 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     this.figures = new ConnectionFigures(options);
     this.intake = new Intake(options);
     this.outlet = new Outlet({ socket, host, figures: this.figures });
-    this.authInfo = [ipId(socket.remoteAddress)];
+    this.#authInfo = [ipId(socket.remoteAddress)];
+  }
+
+  /** Identities proven so far, the peer's address first. */
+  get authInfo(): readonly Id[] {
+    return this.#authInfo;
+  }
+
+  set authInfo(ids: readonly Id[]) {
+    this.#authInfo = ids;
+    this.#provenBytes = bytesOfIds(ids.slice(1));
+  }
+
+  /** What those beyond the address take on their way to a leader. */
+  get provenBytes(): number {
+    return this.#provenBytes;
   }
 
   /** The peer's address and port, as log lines and four-letter words show it. */

@@ -361,9 +361,9 @@ export class ClientListener implements ConnectionHost {
   }
 }
 
-/** The client will say no more, but still gets the answer to its four-letter word. */
+/** The client will say no more, but still gets the answer to its four-letter word, and what waits for room is done. */
 function endWith(connection: ClientConnection): void {
-  if (connection.state === "answering") return;
+  if (connection.state === "answering" || connection.intake.reading.isStoppedBy(Reason.weight)) return;
   connection.outlet.flush();
   connection.socket.end();
 }

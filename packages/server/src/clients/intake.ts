@@ -8,6 +8,7 @@ import { Fifo } from "@vivarium/foundation";
 import { FrameBuffer, SpareMemory } from "@vivarium/jute";
 import { ErrorCode } from "@vivarium/protocol";
 import { type Connection, freeMemory } from "@vivarium/runtime";
+import { PendingLoad } from "./pending-load.ts";
 import { Reading } from "./reading.ts";
 
 /** A request that has arrived and is not yet answered. */
@@ -63,11 +64,7 @@ export class Intake {
   /** Of the pending requests: syncs that are not answered, and writes that wait for them. */
   syncs = 0;
   heldWrites = 0;
-  /** Since nothing was last pending: the largest write, and the weight of what has waited. @see Backlog */
-  largestWriteBytes = 0;
-  #backlog = 0;
-  /** Its next request is not taken up before nothing is pending. */
-  awaitsBacklog = false;
+  readonly load = new PendingLoad();
   /** Requests with an xid above 0 that are not yet answered. */
   outstanding = 0;
   /** When the last bytes came, by the monotonic clock: what is read of them later has waited since then. */
@@ -80,22 +77,6 @@ export class Intake {
     this.reading = new Reading(socket);
     this.frames = new FrameBuffer(maxFrameBytes, undefined, frameMemory);
     this.arrivedMs = nowMs;
-  }
-
-  /** False: it would be more than the limit, and stays as it is. */
-  addBacklog(weight: number, limit: number): boolean {
-    if (this.#backlog + weight > limit) return false;
-    this.#backlog += weight;
-    return true;
-  }
-
-  /** Nothing is pending. Returns whether its next request has waited for that. */
-  clearBacklog(): boolean {
-    const { awaitsBacklog } = this;
-    this.awaitsBacklog = false;
-    this.largestWriteBytes = 0;
-    this.#backlog = 0;
-    return awaitsBacklog;
   }
 
   /** The client will send no more. */

@@ -79,7 +79,7 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     other.send(setData("/n", "x".repeat(1e6)));
     for (const request of [create("/other"), ...times(900, () => multiRead("/n", 40))]) client.send(request);
     await bed.settle();
-    assert.ok(client.isClosed && client.replies.length < 5);
+    assert.ok(client.isClosed && client.replies.length < 10);
   },
   async "long paths of one length, watched"(client, bed) {
     for (let i = 0; i < 2000; i++) client.send(exists(`/${"x".repeat(16_400)}${10_000 + i}`, true));
@@ -188,7 +188,7 @@ test("heavy writes wait their turn, also behind those of a client who has gone; 
 });
 
 test("small writes in which auth stands for a megabyte are heavy, behind a sync too", async () => {
-  const bed = await TestBed.start({ globalOutstandingBytes: 4e6 });
+  const bed = await TestBed.start({ globalOutstandingBytes: 3e6 });
   const client = await bed.client();
   await client.call(auth("digest", `${"u".repeat(130_000)}:x`));
   const grown = setACL(
@@ -270,5 +270,19 @@ test("a list of children that is too large is refused", async () => {
   assert.equal(await client.outcome(getChildren("/n")), "MARSHALLINGERROR");
   await client.call(remove("/n/c"));
   assert.equal(await client.outcome(getChildren("/n")), "OK");
+  await bed.stop();
+});
+
+test("what waits for room is done although its client has said its last, in a busy turn too", async () => {
+  const bed = await TestBed.start({ globalOutstandingBytes: 1 });
+  const client = await bed.client();
+  bed.slowDown(2);
+  bed.disk.syncDelayMs = 100;
+  client.sendTogether(...times(3, (i) => create(`/n${i}`, { data: "x".repeat(17_000) })));
+  client.connection.end();
+  await bed.clock.run(2000);
+  bed.slowDown(0);
+  bed.disk.syncDelayMs = 0;
+  assert.equal(await (await bed.client()).outcome(exists("/n2")), "OK");
   await bed.stop();
 });

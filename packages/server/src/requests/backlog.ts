@@ -15,7 +15,7 @@ import type { PendingRequest } from "../clients/intake.ts";
 /** Some milliseconds of work. */
 const FULL_WEIGHT = 8 << 20;
 /** Only reads whose nodes have grown a lot while they waited come to this. */
-const OVERRUN_WEIGHT = 8 * FULL_WEIGHT;
+const OVERRUN_WEIGHT = 32 * FULL_WEIGHT;
 /** To weigh a getData is nearly as much work as to answer it, so the first ones are not: as many as cannot be more than this. */
 const UNWEIGHED_BYTES = 32 << 20;
 const SHORT_REQUEST_BYTES = 1024;
@@ -30,15 +30,15 @@ export class Backlog {
   }
 
   takesWrite({ intake }: ClientConnection, { size }: PendingRequest): boolean {
-    if (size > intake.largestWriteBytes) intake.largestWriteBytes = size;
-    return intake.syncs === 0 || intake.addBacklog(size * PARSED_BYTE_WEIGHT, FULL_WEIGHT);
+    intake.load.wrote(size);
+    return intake.syncs === 0 || intake.load.add(size * PARSED_BYTE_WEIGHT, FULL_WEIGHT);
   }
 
   takesRead(caller: ClientConnection, { type, size }: PendingRequest, reader: Reader): boolean {
     const { intake } = caller;
     if (isPlain(type) && size < SHORT_REQUEST_BYTES && intake.pending.length < this.#unweighed) return true;
-    const weight = readWeight(this.#tree, { type, caller, reader, growthBytes: intake.largestWriteBytes });
-    return intake.addBacklog(weight, FULL_WEIGHT);
+    const weight = readWeight(this.#tree, { type, caller, reader, growthBytes: intake.load.largestWriteBytes });
+    return intake.load.add(weight, FULL_WEIGHT);
   }
 
   /** Before a read that has waited is answered: whether it is far more than was foreseen. */
@@ -46,7 +46,7 @@ export class Backlog {
     if (caller.outlet.isOverLimit) return true;
     if (isPlain(type)) return false;
     const weight = readWeight(this.#tree, { type, caller, reader, growthBytes: 0 });
-    return !caller.intake.addBacklog(weight, OVERRUN_WEIGHT);
+    return !caller.intake.load.add(weight, OVERRUN_WEIGHT);
   }
 }
 

@@ -7,6 +7,7 @@
  *
  * Invariants: first come, first served; a write is counted until it is applied, even if its client has gone.
  */
+import { encode, type Reader, ustring } from "@vivarium/jute";
 import { OpCode } from "@vivarium/protocol";
 import type { DataTree } from "@vivarium/tree";
 import type { ClientConnection } from "../clients/client-connection.ts";
@@ -14,8 +15,8 @@ import type { PendingRequest } from "../clients/intake.ts";
 
 /** Up to here a write is light: globalOutstandingLimit of them are about as much as the heavy ones may be. */
 export const LIGHT_WRITE_BYTES = 16 << 10;
-/** The shortest entry of an ACL that says `auth`, and stands for all of its client's ids. */
-const AUTH_ENTRY_BYTES = 16;
+/** The scheme of those entries of an ACL that stand for all of its client's ids. */
+const AUTH_SCHEME = encode(ustring, "auth");
 
 export interface HeavyWritesOptions {
   readonly limits: { readonly globalOutstandingBytes: number; readonly maxBufferBytes: number };
@@ -36,10 +37,10 @@ export class HeavyWrites {
   }
 
   /** If not, the connection is in line from now on. */
-  hasRoom(connection: ClientConnection, request: PendingRequest): boolean {
+  hasRoom(connection: ClientConnection, request: PendingRequest, record: Reader): boolean {
     const { type, size } = request;
     // Its client's ids go to the leader with it.
-    const bytes = size + connection.provenBytes + this.#growth(connection, type, size);
+    const bytes = size + connection.provenBytes + this.#growth(connection, type, record);
     if (bytes <= LIGHT_WRITE_BYTES) return true;
     request.heavyBytes = bytes;
     if (!this.#isFull || this.#woken.has(connection)) return true;
@@ -48,11 +49,13 @@ export class HeavyWrites {
   }
 
   /** By how much its transaction can be larger than a request. */
-  #growth(connection: ClientConnection, type: number, size: number): number {
+  #growth(connection: ClientConnection, type: number, record: Reader): number {
     if (type === OpCode.setData || type === OpCode.delete || type === OpCode.sync) return 0;
     if (type === OpCode.closeSession) return this.#options.tree.owned.ephemeralPathBytes(connection.sessionId);
-    const entries = Math.floor(size / AUTH_ENTRY_BYTES);
-    return Math.min(entries * connection.provenBytes, this.#options.limits.maxBufferBytes);
+    const { provenBytes } = connection;
+    const atMost = Math.floor(record.remaining / AUTH_SCHEME.length) * provenBytes;
+    if (atMost < LIGHT_WRITE_BYTES / 2) return atMost;
+    return Math.min(authEntries(record) * provenBytes, this.#options.limits.maxBufferBytes);
   }
 
   /** A request for which there was room is taken up. */
@@ -92,4 +95,12 @@ export class HeavyWrites {
       this.#options.wake(connection);
     }
   }
+}
+
+/** No fewer than there are: data that looks like one is counted too. */
+function authEntries({ bytes, offset, remaining }: Reader): number {
+  const record = Buffer.from(bytes.buffer, bytes.byteOffset + offset, remaining);
+  let count = 0;
+  for (let at = record.indexOf(AUTH_SCHEME); at !== -1; at = record.indexOf(AUTH_SCHEME, at + 1)) count++;
+  return count;
 }

@@ -132,7 +132,6 @@ export class Identification {
     const all = withIds(connection.authInfo, ids);
     if (all.length > MAX_IDENTITIES || bytesOfIds(all) > MAX_IDENTITIES_BYTES) return false;
     connection.authInfo = all;
-    connection.provenBytes = bytesOfIds(all.slice(1));
     return true;
   }
 

@@ -184,13 +184,13 @@ export class RequestDispatcher {
   #hasRoom(connection: ClientConnection, request: PendingRequest, route: Route): boolean {
     const { intake } = connection;
     if (route === "write" || request.type === OpCode.sync) {
-      intake.awaitsBacklog = !this.#backlog.takesWrite(connection, request);
-      return !intake.awaitsBacklog && this.heavyWrites.hasRoom(connection, request);
+      intake.load.isAwaited = !this.#backlog.takesWrite(connection, request);
+      return !intake.load.isAwaited && this.heavyWrites.hasRoom(connection, request, this.#reader);
     }
     // A write that is held is made by who its client was when he asked for it.
-    intake.awaitsBacklog =
+    intake.load.isAwaited =
       route === "read" ? !this.#backlog.takesRead(connection, request, this.#reader) : intake.heldWrites > 0;
-    return !intake.awaitsBacklog;
+    return !intake.load.isAwaited;
   }
 
   #wake(connection: ClientConnection): void {
@@ -323,7 +323,7 @@ export class RequestDispatcher {
       if (next.frame === BARRIER) this.throttle.release(connection, next);
       else this.#answerRead(connection, next, this.#reader);
     }
-    if (pending.length === 0 && connection.intake.clearBacklog()) this.#wake(connection);
+    if (pending.length === 0 && connection.intake.load.clear()) this.#wake(connection);
   }
 
   #cutOff(connection: ClientConnection): void {
