@@ -117,6 +117,12 @@ export const requestSettings = {
     default: "16777216",
     doc: "While large writes (above 16 KiB) of so many bytes are under way from this server, the next ones wait their turn. Vivarium's own.",
   }),
+  maxUnflushedBytes: built("maxUnflushedBytes", {
+    form: "property",
+    kind: integer({ min: 1, unit: "bytes" }),
+    default: "536870912",
+    doc: "A member whose disk is so far behind the others leaves the ensemble until its log is written, and joins again. Vivarium's own.",
+  }),
   largeRequestThresholdBytes: built("largeRequestThreshold", {
     form: "property",
     kind: integer({ min: -1, unit: "bytes" }),
@@ -157,7 +163,7 @@ export const requestSettings = {
     form: "property",
     kind: bytesOrShare,
     default: "25%",
-    doc: "While distinct ACLs, quotas and the lists of containers and TTL nodes take more than this, new ones are refused with QUOTAEXCEEDED. A share is one of Node's heap. 0: no limit. Vivarium's own.",
+    doc: "While distinct ACLs and quotas take more than this, new ones are refused with QUOTAEXCEEDED. A share is one of Node's heap. 0: no limit. Vivarium's own.",
   }),
   requestThrottleMaxRequests: built("request_throttle_max_requests", {
     form: "property",

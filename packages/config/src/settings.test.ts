@@ -169,7 +169,7 @@ const ours = [
     (part) => `token.${part}`,
   ),
   ...["session.secretFile", "session.passwords", "multiReadMaxBytes"],
-  ...["globalOutstandingBytes", "watchMemoryLimit", "treeHeapLimit", "getChildrenMaxBytes"],
+  ...["globalOutstandingBytes", "watchMemoryLimit", "treeHeapLimit", "maxUnflushedBytes", "getChildrenMaxBytes"],
   ...["Type", "SanMatchType", "SanMatchRegex", "SanExtractRegex", "SanExtractMatcherGroupIndex"].map(
     (part) => `ssl.x509.clientCertId${part}`,
   ),

@@ -31,6 +31,7 @@ import type { PeerContext, Term } from "./peer-context.ts";
 import { ProposalSizes } from "./proposal-sizes.ts";
 import { ProposalTimes } from "./proposal-times.ts";
 import { proposedMembership } from "./proposed-membership.ts";
+import { leaveIfDiskIsBehind } from "./slow-disk.ts";
 import { TermWork } from "./term-work.ts";
 
 /** What learners forward and a leader decides; `sync` it answers. */
@@ -143,6 +144,7 @@ export class LeaderTerm implements Term {
     this.#applyCommitted();
     this.#server?.endOfTurn();
     if (this.#leader.isLeaving) this.#peer.handsOver();
+    else leaveIfDiskIsBehind(this.#peer);
   }
 
   #applyCommitted(): void {

@@ -37,6 +37,7 @@ import { machineOptions, storeEpoch } from "./machine-epochs.ts";
 import { ObserverPort } from "./observer-port.ts";
 import type { PeerContext, Term } from "./peer-context.ts";
 import { proposedMembership } from "./proposed-membership.ts";
+import { leaveIfDiskIsBehind } from "./slow-disk.ts";
 import { TermWork } from "./term-work.ts";
 
 export class LearnerTerm implements Term {
@@ -97,6 +98,7 @@ export class LearnerTerm implements Term {
     // Whatever the leader's snapshot may have had of later transactions has been committed before UPTODATE.
     this.#peer.database.tree.digests.settled();
     this.#server.endOfTurn();
+    leaveIfDiskIsBehind(this.#peer);
   }
 
   readonly figures = undefined;

@@ -24,7 +24,7 @@ export interface SnapshotSource {
   readonly sessions: Iterable<readonly [sessionId: bigint, timeoutMs: number]>;
   readonly sessionCount: number;
   /** The ACL table; the open ACL (id -1) is not in it. */
-  readonly acls: Iterable<readonly [aclId: number, acl: ACL[]]>;
+  readonly acls: Iterable<readonly [aclId: number, acl: readonly ACL[]]>;
   readonly aclCount: number;
   /**
    * Appends node records { ustring path, buffer data, long aclId, StatPersisted }, parents first, until the writer

@@ -30,7 +30,7 @@ function* writeTables(writer: Writer, source: SnapshotSource): Generator<void, v
   writer.int(acls.length);
   for (const [aclId, acl] of acls) {
     writer.number(aclId);
-    ACLS.write(writer, acl);
+    ACLS.write(writer, [...acl]);
     if (writer.length >= SLICE_BYTES) yield;
   }
 }

@@ -132,6 +132,11 @@ export class Storage {
     this.#options.onSnapshotDue();
   }
 
+  /** How far the disk is behind what was appended. */
+  get waitingBytes(): number {
+    return this.#log.waitingBytes;
+  }
+
   /** Writes what waits without waiting for the end of this turn or for flushDelay. */
   flush(): void {
     this.#log.flush();

@@ -104,6 +104,13 @@ export class TxnLogWriter {
     return this.#lastFlushed;
   }
 
+  /** Of the groups that the disk has not been given yet. */
+  get waitingBytes(): number {
+    let bytes = 0;
+    for (const group of this.#waiting) bytes += group.bytes.length;
+    return bytes;
+  }
+
   /** Takes a copy of `entry`, exactly as readTxn reads it, to be written and synced. */
   append(entry: Uint8Array, zxid: Zxid): void {
     if (this.#failed) return;

@@ -4,6 +4,7 @@
  * @see ReferenceCountedACLCache
  */
 import { type ACL, OPEN_ACL_UNSAFE, Perms } from "@vivarium/protocol";
+import { HashMap } from "./hash-map.ts";
 import { heapOfAcl } from "./heap-size.ts";
 import { hashOfText, mixed } from "./text-hash.ts";
 
@@ -25,7 +26,7 @@ interface Entry {
 export class AclTable {
   readonly #entries = new Map<number, Entry>();
   /** By hash. Of two lists with the same one only the later is found again, and the other may be kept twice. */
-  readonly #ids = new Map<number, number>();
+  readonly #ids = new HashMap<number>();
   readonly #seed: number;
   #lastId = 0;
   #heapBytes = 0;
@@ -100,8 +101,8 @@ export class AclTable {
   }
 
   /** All lists as they are now. */
-  entries(): [aclId: number, acl: ACL[]][] {
-    return [...this.#entries].map(([id, entry]) => [id, [...entry.acl]]);
+  entries(): [aclId: number, acl: readonly ACL[]][] {
+    return Array.from(this.#entries, ([id, { acl }]) => [id, acl]);
   }
 
   #add(id: number, entry: Entry): void {

@@ -257,6 +257,9 @@ export class ChangeRecords {
       const record = this.#records[this.#oldest++] as ChangeRecord;
       if (record.zxid > zxid || !this.#byPath.delete(record.path)) continue;
       this.#unlistOwner(record);
+      // Each can be a megabyte.
+      record.path = "";
+      record.acl = NO_ACL;
       if (this.#free.length < FREE_RECORDS) this.#free.push(record);
     }
     for (const [sessionId, endedAt] of this.#ended) {

@@ -211,7 +211,7 @@ class FuzzySnapshot {
     while (this.step()) {}
     const loader = new SnapshotLoader(options, this.#source.zxid);
     for (const [id, timeoutMs] of this.#source.sessions) loader.session(id, timeoutMs);
-    for (const [id, acl] of this.#source.acls) loader.acl(id, acl);
+    for (const [id, acl] of this.#source.acls) loader.acl(id, [...acl]);
     const known = new Set([-1, ...Array.from(this.#source.acls, ([id]) => id)]);
     readNodes(new Reader(this.#writer.written()), checkingAcls(loader, known));
     const digest = this.#source.digest();

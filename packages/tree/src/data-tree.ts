@@ -106,9 +106,9 @@ export class DataTree {
     return this.#znodes.roles;
   }
 
-  /** About what ACLs, quotas, containers and TTL nodes take on the heap; nodes and their data lie outside of it. */
+  /** About what ACLs and quotas take on the heap; nodes and their data lie outside of it. */
   get heapBytes(): number {
-    return this.acls.heapBytes + this.quotas.heapBytes + this.owned.heapBytes;
+    return this.acls.heapBytes + this.quotas.heapBytes;
   }
 
   /** Paths of the nodes that a session owns. */
@@ -187,10 +187,10 @@ export class DataTree {
   #closeSession(sessionId: bigint, paths: readonly string[], zxid: Zxid): void {
     this.sessions.delete(sessionId);
     // The list is mostly in the order in which they are kept here, too.
-    const owned = this.owned.ephemerals(sessionId).values();
+    const owned = this.owned.ephemerals(sessionId);
     for (const [index, path] of paths.entries()) {
       if (index % BUSY_NODES === BUSY_NODES - 1) this.whileBusy();
-      this.#znodes.delete(path, zxid, owned.next().value);
+      this.#znodes.delete(path, zxid, owned.first);
     }
     for (const path of this.ephemerals(sessionId)) this.#znodes.delete(path, zxid);
   }

@@ -8,7 +8,7 @@ import { LONG_ACL_ENTRIES } from "./auth/grants.ts";
 /** One letter beyond Latin-1 makes all of a text take two bytes. */
 const LETTER_BYTES = 2;
 
-/** A path of so many letters, and its place in two maps: of a watch, or of a node that waits for the reaper. */
+/** A watched path of so many letters, and its place in two maps. */
 export function heapOfPath(length: number): number {
   return 128 + LETTER_BYTES * length;
 }

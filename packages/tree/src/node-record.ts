@@ -44,7 +44,10 @@ export const ACL_ID = 13;
 export const PREFIX_CRC = 14;
 /** A {@link Kind}, and {@link UNDIGESTED}. */
 export const FLAGS = 15;
-export const EXTRA_INTS = 16;
+/** Among the ephemerals of its session, the containers or the TTL nodes. */
+export const PREV_OWNED = 16;
+export const NEXT_OWNED = 17;
+export const EXTRA_INTS = 18;
 
 export const NO_EXTRA = 0;
 

@@ -2,20 +2,24 @@
  * The nodes that somebody will delete one day: ephemerals by the session that owns them, containers and TTL nodes for
  * the reaper. @see ContainerManager
  */
+
+import { broken } from "@vivarium/foundation";
 import { ownerTtlMs } from "@vivarium/protocol";
-import { heapOfPath } from "./heap-size.ts";
+import { NodeList } from "./node-list.ts";
+import type { NodeMemory } from "./node-memory.ts";
 import { Kind } from "./node-record.ts";
 import type { NodeId, NodeStore } from "./node-store.ts";
 
 /** The ephemerals of one session. */
 interface Ephemerals {
   readonly sessionId: bigint;
-  readonly nodes: Set<NodeId>;
+  readonly nodes: NodeList;
   /** What their paths take in the transaction that ends the session. */
   pathBytes: number;
 }
 
-const NOBODYS: Ephemerals = { sessionId: 0n, nodes: new Set(), pathBytes: 0 };
+/** The reaper is given paths of no more letters at a time; the others wait for its next round. */
+const REAPED_LETTERS = 4 << 20;
 
 /** What a path takes in a transaction: its UTF-8 bytes and their length. */
 export function writtenPathBytes(pathLength: number): number {
@@ -23,16 +27,19 @@ export function writtenPathBytes(pathLength: number): number {
 }
 
 export class OwnedNodes {
-  readonly containers = new Set<NodeId>();
-  readonly ttls = new Set<NodeId>();
+  readonly containers: NodeList;
+  readonly ttls: NodeList;
   readonly #nodes: NodeStore;
   readonly #bySession = new Map<bigint, Ephemerals>();
-  /** Whose node was removed last: the next is mostly of the same session, which has ended. */
-  #lastLoser = NOBODYS;
+  readonly #memory: NodeMemory;
+  readonly #nobodys: Ephemerals;
   #ephemeralCount = 0;
-  #heapBytes = 0;
 
-  constructor(nodes: NodeStore) {
+  constructor({ nodes, memory }: { nodes: NodeStore; memory: NodeMemory }) {
+    this.#memory = memory;
+    this.containers = new NodeList(memory);
+    this.ttls = new NodeList(memory);
+    this.#nobodys = { sessionId: 0n, nodes: new NodeList(memory), pathBytes: 0 };
     this.#nodes = nodes;
   }
 
@@ -40,17 +47,12 @@ export class OwnedNodes {
     return this.#ephemeralCount;
   }
 
-  /** Of containers and TTL nodes, with the paths that the reaper makes of them. */
-  get heapBytes(): number {
-    return this.#heapBytes;
-  }
-
   /** Sessions that own at least one node. */
   sessions(): Iterable<bigint> {
     return this.#bySession.keys();
   }
 
-  ephemerals(sessionId: bigint): ReadonlySet<NodeId> {
+  ephemerals(sessionId: bigint): NodeList {
     return this.#ephemeralsOf(sessionId).nodes;
   }
 
@@ -60,7 +62,7 @@ export class OwnedNodes {
   }
 
   #ephemeralsOf(sessionId: bigint): Ephemerals {
-    return this.#bySession.get(sessionId) ?? NOBODYS;
+    return this.#bySession.get(sessionId) ?? this.#nobodys;
   }
 
   /** After a node got its owner. */
@@ -71,11 +73,9 @@ export class OwnedNodes {
         break;
       case Kind.container:
         this.containers.add(id);
-        this.#heapBytes += heapOfPath(this.#nodes.pathLength(id));
         break;
       case Kind.ttl:
         this.ttls.add(id);
-        this.#heapBytes += heapOfPath(this.#nodes.pathLength(id));
         break;
     }
   }
@@ -88,11 +88,9 @@ export class OwnedNodes {
         break;
       case Kind.container:
         this.containers.delete(id);
-        this.#heapBytes -= heapOfPath(this.#nodes.pathLength(id));
         break;
       case Kind.ttl:
         this.ttls.delete(id);
-        this.#heapBytes -= heapOfPath(this.#nodes.pathLength(id));
         break;
     }
   }
@@ -102,27 +100,36 @@ export class OwnedNodes {
    * for longer than `maxNeverUsedMs` (0: for ever), and TTL nodes without children that nobody changed for that long.
    */
   reapCandidates(nowMs: number, options: { maxNeverUsedMs: number }): string[] {
-    const nodes = this.#nodes;
-    const { maxNeverUsedMs } = options;
     const paths: string[] = [];
+    let letters = 0;
+    for (const id of this.#outlived(nowMs, options.maxNeverUsedMs)) {
+      const path = this.#nodes.path(id);
+      paths.push(path);
+      letters += path.length;
+      if (letters > REAPED_LETTERS) break;
+    }
+    return paths;
+  }
+
+  *#outlived(nowMs: number, maxNeverUsedMs: number): Iterable<NodeId> {
+    const nodes = this.#nodes;
     for (const id of this.containers) {
       if (nodes.numChildren(id) > 0) continue;
       const neverUsedTooLong = maxNeverUsedMs > 0 && nowMs - nodes.mtime(id) > maxNeverUsedMs;
-      if (nodes.cversion(id) > 0 || neverUsedTooLong) paths.push(nodes.path(id));
+      if (nodes.cversion(id) > 0 || neverUsedTooLong) yield id;
     }
     for (const id of this.ttls) {
       if (nodes.numChildren(id) > 0) continue;
       const ttlMs = ownerTtlMs(nodes.owner(id));
-      if (ttlMs > 0 && nowMs - nodes.mtime(id) > ttlMs) paths.push(nodes.path(id));
+      if (ttlMs > 0 && nowMs - nodes.mtime(id) > ttlMs) yield id;
     }
-    return paths;
   }
 
   #addEphemeral(id: NodeId): void {
     const sessionId = this.#nodes.owner(id);
     let owned = this.#bySession.get(sessionId);
     if (owned === undefined) {
-      owned = { sessionId, nodes: new Set(), pathBytes: 0 };
+      owned = { sessionId, nodes: new NodeList(this.#memory), pathBytes: 0 };
       this.#bySession.set(sessionId, owned);
     }
     owned.nodes.add(id);
@@ -131,16 +138,10 @@ export class OwnedNodes {
   }
 
   #removeEphemeral(id: NodeId): void {
-    let owned = this.#lastLoser;
-    if (!owned.nodes.delete(id)) {
-      owned = this.#ephemeralsOf(this.#nodes.owner(id));
-      if (!owned.nodes.delete(id)) return;
-      this.#lastLoser = owned;
-    }
+    const owned = this.#bySession.get(this.#nodes.owner(id)) ?? broken("an ephemeral is listed under its session");
+    owned.nodes.delete(id);
     owned.pathBytes -= writtenPathBytes(this.#nodes.pathLength(id));
     this.#ephemeralCount--;
-    if (owned.nodes.size > 0) return;
-    this.#bySession.delete(owned.sessionId);
-    this.#lastLoser = NOBODYS;
+    if (owned.nodes.size === 0) this.#bySession.delete(owned.sessionId);
   }
 }

@@ -33,7 +33,7 @@ interface WalkedTree {
 export class SnapshotWalk implements SnapshotSource {
   readonly zxid: Zxid;
   readonly sessions: readonly (readonly [sessionId: bigint, timeoutMs: number])[];
-  readonly acls: readonly (readonly [aclId: number, acl: ACL[]])[];
+  readonly acls: readonly (readonly [aclId: number, acl: readonly ACL[]])[];
   readonly #tree: WalkedTree;
   readonly #lastAclId: number;
   /** Nodes created later than this are new. */

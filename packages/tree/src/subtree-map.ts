@@ -2,6 +2,7 @@
  * What is said about whole subtrees, by the path of their top: quotas, recursive watches. Those that a node is in are found
  * in one pass over its path (a rolling hash); to look up each ancestor would cost the square of its depth. @see PathTrie
  */
+import { HashMap } from "./hash-map.ts";
 import { hashOfText, mixed } from "./text-hash.ts";
 
 export interface Subtree<V> {
@@ -14,14 +15,14 @@ const SLASH = 0x2f;
 export class SubtreeMap<V> {
   readonly #seed: number;
   /** No list is empty, and hardly one has two. */
-  readonly #byHash = new Map<number, Subtree<V>[]>();
+  readonly #byHash = new HashMap<Subtree<V>[]>();
 
   constructor(hashSeed = 0) {
     this.#seed = hashSeed | 0;
   }
 
   get isEmpty(): boolean {
-    return this.#byHash.size === 0;
+    return this.#byHash.isEmpty;
   }
 
   get(top: string): V | undefined {

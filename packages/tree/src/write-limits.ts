@@ -1,5 +1,5 @@
 /** Whether there is room for a write: in its quota, in its session, in memory. Who finds none gets QUOTAEXCEEDED. */
-import { type ACL, OpCode, QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack } from "@vivarium/protocol";
+import { type ACL, QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack } from "@vivarium/protocol";
 import type { ChangeRecords } from "./change-records.ts";
 import type { DataTree } from "./data-tree.ts";
 import { NONE } from "./node-store.ts";
@@ -19,12 +19,11 @@ export class WriteLimits {
     this.#rules = rules;
   }
 
-  /** Of a create or setACL. Plain and ephemeral nodes with an ACL that another one has need none. */
-  isOutOfHeap({ type, path }: WriteOp, acl: readonly ACL[]): boolean {
+  /** Of a create or setACL. Nodes with an ACL that another one has need none. */
+  isOutOfHeap({ path }: WriteOp, acl: readonly ACL[]): boolean {
     const limit = this.#rules.heapBytes;
     if (limit === undefined || this.#tree.heapBytes <= limit) return false;
-    const isListed = type === OpCode.createContainer || type === OpCode.createTTL || path.startsWith(QUOTA_PATH);
-    if (!isListed && this.#tree.acls.has(acl)) return false;
+    if (!path.startsWith(QUOTA_PATH) && this.#tree.acls.has(acl)) return false;
     this.#rules.onOutOfHeap?.();
     return true;
   }

@@ -87,7 +87,7 @@ export class Znodes {
     this.nodes = this.#parts.nodes;
     this.acls = new AclTable(options.hashSeed);
     this.watches = new WatchTable(options.hashSeed);
-    this.owned = new OwnedNodes(this.nodes);
+    this.owned = new OwnedNodes(this.#parts);
     this.quotas = new QuotaStats(this.nodes, this.#changes, options.hashSeed);
   }
 

@@ -268,7 +268,7 @@ export class ClientListener implements ConnectionHost {
   }
 
   #received(connection: ClientConnection, chunk: Uint8Array): void {
-    if (connection.state === "closed") return;
+    if (connection.state === "closed" || connection.state === "answering") return;
     const { intake } = connection;
     const nowMs = this.#host.clock.monotonicMs();
     intake.arrivedMs = nowMs;
@@ -363,7 +363,7 @@ export class ClientListener implements ConnectionHost {
 
 /** The client will say no more, but still gets the answer to its four-letter word, and what waits for room is done. */
 function endWith(connection: ClientConnection): void {
-  if (connection.state === "answering" || connection.intake.reading.isStoppedBy(Reason.weight)) return;
+  if (connection.state === "answering" || connection.intake.reading.waitsForRoom) return;
   connection.outlet.flush();
   connection.socket.end();
 }

@@ -40,6 +40,10 @@ export class Reading {
     return (this.#reasons & HOLDS_BACK) !== 0;
   }
 
+  get waitsForRoom(): boolean {
+    return (this.#reasons & (Reason.limits | Reason.weight)) !== 0;
+  }
+
   /** The reason has gone. What has already arrived is done first; then comes `goOn`. */
   lift(reason: Reason): void {
     this.#reasons &= ~reason;

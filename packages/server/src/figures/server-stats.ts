@@ -2,7 +2,9 @@
  * What the server counts of itself: the figures behind `srvr`, `stat` and `mntr`. They live as long as the process, or
  * until the word `srst`. @see ServerStats, ServerMetrics
  */
+
 import { EventType } from "@vivarium/protocol";
+import { namespaceKey } from "./namespace-key.ts";
 import { Distribution, Summary } from "./summary.ts";
 
 /** Types are from -11 (closeSession) to 107 (whoAmI). */
@@ -172,7 +174,7 @@ export class ServerStats {
 
   /** A write was refused by the quota of the subtree at `path`. */
   quotaRefused(path: string): void {
-    const namespace = path.split("/")[1] ?? "";
+    const namespace = namespaceKey(this.quotaExceeded, path);
     this.quotaExceeded.set(namespace, (this.quotaExceeded.get(namespace) ?? 0) + 1);
   }
 

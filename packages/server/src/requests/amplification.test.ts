@@ -81,6 +81,39 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     await bed.settle();
     assert.ok(client.isClosed && client.replies.length < 10);
   },
+  async "a quota with a name of a megabyte, for the figures"(client, bed) {
+    const path = `/zookeeper/quota/${"n".repeat(1e6)}`;
+    for (const made of [path, `${path}/zookeeper_limits`]) await client.call(create(made));
+    const figures = await bed.word("mntr");
+    assert.ok(figures.length < 1e6 && figures.includes("_others"));
+  },
+  async "bytes behind a four-letter word whose answer is not taken"(client, bed) {
+    for (let i = 0; i < 20; i++) await client.call(exists(`/${"n".repeat(1e6)}${i}`, true));
+    const asker = await bed.connect();
+    asker.connection.pause();
+    for (const bytes of ["wchp", "x".repeat(1e6)]) {
+      asker.sendBytes(bytes);
+      await bed.settle();
+    }
+    const answering = [...bed.server.listener.connections()].find(({ state }) => state === "answering");
+    assert.equal(answering?.intake.frames.pending, 4);
+    asker.connection.destroy();
+  },
+  async "writes of a client who goes at once, to get around globalOutstandingLimit"(client, bed) {
+    const next = await bed.client();
+    const ask = async (who: Client) => {
+      for (let i = 0; i < 900; i++) who.send(setData("/", ""));
+      await bed.settle();
+      return bed.server.connectionOf(who.session.sessionId);
+    };
+    bed.disk.syncDelayMs = 10;
+    (await ask(client))?.abandon();
+    assert.equal((await ask(next))?.intake.pending.length, 101);
+    await bed.clock.run(100);
+    assert.equal((await ask(next))?.intake.pending.length, 900);
+    await bed.clock.run(100);
+    bed.disk.syncDelayMs = 0;
+  },
   async "long paths of one length, watched"(client, bed) {
     for (let i = 0; i < 2000; i++) client.send(exists(`/${"x".repeat(16_400)}${10_000 + i}`, true));
     await bed.settle();
@@ -250,13 +283,7 @@ test("when ACLs fill the heap, only what would add to it is refused, after a res
   await first.call(create("/large", { acl: acl("u".repeat(60_000)) }));
   await bed.restart();
   const client = await bed.client();
-  const container = { ...create("/container", { mode: CreateMode.CONTAINER }), type: OpCode.createContainer };
-  const needHeap = [
-    create("/new", { acl: acl("new") }),
-    setACL("/known", acl("other")),
-    container,
-    create("/zookeeper/quota/n"),
-  ];
+  const needHeap = [create("/new", { acl: acl("new") }), setACL("/known", acl("other")), create("/zookeeper/quota/n")];
   for (const request of needHeap) assert.equal(await client.outcome(request), "QUOTAEXCEEDED");
   for (const request of [create("/open"), create("/same", { acl: acl("known") }), remove("/large"), ...needHeap])
     assert.equal(await client.outcome(request), "OK");

@@ -120,8 +120,7 @@ export class LeaderPath implements WritePath {
         onBadRoles: (problem) => log.warn("refused roles that make no sense", { problem }),
         isOutOfMemory: (bytes) => memory.refuses(bytes),
         heapBytes: limitInBytes(config.treeHeapLimit, server.memory.heapBytes),
-        onOutOfHeap: () =>
-          log.warn("refused a new ACL, quota, container or TTL node: delete some, or raise treeHeapLimit"),
+        onOutOfHeap: () => log.warn("refused a new ACL or quota: delete some, or raise treeHeapLimit"),
         onQuotaExceeded: (path, kind) => {
           if (kind === "hard") stats.quotaRefused(path);
           log.warn(`a ${kind} quota is exceeded`, { path });

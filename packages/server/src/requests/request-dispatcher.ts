@@ -119,7 +119,7 @@ export class RequestDispatcher {
   /** Goes on reading connections whose reason to wait has gone. Called after replies left and after drains. */
   resume(nowMs: number): void {
     for (let next = this.throttle.next(); next !== undefined; next = this.throttle.next()) {
-      if (this.#dispatch.isTurnOver()) this.#dispatch.postpone(next);
+      if (next.intake.hasEnded || this.#dispatch.isTurnOver()) this.#dispatch.postpone(next);
       else this.drain(next, nowMs);
       next.intake.reading.goOn();
     }
@@ -135,7 +135,8 @@ export class RequestDispatcher {
     ) {
       if (session !== null && (request.frame === null || request.frame === BARRIER)) session.hasWritesUnderWay = true;
       this.throttle.release(connection, request);
-      if (request.frame !== null) this.heavyWrites.release(request);
+      if (request.frame === null) this.throttle.orphaned();
+      else this.heavyWrites.release(request);
     }
     this.throttle.forget(connection);
     this.heavyWrites.forget(connection);

@@ -29,6 +29,8 @@ export class RequestThrottle {
   outstanding = 0;
   /** Requests taken up and not yet answered, whatever their xid. */
   #inProcess = 0;
+  /** Writes under way whose connections are gone. */
+  #orphans = 0;
   /** Above so many bytes a request is a large one. */
   readonly #largeAbove: number;
   /** Bytes of large requests that are not yet answered. */
@@ -75,6 +77,15 @@ export class RequestThrottle {
     if (this.#queue.size > 0) this.#reconsider(connection);
   }
 
+  /** A write is released, but goes on: to hang up must not make room for a thousand more. */
+  orphaned(): void {
+    this.#orphans++;
+  }
+
+  orphanApplied(): void {
+    this.#orphans--;
+  }
+
   #reconsider(connection: ClientConnection): void {
     if (connection.intake.pending.length === 0 && this.#queue.delete(connection)) this.#ready.add(connection);
   }
@@ -102,7 +113,7 @@ export class RequestThrottle {
     if (requestThrottleMaxRequests > 0 && this.#inProcess >= requestThrottleMaxRequests) return true;
     if (globalOutstandingLimit <= 0) return false;
     // By all that is in process: a client chooses its xids.
-    return this.#inProcess > globalOutstandingLimit && connection.intake.pending.length > 0;
+    return this.#inProcess + this.#orphans > globalOutstandingLimit && connection.intake.pending.length > 0;
   }
 
   /** The connection's socket has taken all it was given. */

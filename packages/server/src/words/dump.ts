@@ -20,10 +20,22 @@ export function* dump({ server }: WordContext): Generator<string, void, void> {
   yield `ephemeral nodes dump:\nSessions with Ephemerals (${owners.length}):\n`;
   for (const owner of owners) {
     yield `0x${sessionHex(owner)}:\n`;
-    for (const path of tree.ephemerals(owner)) yield `\t${path}\n`;
+    yield* linesOf(pathLines(tree.ephemerals(owner)));
   }
   yield "Connections dump:\n";
   yield* expirySets(server.clock, "Connections", listener.expirySets(), describe);
+}
+
+/** Outside of the heap, for a slow reader keeps it: there may be millions. */
+function pathLines(paths: readonly string[]): Buffer {
+  return Buffer.from(paths.length === 0 ? "" : `\t${paths.join("\n\t")}\n`);
+}
+
+function* linesOf(text: Buffer): Generator<string, void, void> {
+  for (let start = 0, end = 0; start < text.length; start = end) {
+    end = text.indexOf("\n", start) + 1;
+    yield text.toString("utf8", start, end);
+  }
 }
 
 /** A learner does not know when sessions expire. */

@@ -139,7 +139,7 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "only what the session is found to own is deleted",
         file: "tree/data-tree.ts",
-        from: "this.#znodes.delete(path, zxid, owned.next().value);",
+        from: "this.#znodes.delete(path, zxid, owned.first);",
         to: "",
         fails: SAME_TREE,
       },
