@@ -6,6 +6,7 @@ import net from "node:net";
 import { availableParallelism } from "node:os";
 import { BusyPoll } from "./busy-poll.ts";
 import { descriptorOf, lastDescriptorFor } from "./file-descriptors.ts";
+import { freeMemory } from "./free-memory.ts";
 import { NameLookup } from "./name-lookup.ts";
 import {
   type Connection,
@@ -100,6 +101,9 @@ export async function listeningAddress(host: string | undefined): Promise<string
 const INPUT_BYTES = 256 << 10;
 let input: Uint8Array | null = null;
 
+/** TLS takes no `onread`, and allocates for each record. What is freed at once is used again while the processor's cache has it. */
+const FREED_FROM_BYTES = 4096;
+
 /** On Windows reads of several connections are under way at once, and each needs memory of its own. */
 const canLend = process.platform !== "win32";
 
@@ -119,6 +123,7 @@ function lentInput(poll: BusyPoll | null) {
   };
   const lendTo = (owner: NodeConnection): NodeConnection => {
     connection = owner;
+    owner.lendsInput = true;
     return owner;
   };
   return { onread: { buffer: input, callback }, lendTo };
@@ -168,6 +173,8 @@ class NodeConnection implements Connection {
   onDrain: () => void = nothing;
   onEnd: () => void = () => this.end();
   onClose: (error: Error | null) => void = nothing;
+  /** Whether its owner keeps nothing of what `onData` brings. */
+  lendsInput = false;
   #socket: net.Socket;
   #isSecure = false;
   #error: Error | null = null;
@@ -182,7 +189,11 @@ class NodeConnection implements Connection {
   /** What the socket under TLS still says is for TLS alone, but for its errors. */
   #hear(socket: net.Socket): void {
     const isTop = () => socket === this.#socket;
-    socket.on("data", (chunk: Buffer) => this.onData(chunk));
+    socket.on("data", (chunk: Buffer) => {
+      const isFreed = this.#isSecure && this.lendsInput && chunk.length >= FREED_FROM_BYTES;
+      this.onData(chunk);
+      if (isFreed) freeMemory(chunk);
+    });
     socket.on("drain", () => isTop() && this.onDrain());
     socket.on("end", () => isTop() && this.onEnd());
     socket.on("error", (error) => {

@@ -1,14 +1,15 @@
 // The command among strangers who take all that it gives: they are refused before the server lacks something itself.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import net from "node:net";
 import { test } from "node:test";
 import { startScript } from "./testing/server-script.ts";
 
 const STRANGERS = 300;
-/** Of which a server that has just started takes two thirds. */
-const ADDRESS_SPACE_KIB = 1_750_000;
+/** Beyond what Node.js takes by itself, which differs much between its versions. */
+const ADDRESS_SPACE_KIB = 1_020_000;
 
 /** Connects so often, and says nothing. The server closes at once those that it refuses. */
 async function connectStrangers(port: number): Promise<net.Socket[]> {
@@ -39,7 +40,9 @@ test("with all file descriptors taken by strangers, the log rolls, snapshots are
 test("with its address space nearly used up, writes are refused, and the server goes on", {
   skip: process.platform !== "linux",
 }, async (t) => {
-  const { script } = await startScript(t, () => [`ulimit -v ${ADDRESS_SPACE_KIB}`, "serve"]);
+  const status = execFileSync(process.execPath, ["-p", "fs.readFileSync('/proc/self/status', 'utf8')"]);
+  const nodeKib = Number(/VmSize:\s+(\d+)/.exec(String(status))?.[1]);
+  const { script } = await startScript(t, () => [`ulimit -v ${nodeKib + ADDRESS_SPACE_KIB}`, "serve"]);
   const client = await script.client();
   const data = new Uint8Array(1_000_000);
   let written = 0;
