@@ -1,6 +1,7 @@
 /* Makes a node with the C client and says whose it is: "x509:CN=bob", "stranger", or "refused".
    Arguments: host:port, path, and "tls", CA file, certificate, key; or "sasl", mechanism, host, user, password file. */
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,6 +57,8 @@ static void tell_owner(zhandle_t *zh, const char *path) {
 }
 
 int main(int count, char **words) {
+    /* OpenSSL may write when the server has hung up already. */
+    signal(SIGPIPE, SIG_IGN);
     zoo_set_debug_level(ZOO_LOG_LEVEL_ERROR);
     zhandle_t *zh = begin(count, words);
     if (zh == NULL) {

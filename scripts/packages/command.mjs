@@ -1,6 +1,7 @@
 // The command in an empty folder, as it was installed there: a server, an ensemble, and the bench against it.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 
 class Command {
@@ -39,6 +40,8 @@ class Command {
 const somePort = () => 20_000 + Math.floor(Math.random() * 9_000);
 
 async function tryOn(folder, node) {
+  // An ensemble that another Node.js has left there would insist on its ports.
+  rmSync(join(folder, "data"), { recursive: true, force: true });
   const server = new Command(folder, node, ["server", "--port", "0", "--data-dir", "data/alone"]);
   await server.printed(/serves +127\.0\.0\.1:\d+\n/);
   const problems = [];
