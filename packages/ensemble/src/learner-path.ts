@@ -81,9 +81,27 @@ export class LearnerPath implements WritePath {
     const waiting = this.#take(header);
     this.#server.applied(txn, waiting?.connection ?? null);
     if (waiting === undefined) return;
-    closeIfPassedOver(this.#server, waiting);
+    this.#closeIfPassedOver(waiting);
     const isLocal = waiting.connection?.session?.isLocal === true;
     replyToWrite(this.#server, waiting, { zxid: header.zxid, result: isLocal ? toLocalSession(result) : result });
+  }
+
+  /**
+   * A leader decides a session's requests in their order. If it has left some out, those will never be answered, and their
+   * client has to learn so: the connection ends.
+   */
+  #closeIfPassedOver({ connection, request }: Waiting): void {
+    if (connection?.state !== "open" || request === null || connection.intake.pending.peek() === request) return;
+    const pending = connection.intake.pending.toArray();
+    const passedOver = new Set(pending.slice(0, pending.indexOf(request)));
+    connection.close("the leader has left out one of its requests");
+    const { heavyWrites, throttle } = this.#server.dispatcher;
+    for (const [cxid, waiting] of this.#waiting) {
+      if (waiting.request === null || !passedOver.has(waiting.request)) continue;
+      this.#waiting.delete(cxid);
+      heavyWrites.release(waiting.request);
+      throttle.orphanEnded();
+    }
   }
 
   /** A client that calls itself by one of our numbers, on another server, answers for nobody but its own session. */
@@ -104,14 +122,4 @@ function toLocalSession(result: TxnResult): TxnResult {
   const { results } = result;
   const err = result.err === ErrorCode.SESSIONEXPIRED ? ErrorCode.EPHEMERALONLOCALSESSION : result.err;
   return { ...result, err, ...(results === undefined ? {} : { results: results.map(toLocalSession) }) };
-}
-
-/**
- * A leader decides a session's requests in their order. If it has left one out, that will never be answered, and its
- * client has to learn so: the connection ends.
- */
-function closeIfPassedOver({ dispatcher }: WriteHost, { connection, request }: Waiting): void {
-  if (connection?.state !== "open" || request === null || connection.intake.pending.peek() === request) return;
-  for (const pending of connection.intake.pending) dispatcher.heavyWrites.release(pending);
-  connection.close("the leader has left out one of its requests");
 }

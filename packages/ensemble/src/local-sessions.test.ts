@@ -13,6 +13,7 @@ import {
   type RawClient,
   remove,
   setData,
+  sync,
 } from "@vivarium/probe";
 import { CreateMode, OpCode } from "@vivarium/protocol";
 import { Ensemble } from "./testing/ensemble.ts";
@@ -204,4 +205,14 @@ test("dump lists local sessions before global ones", async () => {
     await local.call(closeSession);
   }
   await ensemble.end();
+});
+
+test("writes that wait behind a sync and the session's end are not made", async () => {
+  const ensemble = await start(LOCAL);
+  const client = await ensemble.client(ensemble.followers[0] as Member);
+  const before = zxid(ensemble);
+  client.sendTogether(sync("/"), closeSession, create("/late"));
+  await ensemble.run(500);
+  assert.deepEqual([client.isClosed, zxid(ensemble)], [true, before]);
+  await ensemble.agree();
 });

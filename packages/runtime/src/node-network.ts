@@ -191,7 +191,7 @@ class NodeConnection implements Connection {
     const isTop = () => socket === this.#socket;
     socket.on("data", (chunk: Buffer) => {
       const isFreed = this.#isSecure && this.lendsInput && chunk.length >= FREED_FROM_BYTES;
-      this.onData(chunk);
+      this.onData(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
       if (isFreed) freeMemory(chunk);
     });
     socket.on("drain", () => isTop() && this.onDrain());

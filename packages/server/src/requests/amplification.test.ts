@@ -313,3 +313,14 @@ test("what waits for room is done although its client has said its last, in a bu
   assert.equal(await (await bed.client()).outcome(exists("/n2")), "OK");
   await bed.stop();
 });
+
+test("a session lives while its heavy writes have their turns, however long ago they came", async () => {
+  const bed = await TestBed.start({ globalOutstandingBytes: 1 });
+  const client = await bed.client({ timeOut: 4000 });
+  bed.disk.syncDelayMs = 900;
+  client.sendTogether(...times(12, (i) => create(`/n${i}`, { data: "x".repeat(17_000) })));
+  await bed.clock.run(12_000);
+  bed.disk.syncDelayMs = 0;
+  assert.deepEqual([client.isClosed, client.replies.length], [false, 12]);
+  await bed.stop();
+});

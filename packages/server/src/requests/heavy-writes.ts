@@ -43,9 +43,13 @@ export class HeavyWrites {
     const bytes = size + connection.provenBytes + this.#growth(connection, type, record);
     if (bytes <= LIGHT_WRITE_BYTES) return true;
     request.heavyBytes = bytes;
-    if (!this.#isFull || this.#woken.has(connection)) return true;
+    if (!this.#isFull || this.isTurnOf(connection)) return true;
     this.#line.set(connection, bytes);
     return false;
+  }
+
+  isTurnOf(connection: ClientConnection): boolean {
+    return this.#woken.has(connection);
   }
 
   /** By how much its transaction can be larger than a request. */

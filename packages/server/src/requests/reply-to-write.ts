@@ -16,7 +16,7 @@ export function replyToWrite(
   server.dispatcher.heavyWrites.release(request);
   if (request.audited !== null) server.audit?.done(request.audited, applied.result);
   if (connection.state !== "open") {
-    server.dispatcher.throttle.orphanApplied();
+    server.dispatcher.throttle.orphanEnded();
     server.stats.staleReplies++;
     return;
   }

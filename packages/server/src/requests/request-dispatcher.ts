@@ -109,10 +109,13 @@ export class RequestDispatcher {
     }
   }
 
-  /** What was held back shows life of when it came. Mostly that is now, and the same number makes no new object. */
+  /**
+   * What was held back shows life of when it came. Mostly that is now, and the same number makes no new object. Who has
+   * stood in line behind the heavy writes of others could not be heard meanwhile, and is not to lose its session for that.
+   */
   #showsLife(connection: ClientConnection, nowMs: number): boolean {
     const { arrivedMs } = connection.intake;
-    const isLate = arrivedMs < nowMs;
+    const isLate = arrivedMs < nowMs && !this.heavyWrites.isTurnOf(connection);
     return this.#dispatch.showsLife(connection, isLate ? arrivedMs : nowMs);
   }
 
@@ -302,7 +305,8 @@ export class RequestDispatcher {
   #submitHeld(connection: ClientConnection): void {
     if (connection.intake.heldWrites === 0) return;
     for (const request of connection.intake.pending.toArray()) {
-      if (request.isSyncing) return;
+      // An answer on the way can end the connection, and with it all that it has asked for.
+      if (request.isSyncing || connection.state !== "open") return;
       if (!request.isHeld || request.frame === null) continue;
       const { bytes, start, end } = request.frame;
       request.frame = null;

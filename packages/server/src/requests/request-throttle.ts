@@ -82,7 +82,8 @@ export class RequestThrottle {
     this.#orphans++;
   }
 
-  orphanApplied(): void {
+  /** It is applied, or will never be. */
+  orphanEnded(): void {
     this.#orphans--;
   }
 

@@ -30,7 +30,7 @@ export interface WriteHost {
   readonly audit: AuditTrail | null;
   readonly dispatcher: {
     readonly traffic: TrafficWatch | undefined;
-    readonly throttle: { orphanApplied(): void };
+    readonly throttle: { orphanEnded(): void };
     readonly heavyWrites: { release(request: PendingRequest): void };
     /** Answers a pending request, without a transaction, once those before it are answered. */
     answer(connection: ClientConnection, request: PendingRequest, err: number): void;

@@ -28,8 +28,8 @@ export interface Proof {
 }
 
 /**
- * A way to prove who one is, and the meaning of its ids in ACLs. Anyone may write one. `matches` is asked on the
- * way of every request to a node whose ACL names the scheme. @see AuthenticationProvider, ServerAuthenticationProvider
+ * A way to prove who one is, and the meaning of its ids in ACLs. Anyone may write one. What `matches` says is
+ * remembered, so it must say the same whenever it is asked the same. @see AuthenticationProvider, ServerAuthenticationProvider
  */
 export interface AuthProvider {
   /** The scheme of its ids, in ACLs and in auth packets. */
