@@ -2,7 +2,7 @@
 // and who installs `vivarium` installs one package. In a checkout bin/vivarium.js runs what tsc has built where the bundle
 // is missing or older.
 import { copyFileSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = join(fileURLToPath(import.meta.url), "..", "..");
@@ -43,7 +43,7 @@ export const forNode = {
 
 async function bundle() {
   const { build } = await import("esbuild");
-  await build({
+  const { metafile } = await build({
     entryPoints: [
       join(packages, "vivarium", "dist", "main.js"),
       // A thread, which looks for its file beside the one that starts it.
@@ -54,10 +54,27 @@ async function bundle() {
     ...forNode,
     splitting: true,
     sourcemap: "linked",
+    metafile: true,
   });
+  await restoreConstants(metafile);
   await bundlePage(build, join(unfinished, "console"));
   rmSync(outdir, { recursive: true, force: true });
   renameSync(unfinished, outdir);
+}
+
+/** In the chunks without libraries: those may count on what a `var` does. */
+async function restoreConstants({ outputs }) {
+  // Its parser is not made for Node.js 21 to 22.11, where npm leaves a part of it out.
+  const problem = await import("oxc-parser").then(
+    () => null,
+    (error) => error,
+  );
+  if (problem !== null) return console.warn(`This build will be a little slower: oxc-parser says ${problem.message}`);
+  const { withConstantBindings } = await import("./constant-bindings.mjs");
+  const isOurs = (file) => Object.keys(outputs[file].inputs).every((input) => !input.includes("node_modules"));
+  const files = Object.keys(outputs).filter((file) => file.endsWith(".js") && isOurs(file));
+  const chunks = new Map(files.map((file) => [`./${basename(file)}`, readFileSync(file, "utf8")]));
+  for (const [name, code] of withConstantBindings(chunks)) writeFileSync(join(unfinished, name), code);
 }
 
 /** What a browser loads, and the same compressed: the gateway need not do it for each. */

@@ -30,6 +30,7 @@ const files = readdirSync(join(root, "packages"))
   .flatMap(testsOf)
   .concat(join("interop", "differential", "comparer.test.mjs"), join("interop", "lib", "data-dir.test.mjs"))
   .concat(join("scripts", "docs", "pages.test.mjs"), join("scripts", "docs", "tutorial.test.mjs"))
+  .concat(join("scripts", "constant-bindings.test.mjs"))
   .filter((path) => words.length === 0 || words.some((word) => path.includes(word.replaceAll("/", sep))))
   .sort();
 if (files.length === 0) {
