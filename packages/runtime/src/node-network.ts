@@ -6,7 +6,7 @@ import net from "node:net";
 import { availableParallelism } from "node:os";
 import { BusyPoll } from "./busy-poll.ts";
 import { descriptorOf, lastDescriptorFor } from "./file-descriptors.ts";
-import { freeMemory } from "./free-memory.ts";
+import { lendRecords } from "./lent-records.ts";
 import { NameLookup } from "./name-lookup.ts";
 import {
   type Connection,
@@ -101,8 +101,8 @@ export async function listeningAddress(host: string | undefined): Promise<string
 const INPUT_BYTES = 256 << 10;
 let input: Uint8Array | null = null;
 
-/** TLS takes no `onread`, and allocates for each record. What is freed at once is used again while the processor's cache has it. */
-const FREED_FROM_BYTES = 4096;
+/** Who has sent a record of TLS as large as this gets memory for the next ones. Most clients never do. */
+const LARGE_RECORD_BYTES = 4096;
 
 /** On Windows reads of several connections are under way at once, and each needs memory of its own. */
 const canLend = process.platform !== "win32";
@@ -177,6 +177,7 @@ class NodeConnection implements Connection {
   lendsInput = false;
   #socket: net.Socket;
   #isSecure = false;
+  #lendsRecords = false;
   #error: Error | null = null;
 
   constructor(socket: net.Socket, connectTimeoutMs?: number) {
@@ -189,11 +190,7 @@ class NodeConnection implements Connection {
   /** What the socket under TLS still says is for TLS alone, but for its errors. */
   #hear(socket: net.Socket): void {
     const isTop = () => socket === this.#socket;
-    socket.on("data", (chunk: Buffer) => {
-      const isFreed = this.#isSecure && this.lendsInput && chunk.length >= FREED_FROM_BYTES;
-      this.onData(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
-      if (isFreed) freeMemory(chunk);
-    });
+    socket.on("data", (chunk: Buffer) => this.#streamed(chunk));
     socket.on("drain", () => isTop() && this.onDrain());
     socket.on("end", () => isTop() && this.onEnd());
     socket.on("error", (error) => {
@@ -202,6 +199,15 @@ class NodeConnection implements Connection {
       socket.destroy();
     });
     socket.on("close", () => isTop() && this.onClose(this.#error));
+  }
+
+  #streamed({ buffer, byteOffset, length }: Buffer): void {
+    if (this.#isSecure && this.lendsInput && !this.#lendsRecords && length >= LARGE_RECORD_BYTES) {
+      this.#lendsRecords = true;
+      lendRecords(this.#socket, (bytes) => this.onData(bytes));
+    }
+    // No Buffer: its `slice` does not copy, and code that meets both kinds of array is slower.
+    this.onData(new Uint8Array(buffer, byteOffset, length));
   }
 
   startTls({ wrap, received }: StartTls): void {
