@@ -78,10 +78,11 @@ export class LearnerPath implements WritePath {
   committed(txn: Txn): void {
     const { header } = txn;
     const result = this.#server.tree.apply(txn);
-    const waiting = this.#take(header);
+    const waiting = this.#waitingFor(header);
     this.#server.applied(txn, waiting?.connection ?? null);
     if (waiting === undefined) return;
     this.#closeIfPassedOver(waiting);
+    this.#waiting.delete(header.cxid);
     const isLocal = waiting.connection?.session?.isLocal === true;
     replyToWrite(this.#server, waiting, { zxid: header.zxid, result: isLocal ? toLocalSession(result) : result });
   }
@@ -90,26 +91,26 @@ export class LearnerPath implements WritePath {
    * A leader decides a session's requests in their order. If it has left some out, those will never be answered, and their
    * client has to learn so: the connection ends.
    */
-  #closeIfPassedOver({ connection, request }: Waiting): void {
-    if (connection?.state !== "open" || request === null || connection.intake.pending.peek() === request) return;
-    const pending = connection.intake.pending.toArray();
-    const passedOver = new Set(pending.slice(0, pending.indexOf(request)));
+  #closeIfPassedOver(committed: Waiting): void {
+    const { connection, request } = committed;
+    if (connection === null || request === null || connection.intake.pending.peek() === request) return;
+    // One that is closed already has nothing pending, and comes here whether or not anything was left out.
     connection.close("the leader has left out one of its requests");
     const { heavyWrites, throttle } = this.#server.dispatcher;
-    for (const [cxid, waiting] of this.#waiting) {
-      if (waiting.request === null || !passedOver.has(waiting.request)) continue;
+    for (const [cxid, earlier] of this.#waiting) {
+      if (earlier === committed) return;
+      if (earlier.connection !== connection || earlier.request === null) continue;
       this.#waiting.delete(cxid);
-      heavyWrites.release(waiting.request);
+      heavyWrites.release(earlier.request);
       throttle.orphanEnded();
     }
   }
 
   /** A client that calls itself by one of our numbers, on another server, answers for nobody but its own session. */
-  #take({ cxid, clientId, type }: TxnHeader): Waiting | undefined {
+  #waitingFor({ cxid, clientId, type }: TxnHeader): Waiting | undefined {
     const waiting = this.#waiting.get(cxid);
     if (waiting === undefined || waiting.sessionId !== clientId) return undefined;
     if (type !== waiting.type && type !== OpCode.error) return undefined;
-    this.#waiting.delete(cxid);
     return waiting;
   }
 }

@@ -72,11 +72,21 @@ export class Intake {
   /** Set while the connection stands in the list of those whose requests wait for a later turn. */
   isLate = false;
   #hasEnded = false;
+  #excusedMs = 0;
 
   constructor({ socket, maxFrameBytes, nowMs }: { socket: Connection; maxFrameBytes: number; nowMs: number }) {
     this.reading = new Reading(socket);
     this.frames = new FrameBuffer(maxFrameBytes, undefined, frameMemory);
     this.arrivedMs = nowMs;
+  }
+
+  /** That nothing was heard of the client until then was the server's doing. */
+  excuseUntil(nowMs: number): void {
+    this.#excusedMs = nowMs;
+  }
+
+  get silentSinceMs(): number {
+    return Math.max(this.arrivedMs, this.#excusedMs);
   }
 
   /** The client will send no more. */

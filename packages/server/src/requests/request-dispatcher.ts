@@ -114,9 +114,10 @@ export class RequestDispatcher {
    * stood in line behind the heavy writes of others could not be heard meanwhile, and is not to lose its session for that.
    */
   #showsLife(connection: ClientConnection, nowMs: number): boolean {
-    const { arrivedMs } = connection.intake;
-    const isLate = arrivedMs < nowMs && !this.heavyWrites.isTurnOf(connection);
-    return this.#dispatch.showsLife(connection, isLate ? arrivedMs : nowMs);
+    const { intake } = connection;
+    if (intake.arrivedMs >= nowMs) return this.#dispatch.showsLife(connection, nowMs);
+    if (this.heavyWrites.isTurnOf(connection)) intake.excuseUntil(nowMs);
+    return this.#dispatch.showsLife(connection, intake.silentSinceMs);
   }
 
   /** Goes on reading connections whose reason to wait has gone. Called after replies left and after drains. */
