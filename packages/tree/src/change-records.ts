@@ -11,7 +11,7 @@
 import { broken, invariant } from "@vivarium/foundation";
 import { utf8Length } from "@vivarium/jute";
 import { type ACL, parentPath, type Zxid } from "@vivarium/protocol";
-import { type Crc32, crc32 as portableCrc32 } from "./crc32.ts";
+import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "./crc32.ts";
 import { BUSY_NODES, type DataTree } from "./data-tree.ts";
 import { Kind } from "./node-record.ts";
 import { NONE, type NodeId } from "./node-store.ts";
@@ -111,8 +111,7 @@ export class ChangeRecords {
   /** Records that are free again (a free list): every write needs one or two, and they are large. */
   readonly #free: ChangeRecord[] = [];
   #savepoint: Savepoint | undefined;
-  readonly #stat = new Uint8Array(DIGEST_STAT_BYTES);
-  readonly #statView = new DataView(this.#stat.buffer);
+  readonly #stat = new DataView(new ArrayBuffer(DIGEST_STAT_BYTES));
 
   constructor(options: { tree: DataTree; crc32?: Crc32 | undefined }) {
     this.#tree = options.tree;
@@ -262,12 +261,15 @@ export class ChangeRecords {
       record.acl = NO_ACL;
       if (this.#free.length < FREE_RECORDS) this.#free.push(record);
     }
+    if (this.#ended.size > 0) this.#forgetEnded(zxid);
+    if (this.#oldest === this.#zxids.length || this.#oldest >= FORGET_AFTER) this.#forget(this.#oldest);
+  }
+
+  #forgetEnded(zxid: Zxid): void {
     for (const [sessionId, endedAt] of this.#ended) {
       if (endedAt > zxid) break;
       this.#ended.delete(sessionId);
     }
-    if (this.#oldest === this.#zxids.length) this.#forget(this.#oldest);
-    else if (this.#oldest >= FORGET_AFTER) this.#forget(this.#oldest);
   }
 
   /** From here on changes can be taken back, until {@link commit} or {@link rollback}. */
@@ -349,7 +351,7 @@ export class ChangeRecords {
 
   // The 60 bytes in the order that digest version 2 wants.
   #digestOf(record: ChangeRecord): number {
-    const view = this.#statView;
+    const view = this.#stat;
     setNumber(view, 0, record.czxid);
     setNumber(view, 8, record.mzxid);
     setNumber(view, 16, record.pzxid);
@@ -359,7 +361,7 @@ export class ChangeRecords {
     view.setInt32(44, record.cversion);
     view.setInt32(48, record.aversion);
     view.setBigInt64(52, record.owner);
-    return this.#crc32(this.#stat, 0, DIGEST_STAT_BYTES, record.prefixCrc);
+    return crc32OfView(view, 0, DIGEST_STAT_BYTES, record.prefixCrc) >>> 0;
   }
 }
 

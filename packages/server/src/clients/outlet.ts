@@ -133,18 +133,24 @@ export class Outlet {
     this.#given.length = 0;
   }
 
-  get #unsentBytes(): number {
-    return this.#socket.bufferedBytes + this.#out.length;
+  /** Asked at each request. A socket that has nothing of ours need not be. */
+  #unsentBytes(): number {
+    return this.#out.length + (this.#given.length === 0 ? 0 : this.#socket.bufferedBytes);
   }
 
-  /** The client is behind: nothing more should be done for it until it has caught up. */
-  get isHigh(): boolean {
-    return this.#unsentBytes > OUTPUT_HIGH_WATER_BYTES;
+  /**
+   * Whether the client is behind, so that nothing more should be done for it until it has caught up. What the socket takes
+   * at once does not wait, and nothing would tell that it has left: so that is tried first.
+   */
+  staysHigh(): boolean {
+    if (this.#unsentBytes() <= OUTPUT_HIGH_WATER_BYTES) return false;
+    this.flush();
+    return this.#unsentBytes() > OUTPUT_HIGH_WATER_BYTES;
   }
 
   /** The client is so far behind that its output would take the server's memory. */
   get isOverLimit(): boolean {
-    return this.#unsentBytes > OUTPUT_LIMIT_BYTES;
+    return this.#unsentBytes() > OUTPUT_LIMIT_BYTES;
   }
 
   /** Sends what is ready, and nothing after it. */

@@ -93,9 +93,7 @@ export class RequestThrottle {
 
   /** Stops reading a connection that has a reason to wait; returns whether it has. */
   holdsBack(connection: ClientConnection): boolean {
-    // What the socket takes at once does not wait, and nothing would tell that it has left.
-    if (connection.outlet.isHigh) connection.outlet.flush();
-    if (connection.outlet.isHigh) this.#unsent.add(connection);
+    if (connection.outlet.staysHigh()) this.#unsent.add(connection);
     else if (this.#isFullFor(connection)) this.#queue.add(connection);
     else return false;
     this.#stop(connection.intake.reading);

@@ -3,7 +3,9 @@ import { OpCode } from "@vivarium/protocol";
 
 export type Route = "read" | "write" | "auth" | "sasl" | "unimplemented";
 
-const routes = new Map<number, Route>();
+const LOWEST_TYPE = OpCode.closeSession;
+/** An array, for each request looks here twice. */
+const routes: Route[] = [];
 for (const type of [
   OpCode.exists,
   OpCode.getData,
@@ -22,7 +24,7 @@ for (const type of [
   OpCode.getAllChildrenNumber,
   OpCode.whoAmI,
 ]) {
-  routes.set(type, "read");
+  routes[type - LOWEST_TYPE] = "read";
 }
 for (const type of [
   OpCode.create,
@@ -36,13 +38,13 @@ for (const type of [
   OpCode.reconfig,
   OpCode.closeSession,
 ]) {
-  routes.set(type, "write");
+  routes[type - LOWEST_TYPE] = "write";
 }
-routes.set(OpCode.auth, "auth");
-routes.set(OpCode.sasl, "sasl");
+routes[OpCode.auth - LOWEST_TYPE] = "auth";
+routes[OpCode.sasl - LOWEST_TYPE] = "sasl";
 
 export function routeOf(type: number): Route {
-  return routes.get(type) ?? "unimplemented";
+  return routes[type - LOWEST_TYPE] ?? "unimplemented";
 }
 
 /** Whether one such request can be milliseconds of work without being large or getting a large answer. */
@@ -56,5 +58,5 @@ export function sendsEvents(type: number): boolean {
 
 /** Whether requests of this type become transactions. */
 export function isWrite(type: number): boolean {
-  return routes.get(type) === "write";
+  return routeOf(type) === "write";
 }

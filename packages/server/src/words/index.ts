@@ -105,7 +105,7 @@ function tell(connection: ClientConnection, name: string, pieces: Generator<stri
   connection.outlet.flush();
   const goOn = () => {
     if (connection.state !== "answering") return;
-    if (connection.outlet.isHigh) clock.setTimer(SLOW_READER_MS, goOn);
+    if (connection.outlet.staysHigh()) clock.setTimer(SLOW_READER_MS, goOn);
     else tell(connection, name, pieces, clock);
   };
   clock.defer(goOn);
