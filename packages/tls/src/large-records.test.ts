@@ -16,6 +16,8 @@ async function connected(t: TestContext) {
   });
   client.write("hello");
   await once(client, "data");
+  // Several records for each read, so that a pause leaves some waiting.
+  client.setMaxSendFragment(4096);
   return { client, connection: port.accepted[0] as Connection };
 }
 
@@ -23,11 +25,15 @@ test("who resumes and pauses again at once holds the sender back", async (t) => 
   const { client, connection } = await connected(t);
   // More than the operating system keeps.
   client.write(new Uint8Array(64 << 20));
-  await new Promise((resolve) => (connection.onData = resolve));
-  for (let turn = 0; turn < 20_000; turn++) {
+  const pausedAtRecord = () => new Promise((resolve) => (connection.onData = () => resolve(connection.pause())));
+  for (let record = 0; record < 100; record++) {
     connection.resume();
-    connection.pause();
-    await nextTurn();
+    await pausedAtRecord();
+    for (let turn = 0; turn < 200; turn++) {
+      await nextTurn();
+      connection.resume();
+      connection.pause();
+    }
   }
   assert.notEqual(client.writableLength, 0);
 });

@@ -1,0 +1,35 @@
+/** A leader that leaves requests out. Ours never does, so the test is the leader. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Reader } from "@vivarium/jute";
+import { setData } from "@vivarium/probe";
+import { ErrorCode, ForwardedRequestHeader, OpCode } from "@vivarium/protocol";
+import { SeededRandom } from "@vivarium/runtime";
+import { ForwardedCxids } from "./forwarded-cxids.ts";
+import { LearnerPath } from "./learner-path.ts";
+import { Ensemble } from "./testing/ensemble.ts";
+import type { Member } from "./testing/member.ts";
+
+test("writes that the leader leaves out end their connection, and keep no room from others", async () => {
+  const ensemble = await Ensemble.start({ settings: { globalOutstandingBytes: 80_000 } });
+  const follower = ensemble.followers[0] as Member;
+  const [first, second] = [await ensemble.client(follower), await ensemble.client(follower)];
+  const { server } = follower.peer;
+  const forwarded: ForwardedRequestHeader[] = [];
+  const request = (data: Uint8Array) => void forwarded.push(ForwardedRequestHeader.read(new Reader(data)));
+  const cxids = new ForwardedCxids(follower.id, new SeededRandom(1));
+  const path = new LearnerPath(server, { takesAtOnce: true, request, sync() {} }, cxids);
+  server.path = path;
+  const writes = Array.from({ length: 4 }, () => setData("/n", "x".repeat(20_000)));
+
+  first.sendTogether(...writes);
+  await ensemble.settle();
+  for (const { sessionId, cxid } of forwarded.splice(0).filter((_, index) => index % 2 === 1)) {
+    const header = { clientId: sessionId, cxid, zxid: server.lastZxid + 1, time: 0, type: OpCode.error };
+    path.committed({ header, body: { type: OpCode.error, err: ErrorCode.NONODE }, digest: null });
+  }
+  second.sendTogether(...writes);
+  await ensemble.settle();
+  assert.deepEqual([first.isClosed, first.replies.length, forwarded.length], [true, 0, 4]);
+  await ensemble.end();
+});
