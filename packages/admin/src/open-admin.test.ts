@@ -18,11 +18,16 @@ async function portOf(listener: Server): Promise<number> {
   return address.port;
 }
 
+/** Below those that the system gives out, of which any socket could take one before its server listens. */
+let nextPort = 9100;
+
 async function freePort(): Promise<number> {
-  const listener = createServer();
-  const port = await portOf(listener);
-  await new Promise((resolve) => listener.close(resolve));
-  return port;
+  const port = nextPort++;
+  const probe = createServer();
+  return new Promise((resolve) => {
+    probe.on("error", () => resolve(freePort()));
+    probe.listen(port, "127.0.0.1", () => probe.close(() => resolve(port)));
+  });
 }
 
 const superUser = { "DigestAuthenticationProvider.superDigest": "super:D/InIHSb7yEEbrWz8b9l71RjZJU=" };

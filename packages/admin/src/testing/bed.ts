@@ -45,7 +45,11 @@ export async function startBed(
     admin = await openAdmin(server, logger, traffic);
     await early?.({ ask });
   };
-  const server = await startServer({ config, logger, made });
+  const server = await startServer({ config, logger, made }).catch(async (error: unknown) => {
+    // An open port would keep the failed test's process alive for ever.
+    await admin?.close();
+    throw error;
+  });
   assert.ok(admin);
   const { close } = admin;
   t.after(async () => {

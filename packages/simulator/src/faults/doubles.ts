@@ -39,8 +39,8 @@ export const scenarios: readonly Scenario[] = [
           },
           {
             file: "ensemble/learner-path.ts",
-            from: "this.#waiting.delete(cxid);",
-            to: 'this.#waiting.delete(clientId + " " + cxid);',
+            from: "this.#waiting.delete(header.cxid);",
+            to: 'this.#waiting.delete(header.clientId + " " + header.cxid);',
           },
         ],
         fails: /a reply is of its own request|programs do not throw/,
