@@ -40,4 +40,5 @@ export { NodeNetwork } from "./node-network.ts";
 export { NodeRandom } from "./node-random.ts";
 export type { Random } from "./random.ts";
 export { SeededRandom } from "./seeded-random.ts";
+export { TurnClock } from "./turn-clock.ts";
 export { VirtualClock } from "./virtual-clock.ts";

@@ -10,14 +10,15 @@
  * Source: client protocol facts, sections 1 and 14. @see NIOServerCnxnFactory
  */
 import { ProtocolError } from "@vivarium/jute";
-import type {
-  Clock,
-  Connection,
-  HandshakeStage,
-  Listener,
-  ListenOptions,
-  LogThrottle,
-  Network,
+import {
+  type Clock,
+  type Connection,
+  type HandshakeStage,
+  type Listener,
+  type ListenOptions,
+  type LogThrottle,
+  type Network,
+  TurnClock,
 } from "@vivarium/runtime";
 import type { ServerStats } from "../figures/server-stats.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
@@ -29,7 +30,6 @@ import { OutputQueue } from "./output-queue.ts";
 import { Reason } from "./reading.ts";
 import { type SilenceLimits, SilentConnections } from "./silent-connections.ts";
 import { TurnBudget } from "./turn-budget.ts";
-import { TurnClock } from "./turn-clock.ts";
 
 export interface ListenerLimits extends SilenceLimits {
   /** Connections per client address; 0 or less: no limit. */

@@ -2,7 +2,7 @@
  * What time it is in this turn of the event loop: read at the first question and kept until the turn's output leaves,
  * because a turn may answer hundreds of requests and each of them is only counted by it.
  */
-import type { Clock } from "@vivarium/runtime";
+import type { Clock } from "./clock.ts";
 
 export class TurnClock {
   readonly #clock: Clock;
