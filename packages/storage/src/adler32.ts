@@ -22,8 +22,7 @@ export function adler32(bytes: Uint8Array, start = 0, end = bytes.length, adler 
   let at = start;
   for (let left = (end - at) & ~15; left > 0; left = (end - at) & ~15) {
     const size = Math.min(left, BLOCK_BYTES);
-    // A few bytes too many cost less than a window without them.
-    wasm.memory.set(at === 0 && bytes.length - size < 16 ? bytes : bytes.subarray(at, at + size));
+    wasm.memory.set(bytes.subarray(at, at + size));
     sum = wasm.sum(size, sum);
     at += size;
   }
