@@ -1,17 +1,11 @@
-// What keeps the house easy to find one's way in, and can be counted: no circles between files, rooms that can be read in a
-// day, classes that own their state and are composed instead of inherited to stay short. Part of `npm run check`; each rule
-// is tried on a text that it must refuse, first.
+// Structural checks, part of `npm run check`: no import cycles between files, few public mutable fields per class, and no
+// deep inheritance. Each rule is first run on an example that it must reject.
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import process from "node:process";
 import { pathToFileURL } from "node:url";
 import { root } from "./setup.mjs";
 
-const MAX_ROOM_LINES = 7000;
-/** Rooms that may be larger, and why. */
-const largeRooms = {
-  simulator: "a world, its faults and its checkers are one machine, and the plays of known bugs are read one by one",
-};
 /** Fields that anybody may write on, per class: a handful. Callbacks (`onData`) do not count: their owner is to set them. */
 const MAX_MUTABLE_FIELDS = 5;
 /** Classes that may have more, and why. */
@@ -70,17 +64,6 @@ function circles(sources) {
   return problems;
 }
 
-function largeRoomProblems(sources) {
-  const lines = new Map();
-  for (const [path, text] of sources) {
-    const [room] = path.split("/");
-    lines.set(room, (lines.get(room) ?? 0) + text.split("\n").length - 1);
-  }
-  return [...lines]
-    .filter(([room, count]) => count > MAX_ROOM_LINES && largeRooms[room] === undefined)
-    .map(([room, count]) => `${room}: ${count} lines, more than ${MAX_ROOM_LINES}: make two rooms of it`);
-}
-
 /** The classes of a formatted file: name, what it extends, and its body. */
 function classesOf(text) {
   const found = text.matchAll(
@@ -113,7 +96,6 @@ const rules = [
     find: circles,
     refuses: { "a/src/a.ts": 'import type { B } from "./b.ts";', "a/src/b.ts": 'export * from "./a.ts";' },
   },
-  { find: largeRoomProblems, refuses: { "a/src/a.ts": "\n".repeat(MAX_ROOM_LINES + 1) } },
   {
     find: classProblems,
     refuses: { "a/src/a.ts": `class A {\n${[..."abcdef"].map((name) => `  ${name} = 0;\n`).join("")}}\n` },

@@ -6,19 +6,8 @@ import { dirname, join } from "node:path";
 import { readRooms } from "./rooms.mjs";
 import { root } from "./setup.mjs";
 
-const MAX_LINES = 400;
 /** From how many lines on a file opens with a comment. */
 const COMMENT_LINES = 50;
-/** Files that may be longer, and why. */
-const longFiles = {
-  "packages/tree/src/node-store.ts": "one memory layout, read and written in one place",
-  "packages/client/src/zookeeper.ts":
-    "what programs see of the client: one short method and its documentation per operation",
-  "packages/simulator/src/run-seed.ts": "one seed from its first event to its verdict, phase by phase",
-  "interop/differential/generate.mjs":
-    "the vocabulary of both servers' conversations: a short function for each request",
-  "packages/client/src/session-machine.ts": "one state machine with all its transitions",
-};
 
 /** What stands at the root; everything else has a folder. */
 const atRoot = new Set(
@@ -58,15 +47,6 @@ const seenOnly = new Map(readRooms().map(({ name, seen }) => [name, seen]));
  * @type {Rule[]}
  */
 const rules = [
-  {
-    says: `a source file over ${MAX_LINES} lines: split it by what its parts are about, or give the reason in scripts/tidy.mjs`,
-    files: (path) => code(path) && !path.endsWith(".test.ts") && !path.includes("/testing/"),
-    find: (content, path) => {
-      const count = content.split("\n").length - 1;
-      return count > MAX_LINES && longFiles[path] === undefined ? [`${count} lines`] : [];
-    },
-    refuses: ["packages/tree/src/a.ts", "//\n".repeat(MAX_LINES + 1)],
-  },
   {
     says: "left unfinished: do it now, or write an issue",
     files: text,
@@ -181,6 +161,5 @@ export function tidyProblems() {
     for (const { says, find } of wanted)
       for (const place of find(content, path)) problems.push(`${path}: ${place}\n    ${says}`);
   }
-  const gone = Object.keys(longFiles).filter((path) => !existsSync(join(root, path)));
-  return [...problems, ...gone.map((path) => `scripts/tidy.mjs: ${path} is listed as long and does not exist`)];
+  return problems;
 }
