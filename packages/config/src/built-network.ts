@@ -121,7 +121,7 @@ export const requestSettings = {
     form: "property",
     kind: integer({ min: 1, unit: "bytes" }),
     default: "536870912",
-    doc: "A member whose disk is so far behind the others leaves the ensemble until its log is written, and joins again. Vivarium's own.",
+    doc: "A member with more than this many bytes of transactions waiting for its disk, including those held back while a reconfig is stored, leaves the ensemble until its log is written, then rejoins. Vivarium's own.",
   }),
   largeRequestThresholdBytes: built("largeRequestThreshold", {
     form: "property",

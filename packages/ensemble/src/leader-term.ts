@@ -23,7 +23,7 @@ import { crc32, Housekeeping, LeaderPath, leaderCheck, SessionExpiry, SessionTra
 import type { WriteRequest } from "@vivarium/tree";
 import type { QuorumListener } from "@vivarium/wire";
 import { Leader, type LeaderInput, type LeaderOutput, type Link, reconfigured } from "@vivarium/zab";
-import { LearnerStreams } from "./learner-streams.ts";
+import { LearnerStreams, withOwnPacket } from "./learner-streams.ts";
 import { LifeSigns } from "./life-signs.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions, storeEpoch } from "./machine-epochs.ts";
@@ -31,6 +31,7 @@ import type { PeerContext, Term } from "./peer-context.ts";
 import { ProposalSizes } from "./proposal-sizes.ts";
 import { ProposalTimes } from "./proposal-times.ts";
 import { proposedMembership } from "./proposed-membership.ts";
+import { releaseWatermark } from "./release-watermark.ts";
 import { leaveIfDiskIsBehind } from "./slow-disk.ts";
 import { TermWork } from "./term-work.ts";
 
@@ -102,6 +103,7 @@ export class LeaderTerm implements Term {
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
       rested: () => this.#rested(),
+      own: withOwnPacket,
     });
     this.#streams = new LearnerStreams({
       peer,
@@ -240,8 +242,7 @@ export class LeaderTerm implements Term {
       ...(local === null ? {} : { checkSession: leaderCheck({ local, global: sessions, serverId: this.leaderId }) }),
       agreement: {
         nextZxid: () => ++this.#zxid,
-        // Followers that come back are served from the committed log; only what it has dropped is done with.
-        released: () => this.#peer.committedLog.before,
+        released: () => releaseWatermark(this.#peer),
         propose: (entry, txn) => this.#propose(entry, txn),
         sync: (done) => this.#sync(done),
         reconfig: (request, zxid) => this.#reconfigured(request, zxid),

@@ -2,7 +2,7 @@
  * The connections of a server's learners: what comes by them goes into the machine that has these learners, and what that
  * says is to be done with a connection is done here. A leader has such connections, and a follower that serves observers.
  */
-import { type QuorumPacket, QuorumPacketType, type Zxid } from "@vivarium/protocol";
+import { copyOfPacket, type QuorumPacket, QuorumPacketType, type Zxid } from "@vivarium/protocol";
 import type { ObserverLink } from "@vivarium/server";
 import type { PacketStream } from "@vivarium/wire";
 import type { LearnerCounts, Link, LinkInput, LinkOutput } from "@vivarium/zab";
@@ -20,6 +20,13 @@ export interface LearnerStreamsOptions {
   counts(): LearnerCounts;
   /** A packet has come, and the machine is told next. */
   heard?(link: Link, packet: QuorumPacket): void;
+}
+
+/** For `MachineDriver`: a packet's data is borrowed until `onPacket` returns, so a packet that has to wait is copied. */
+export function withOwnPacket<Input extends { readonly type: string; readonly packet?: QuorumPacket }>(
+  input: Input,
+): Input {
+  return input.packet === undefined ? input : { ...input, packet: copyOfPacket(input.packet) };
 }
 
 export class LearnerStreams {

@@ -37,6 +37,7 @@ import { machineOptions, storeEpoch } from "./machine-epochs.ts";
 import { ObserverPort } from "./observer-port.ts";
 import type { PeerContext, Term } from "./peer-context.ts";
 import { proposedMembership } from "./proposed-membership.ts";
+import { NOTHING_RELEASED, releaseWatermark } from "./release-watermark.ts";
 import { leaveIfDiskIsBehind } from "./slow-disk.ts";
 import { TermWork } from "./term-work.ts";
 
@@ -76,7 +77,7 @@ export class LearnerTerm implements Term {
     this.#work = new TermWork(peer.fault);
     this.leaderId = vote.leader;
     this.#vote = vote;
-    this.#entries = new EntryMemory(() => peer.committedLog.before);
+    this.#entries = new EntryMemory(() => (this.#server === null ? NOTHING_RELEASED : releaseWatermark(peer)));
     this.name = peer.role === Role.observer ? "observer" : "follower";
     this.#lifeSigns = new LifeSigns(peer.config.tickTimeMs);
     const machine = new Learner({

@@ -26,3 +26,25 @@ test("what has arrived when a deadline is found to have passed counts before it"
   clock.setTimer(10, () => driver.input("packet"));
   return clock.run(100).then(() => assert.deepEqual(seen, ["packet at 0", "packet at 10", "tick at 20"]));
 });
+
+test("an input that has to wait is copied, and one that is processed at once is not", () => {
+  const borrowed = Uint8Array.of(1);
+  const seen: { value: number | undefined; isCopy: boolean }[] = [];
+  const driver: MachineDriver<Uint8Array, Uint8Array> = new MachineDriver<Uint8Array, Uint8Array>({
+    machine: { deadlineMs: Number.POSITIVE_INFINITY, step: (input) => [input] },
+    clock: new VirtualClock(),
+    tick: new Uint8Array(0),
+    own: (input) => input.slice(),
+    perform: (output) => {
+      seen.push({ value: output[0], isCopy: output !== borrowed });
+      if (seen.length > 1) return;
+      driver.input(borrowed.fill(2));
+      borrowed.fill(3);
+    },
+  });
+  driver.input(borrowed);
+  assert.deepEqual(seen, [
+    { value: 1, isCopy: false },
+    { value: 2, isCopy: true },
+  ]);
+});

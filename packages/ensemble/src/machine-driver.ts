@@ -25,6 +25,7 @@ export class MachineDriver<Input, Output> {
   /** Called soon after inputs were worked off, once for all that one turn brings: what was produced may leave. */
   readonly #rested: (() => void) | undefined;
   #restIsDue = false;
+  readonly #own: (input: Input) => Input;
   readonly #inputs = new Fifo<Input>();
   /** Go before all inputs that wait, in their own order. */
   readonly #facts = new Fifo<Input>();
@@ -39,12 +40,15 @@ export class MachineDriver<Input, Output> {
     tick: Input;
     perform: (output: Output) => void;
     rested?: () => void;
+    /** Copies the borrowed buffers of an input. Called only for an input that cannot be processed at once. */
+    own?: (input: Input) => Input;
   }) {
     this.#machine = options.machine;
     this.#clock = options.clock;
     this.#perform = options.perform;
     this.#tick = options.tick;
     this.#rested = options.rested;
+    this.#own = options.own ?? ((input) => input);
   }
 
   /** An input would be worked off, with all that comes of it, before `input` returns. */
@@ -54,7 +58,7 @@ export class MachineDriver<Input, Output> {
 
   input(input: Input): void {
     if (this.#isStopped) return;
-    this.#inputs.push(input);
+    this.#inputs.push(this.#isRunning ? this.#own(input) : input);
     this.#run();
   }
 

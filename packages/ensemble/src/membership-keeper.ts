@@ -44,8 +44,9 @@ export class MembershipKeeper {
   readonly #moveElectionPort: () => void;
   /** All that is to be written, one after the other. */
   #writing: Promise<void> = Promise.resolve();
-  /** Entries that wait for a membership to be stored. */
+  /** Entries that wait for a membership to be stored. They are not copied: see `releaseWatermark`. */
   readonly #held = new Fifo<LogEntry>();
+  #heldBytes = 0;
   #storing = 0;
   #logged: Promise<void> = Promise.resolve();
 
@@ -81,9 +82,15 @@ export class MembershipKeeper {
     this.#write((files) => files.backUp());
   }
 
+  /** Total size of the entries that wait for a membership to be stored. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
   append(entry: LogEntry): void {
-    if (this.#storing === 0) this.#options.append(entry);
-    else this.#held.push(entry);
+    if (this.#storing === 0) return this.#options.append(entry);
+    this.#held.push(entry);
+    this.#heldBytes += entry.entry.length;
   }
 
   #changed(): void {
@@ -117,6 +124,7 @@ export class MembershipKeeper {
 
   #release(): void {
     if (--this.#storing > 0) return;
+    this.#heldBytes = 0;
     for (let entry = this.#held.shift(); entry !== undefined; entry = this.#held.shift()) this.#options.append(entry);
   }
 

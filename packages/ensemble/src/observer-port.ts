@@ -7,7 +7,7 @@
  *
  * Who serves no observers follows all the same: a port that cannot be had is tried again, as long as this server follows.
  */
-import { ProtocolError, Reader } from "@vivarium/jute";
+import { copyOf, ProtocolError, Reader } from "@vivarium/jute";
 import { ForwardedRequestHeader, OpCode, type QuorumPacket, readSessionTouches } from "@vivarium/protocol";
 import type { ObserverLink } from "@vivarium/server";
 import type { QuorumListener } from "@vivarium/wire";
@@ -20,7 +20,7 @@ import {
 } from "@vivarium/zab";
 import type { Forwarding } from "./learner-path.ts";
 import type { LearnerSessions } from "./learner-sessions.ts";
-import { LearnerStreams } from "./learner-streams.ts";
+import { LearnerStreams, withOwnPacket } from "./learner-streams.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions } from "./machine-epochs.ts";
 import type { ObserverListening, PeerContext } from "./peer-context.ts";
@@ -80,6 +80,7 @@ export class ObserverPort {
       clock: peer.ports.clock,
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
+      own: withOwnPacket,
     });
     const input = (input: ObserverMasterInput): void => driver.input(input);
     const streams = new LearnerStreams({ peer, work, input, counts: () => machine.counts });
@@ -154,8 +155,8 @@ export class ObserverPort {
 
   #forward(link: Link, { data, authinfo }: QuorumPacket): void {
     const { forwarding } = this.#options;
-    // The packet's memory is lent.
-    const request = (forwarding.takesAtOnce ? data : data?.slice()) ?? NOTHING;
+    const borrowed = data ?? NOTHING;
+    const request = forwarding.takesAtOnce ? borrowed : copyOf(borrowed, 0, borrowed.length);
     this.#reader.over(request);
     const { type } = ForwardedRequestHeader.read(this.#reader);
     if (type !== OpCode.sync) return forwarding.request(request, authinfo ?? []);

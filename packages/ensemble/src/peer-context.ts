@@ -40,6 +40,8 @@ export interface PeerContext {
   historyOf(serverId: number): History | undefined;
   /** Adds to the log what the tree will get when it is committed, or when the term ends. */
   append(entry: LogEntry): void;
+  /** Size of the appended entries that still wait in memory: for a membership file, or for the log's next write. */
+  unflushedBytes(): number;
   /** Opens the quorum port. */
   listenForLearners(onStream: (stream: PacketStream) => void): Promise<QuorumListener>;
   /**

@@ -257,6 +257,7 @@ export class QuorumPeer implements RunningServer {
       sessionIds: this.#factory.sessionIds,
       syncFromDisk: settings.snapshotSizeFactor >= 0,
       append: (entry) => this.#append(entry),
+      unflushedBytes: () => this.#keeper.heldBytes + this.database.storage.waitingBytes,
       listenForLearners: (onStream) => this.#connections.listen(onStream),
       listenForObservers: port === undefined ? port : (options) => this.#connections.listenForObservers(port, options),
       dialMaster: (leaderId) => this.#connections.dial(leaderId),

@@ -5,6 +5,6 @@ import type { PeerContext } from "./peer-context.ts";
  * its memory. It gives its role up instead; the next one begins when its log is drained.
  */
 export function leaveIfDiskIsBehind(peer: PeerContext): void {
-  if (peer.database.storage.waitingBytes <= peer.config.maxUnflushedBytes) return;
+  if (peer.unflushedBytes() <= peer.config.maxUnflushedBytes) return;
   peer.lookAgain({ reason: "this server's disk is behind by more than maxUnflushedBytes", reload: false });
 }

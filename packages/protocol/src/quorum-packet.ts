@@ -8,6 +8,7 @@ import {
   bool,
   bufferView,
   type Codec,
+  copyOf,
   decode,
   encode,
   handWritten,
@@ -181,4 +182,10 @@ export function encodeInt(value: number): Uint8Array {
 export function packetData<T>(codec: Codec<T>, { type, data }: QuorumPacket): T {
   if (data === null) throw new ProtocolError(`${quorumPacketName(type)} without data`);
   return decode(codec, data);
+}
+
+/** A copy that owns its data. The data of a received packet is borrowed from the connection's buffer. */
+export function copyOfPacket(packet: QuorumPacket): QuorumPacket {
+  const { data } = packet;
+  return { ...packet, data: data === null ? null : copyOf(data, 0, data.length) };
 }

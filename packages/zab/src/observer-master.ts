@@ -12,6 +12,7 @@
 import { invariant } from "@vivarium/foundation";
 import { encode, ProtocolError } from "@vivarium/jute";
 import {
+  copyOfPacket,
   makeZxid,
   type QuorumPacket,
   QuorumPacketType,
@@ -127,7 +128,7 @@ export class ObserverMaster {
     if (packet.type !== QuorumPacketType.ACKEPOCH || !this.#isAhead(packet.zxid)) {
       return this.#links.packet(link, packet, observersOnly);
     }
-    this.#early.push({ link, packet: { ...packet, data: packet.data?.slice() ?? null } });
+    this.#early.push({ link, packet: copyOfPacket(packet) });
   }
 
   /** It would have to forget what it is told again in a moment. */
