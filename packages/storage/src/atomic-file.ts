@@ -31,7 +31,6 @@ export async function writeFileAtomically(disk: Disk, path: string, text: string
 /** Each character is a byte. Null if there is no such file. */
 export async function readSmallFile(disk: Disk, path: string): Promise<string | null> {
   try {
-    if ((await disk.stat(path)) === null) return null;
     const file = await disk.open(path, "read");
     try {
       const bytes = Buffer.allocUnsafe(await file.size());
@@ -41,6 +40,7 @@ export async function readSmallFile(disk: Disk, path: string): Promise<string | 
       await file.close();
     }
   } catch (error) {
+    if ((error as { code?: string }).code === "ENOENT") return null;
     throw storageErrorFrom(error, path, "reading");
   }
 }

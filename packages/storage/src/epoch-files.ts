@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type Zxid, zxidEpoch } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
-import { StorageError } from "./storage-error.ts";
+import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 
 export class EpochFiles {
   readonly #disk: Disk;
@@ -93,11 +93,19 @@ export class EpochFiles {
     return epoch;
   }
 
-  #error(name: string, problem: string): StorageError {
-    return new StorageError(
-      join(this.#directory, name),
-      problem,
-      "This server's files do not belong together: empty its data directories and let it copy from the leader.",
-    );
+  #error(name: string, problem: string): DamagedDataError {
+    return new DamagedDataError(Damage.epoch, join(this.#directory, name), problem);
   }
+}
+
+/** The values in the epoch files, without any check: 0 for a file that is missing or invalid. */
+export async function readEpochs(
+  disk: Disk,
+  directory: string,
+): Promise<{ acceptedEpoch: number; currentEpoch: number }> {
+  const read = async (name: string): Promise<number> => {
+    const epoch = Number(await readSmallFile(disk, join(directory, name)));
+    return Number.isSafeInteger(epoch) ? epoch : 0;
+  };
+  return { acceptedEpoch: await read("acceptedEpoch"), currentEpoch: await read("currentEpoch") };
 }

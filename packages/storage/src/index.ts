@@ -1,10 +1,12 @@
 /** Storage: transaction log, snapshots, epoch files and recovery, in Apache ZooKeeper's file formats. */
 export { adler32 } from "./adler32.ts";
 export { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+export { DAMAGE_ADVICE, Damage, DamagedDataError, type LogGap, LogGapError } from "./damaged-data-error.ts";
 export { DataDirectories } from "./data-directories.ts";
 export { EpochFiles } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
+export { LogContinuity, type LogEnd, type Succession } from "./log-continuity.ts";
 export { type LogFileEnd, scanLogFile } from "./log-file-scanner.ts";
 export {
   findLastBefore,
@@ -26,5 +28,12 @@ export { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
 export { StorageError } from "./storage-error.ts";
 export { findRecord } from "./torn-tail.ts";
 export { writeLogHeader, writeRecord } from "./txn-log-format.ts";
-export { readTxnLog } from "./txn-log-reader.ts";
+export { type EpochBoundary, readTxnLog } from "./txn-log-reader.ts";
 export { TxnLogWriter, type TxnLogWriterOptions } from "./txn-log-writer.ts";
+export {
+  readWatermark,
+  type VersionDirectories,
+  WATERMARK_FILE,
+  type Watermark,
+  watermarkPaths,
+} from "./watermark-file.ts";

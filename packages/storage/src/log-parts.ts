@@ -20,7 +20,7 @@ import {
   RECORD_OVERHEAD_BYTES,
   writeLogHeader,
 } from "./txn-log-format.ts";
-import { readTxnLog, scanFile } from "./txn-log-reader.ts";
+import { type ReadTxnLogOptions, readTxnLog, scanFile } from "./txn-log-reader.ts";
 
 /** A transaction and its place, so that a log can be told to be the same that it was, and be continued from there. */
 export interface LogMark {
@@ -47,7 +47,7 @@ export interface LogPart {
   readonly latestMs: number;
 }
 
-export interface LogPartsOptions {
+export interface LogPartsOptions extends Pick<ReadTxnLogOptions, "continuity" | "onUnproven"> {
   readonly disk: Disk;
   /** The version-2 directory of dataLogDir. */
   readonly directory: string;

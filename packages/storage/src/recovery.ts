@@ -9,8 +9,10 @@ import { join } from "node:path";
 import { ProtocolError } from "@vivarium/jute";
 import { readTxn, type SnapshotSink, type Txn, type Zxid, zxidHex } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
+import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
 import { listLogs } from "./file-names.ts";
+import { LogContinuity } from "./log-continuity.ts";
 import { makeDurable } from "./make-durable.ts";
 import { loadNewestSnapshot } from "./snapshot-reader.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
@@ -77,7 +79,8 @@ async function recoverWithoutSnapshot<State>(
   const state = builder.createEmpty();
   const [firstLog] = await listLogs(disk, directories.logs);
   if (firstLog !== undefined && !trustEmptySnapshot) {
-    throw new StorageError(
+    throw new DamagedDataError(
+      Damage.missing,
       firstLog.path,
       "there is a log, but no snapshot to begin from, so transactions may be missing",
       "Restore the snapshot. Only if this server never had one (ZooKeeper before 3.5): set zookeeper.snapshot.trust.empty=true for one start.",
@@ -114,6 +117,7 @@ async function replay<State>(
     disk,
     directory: directories.logs,
     after,
+    continuity: await LogContinuity.read(disk, directories),
     repair: true,
     onWarning,
     visit(entry, zxid) {

@@ -7,12 +7,13 @@
 import { ProtocolError } from "@vivarium/jute";
 import type { SnapshotSink, Zxid } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
+import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import { fileChunks, type ReadableFile } from "./file-chunks.ts";
 import { Compression, listSnapshots, type SnapshotFile } from "./file-names.ts";
 import { decompress, GZIP_MAGIC, SNAPPY_MAGIC } from "./snapshot-compression.ts";
 import { END_MARK } from "./snapshot-format.ts";
 import { SnapshotParser } from "./snapshot-parser.ts";
-import { StorageError, storageErrorFrom } from "./storage-error.ts";
+import { storageErrorFrom } from "./storage-error.ts";
 
 const PLAIN_MIN_BYTES = 10;
 /** As many bad files are passed over before giving up. */
@@ -55,10 +56,10 @@ export async function loadNewestSnapshot<State>(
       onWarning(`${file.path}: not usable (${(error as Error).message}); trying the snapshot before it`);
     }
   }
-  throw new StorageError(
+  throw new DamagedDataError(
+    Damage.corrupt,
     (files[0] as SnapshotFile).path,
     "neither this snapshot nor any older one can be read",
-    "In an ensemble, empty this server's data directories and let it copy from the leader; otherwise restore them from a backup.",
   );
 }
 

@@ -151,7 +151,7 @@ test("readLog never reads across what only a snapshot bridges, new epochs includ
   await replaceAt(world, life, 20);
   await write(world, life, EPOCH + 1, EPOCH + 3);
   const read = (after: number) => world.settle(life.storage.readLog(after, () => true));
-  await assert.rejects(read(4), /the log may lack what came before this snapshot/);
+  await assert.rejects(read(4), /the server continued from a snapshot/);
   assert.equal(await read(20), EPOCH + 3);
 });
 

@@ -14,13 +14,13 @@ import type { Clock, Disk, Random, Timer } from "@vivarium/runtime";
 import { DataDirectories } from "./data-directories.ts";
 import { directorySizeBytes } from "./directory-size.ts";
 import { EpochFiles } from "./epoch-files.ts";
-import { listSnapshots, type SnapshotFile } from "./file-names.ts";
+import type { SnapshotFile } from "./file-names.ts";
+import { LogContinuity } from "./log-continuity.ts";
 import { purge } from "./purge.ts";
 import { type Recovered, recover, type StateBuilder } from "./recovery.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
 import { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
-import { StorageError } from "./storage-error.ts";
 import { truncateAfter } from "./truncation.ts";
 import { readTxnLog } from "./txn-log-reader.ts";
 import { type SyncedGroup, TxnLogWriter } from "./txn-log-writer.ts";
@@ -224,21 +224,13 @@ export class Storage {
   async readLog(after: Zxid, visit: (entry: Reader, zxid: Zxid) => boolean): Promise<Zxid> {
     const { disk } = this.#options;
     const { lastFlushed } = this;
-    const snapshots = await listSnapshots(disk, this.directories.snapshots);
-    const bridges = snapshots.filter(({ zxid }) => zxid > after);
     return readTxnLog({
       disk,
       directory: this.directories.logs,
       after,
       through: lastFlushed === -1 ? Number.POSITIVE_INFINITY : lastFlushed,
-      visit: (entry, zxid) => {
-        const next = bridges.at(-1);
-        if (next !== undefined && next.zxid < zxid) {
-          throw new StorageError(next.path, "the log may lack what came before this snapshot", "Begin from it.");
-        }
-        if (next?.zxid === zxid) bridges.pop();
-        return visit(entry, zxid);
-      },
+      continuity: await LogContinuity.read(disk, this.directories),
+      visit,
     });
   }
 

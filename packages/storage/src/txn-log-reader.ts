@@ -10,13 +10,21 @@
  */
 import { basename } from "node:path";
 import type { Reader } from "@vivarium/jute";
-import { makeZxid, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import type { Zxid } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
+import { Damage, DamagedDataError, LogGapError } from "./damaged-data-error.ts";
 import { type LogFile, listLogs } from "./file-names.ts";
+import { LogContinuity } from "./log-continuity.ts";
 import { type LogFileEnd, scanLogFile, type VisitRecord } from "./log-file-scanner.ts";
 import { makeDurable } from "./make-durable.ts";
-import { StorageError, storageErrorFrom } from "./storage-error.ts";
+import { storageErrorFrom } from "./storage-error.ts";
 import { MAX_GROUP_BYTES } from "./txn-log-format.ts";
+
+/** Two neighbours in the log, of which `next` is the first transaction of its epoch. */
+export interface EpochBoundary {
+  readonly last: Zxid;
+  readonly next: Zxid;
+}
 
 export interface ReadTxnLogOptions {
   disk: Disk;
@@ -31,6 +39,10 @@ export interface ReadTxnLogOptions {
   through?: Zxid;
   /** Where a record lies that is not beyond `after`: what its file has before it is not read. */
   from?: { readonly file: string; readonly offset: number };
+  /** Pass it for the log of a server. Without it only the zxids are compared, which misses a gap before an epoch. */
+  continuity?: LogContinuity;
+  /** Called before `next` is visited, if it starts an epoch and nothing shows whether it follows `last`. */
+  onUnproven?(boundary: EpochBoundary): void;
   /** False stops reading. */
   visit(entry: Reader, zxid: Zxid, path: string, offset: number): boolean;
   /** True at start of a server: what a crash left at the end is cut off, and what is read is synced. */
@@ -38,19 +50,17 @@ export interface ReadTxnLogOptions {
   onWarning?(message: string): void;
 }
 
-const RESTORE =
-  "Nothing was changed. In an ensemble, empty this server's data directories and let it copy from the leader; otherwise restore them from a backup.";
-
 /** @returns the zxid of the last record visited or skipped, `after` (or -1) if there was none. */
 export async function readTxnLog(options: ReadTxnLogOptions): Promise<Zxid> {
   const { disk, directory, after } = options;
+  const continuity = options.continuity ?? new LogContinuity();
   const files = await withoutUnbegun(options, await listLogs(disk, directory));
   const progress = { last: after ?? -1, checked: after !== null, unexplainedEnd: "", lastRecordAt: 0 };
   for (let i = firstNeeded(files, after); i < files.length; i++) {
     const file = files[i] as LogFile;
     const startAt = basename(file.path) === options.from?.file ? options.from.offset : 0;
-    const end = await scanFile(disk, file.path, recordVisitor(options, file.path, progress), startAt);
-    if (end.kind === "stopped") break;
+    const end = await scanFile(disk, file.path, recordVisitor(options, continuity, file.path, progress), startAt);
+    if (end.kind === "stopped") return progress.last;
     const isLast = i === files.length - 1;
     await judgeEnd(options, file, end, isLast);
     const sizeBytes = Math.max(MAX_GROUP_BYTES, end.goodBytes - progress.lastRecordAt);
@@ -59,6 +69,8 @@ export async function readTxnLog(options: ReadTxnLogOptions): Promise<Zxid> {
     progress.unexplainedEnd =
       end.kind === "torn" ? `; ${file.path} ends in a torn record at offset ${end.goodBytes}` : "";
   }
+  const gap = options.through === undefined ? null : continuity.gapAtEnd(progress.last, options.through);
+  if (gap !== null) throw new LogGapError(directory, gap, continuity.coveringSnapshot(gap));
   return progress.last;
 }
 
@@ -81,29 +93,27 @@ interface Progress {
   lastRecordAt: number;
 }
 
-function recordVisitor(options: ReadTxnLogOptions, path: string, progress: Progress): VisitRecord {
+function recordVisitor(
+  options: ReadTxnLogOptions,
+  continuity: LogContinuity,
+  path: string,
+  progress: Progress,
+): VisitRecord {
   const { after, through = Number.POSITIVE_INFINITY, visit } = options;
   return (entry, zxid, offset) => {
     progress.lastRecordAt = offset;
     if (after !== null && zxid <= after) return true;
-    const expected = successorOf(progress.last, zxid);
-    if (progress.checked && zxid > expected) {
-      throw new StorageError(
-        path,
-        `transactions ${zxidHex(expected)} to ${zxidHex(zxid - 1)} are missing before the record at offset ${offset}${progress.unexplainedEnd}`,
-        RESTORE,
-      );
+    const step = progress.checked ? continuity.between(progress.last, zxid) : null;
+    if (step?.kind === "gap") {
+      const reason = `${step.gap.reason} before the record at offset ${offset}${progress.unexplainedEnd}`;
+      throw new LogGapError(path, { ...step.gap, reason }, continuity.coveringSnapshot(step.gap));
     }
+    if (step?.kind === "unproven") options.onUnproven?.({ last: progress.last, next: zxid });
     if (zxid > through || !visit(entry, zxid, path, offset)) return false;
     progress.last = Math.max(progress.last, zxid);
     progress.checked = true;
     return zxid < through;
   };
-}
-
-/** What must come after `last` if `zxid` is of that epoch or a later one, which begins with 1. */
-function successorOf(last: Zxid, zxid: Zxid): Zxid {
-  return zxidEpoch(zxid) > zxidEpoch(last) ? makeZxid(zxidEpoch(zxid), 1) : last + 1;
 }
 
 export async function scanFile(disk: Disk, path: string, visit: VisitRecord, from = 0): Promise<LogFileEnd> {
@@ -123,11 +133,15 @@ async function judgeEnd(options: ReadTxnLogOptions, file: LogFile, end: LogFileE
   const { path } = file;
   switch (end.kind) {
     case "unbegun":
-      throw new StorageError(path, "the file is empty, but it is not the last of the log", RESTORE);
+      throw new DamagedDataError(Damage.corrupt, path, "the file is empty, but it is not the last of the log");
     case "not a log":
-      throw new StorageError(path, "it does not begin with ZKLG, so it is no transaction log", RESTORE);
+      throw new DamagedDataError(Damage.corrupt, path, "it does not begin with ZKLG, so it is no transaction log");
     case "corrupt":
-      throw new StorageError(path, `the record at offset ${end.goodBytes} is corrupt: ${end.reason}`, RESTORE);
+      throw new DamagedDataError(
+        Damage.corrupt,
+        path,
+        `the record at offset ${end.goodBytes} is corrupt: ${end.reason}`,
+      );
     case "torn":
       if (isLast && options.repair === true) await cutOff(options, path, end.goodBytes, end.reason);
       return;

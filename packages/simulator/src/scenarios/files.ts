@@ -173,9 +173,9 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "such a file is passed over wherever it is",
         file: "storage/txn-log-reader.ts",
-        from: 'throw new StorageError(path, "the file is empty, but it is not the last of the log", RESTORE);',
+        from: 'throw new DamagedDataError(Damage.corrupt, path, "the file is empty, but it is not the last of the log");',
         to: "return;",
-        also: [{ file: "storage/txn-log-reader.ts", from: "progress.checked && zxid > expected", to: "false" }],
+        also: [{ file: "storage/txn-log-reader.ts", from: 'step?.kind === "gap"', to: "false" }],
         fails: /Missing expected rejection/,
       },
     ],

@@ -182,8 +182,8 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "the log is sent from where it begins",
         file: "storage/storage.ts",
-        from: "if (next !== undefined && next.zxid < zxid)",
-        to: "if (false)",
+        from: "continuity: await LogContinuity.read(disk, this.directories),",
+        to: "",
         also: [
           { file: SYNC_DECISION, from: "first.zxid > learner ||", to: "(first.zxid > learner && learner === 0) ||" },
           {

@@ -1,0 +1,64 @@
+import { type Zxid, zxidHex } from "@vivarium/protocol";
+import { StorageError } from "./storage-error.ts";
+
+/** What is wrong with the stored data. */
+export const Damage = {
+  /** A checksum does not match, or a file is cut short or does not have its format. */
+  corrupt: "corrupt",
+  /** A snapshot, a log file or the end of the log is gone. */
+  missing: "missing",
+  /** The log lacks transactions between two that it has. */
+  gap: "gap",
+  /** An epoch file is invalid, or contradicts the log or the other epoch file. */
+  epoch: "epoch",
+} as const;
+export type Damage = (typeof Damage)[keyof typeof Damage];
+
+/** The advice for damaged data. It never destroys the files, which may be the only copy of some writes. */
+export const DAMAGE_ADVICE =
+  "Keep these files: they may hold the only copy of some writes. In an ensemble with a healthy quorum, run `vivarium repair` on this member; otherwise restore a backup into a new directory.";
+
+/**
+ * The files could be read, and their content is damaged or incomplete. Any other {@link StorageError} is a problem of
+ * I/O, permissions or configuration, and says nothing about the data.
+ *
+ * Its `name` is "StorageError"; tell the two apart with `instanceof`.
+ */
+export class DamagedDataError extends StorageError {
+  readonly damage: Damage;
+  /** The message without the file and the advice. */
+  readonly problem: string;
+
+  constructor(damage: Damage, file: string, problem: string, advice = DAMAGE_ADVICE) {
+    super(file, problem, advice);
+    this.damage = damage;
+    this.problem = problem;
+  }
+}
+
+/** A range of the history that the log does not have. */
+export interface LogGap {
+  /** The last transaction before the gap. */
+  readonly after: Zxid;
+  /** The last zxid that is known to be absent. A snapshot at or after it covers the gap. */
+  readonly through: Zxid;
+  /** How the gap is known, as a sentence without a full stop. */
+  readonly reason: string;
+}
+
+/**
+ * A reader of the log reached a gap. For a reader that can start again from `coveredBy`, this is not damage: a SNAP sync
+ * leaves such a gap in a healthy member.
+ */
+export class LogGapError extends DamagedDataError {
+  readonly gap: LogGap;
+  /** The zxid of the oldest snapshot file that covers the gap (by its name; it is not read), or null if none does. */
+  readonly coveredBy: Zxid | null;
+
+  constructor(file: string, gap: LogGap, coveredBy: Zxid | null) {
+    const cover = coveredBy === null ? "" : `; only a snapshot at 0x${zxidHex(coveredBy)} or later has them`;
+    super(Damage.gap, file, `${gap.reason}${cover}`);
+    this.gap = gap;
+    this.coveredBy = coveredBy;
+  }
+}

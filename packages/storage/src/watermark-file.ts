@@ -1,0 +1,76 @@
+/**
+ * The watermark file records what Apache's log format cannot: how far the data was durable, and what the first
+ * transaction of each epoch follows. Apache ignores the file because of its name.
+ *
+ * The file is one line of JSON and one line with the Adler-32 of that line. It lives with the log. If dataLogDir is not
+ * dataDir, a copy lives with the snapshots, so that the loss of the whole log directory is detected too.
+ */
+import { join } from "node:path";
+import type { Zxid } from "@vivarium/protocol";
+import type { Disk } from "@vivarium/runtime";
+import { adler32 } from "./adler32.ts";
+import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+
+export const WATERMARK_FILE = "vivarium.watermark";
+const FORMAT = 1;
+
+/** The two version-2 directories of a server. They may be the same. */
+export interface VersionDirectories {
+  readonly snapshots: string;
+  readonly logs: string;
+}
+
+export interface Watermark {
+  /** The history up to this zxid was durable, in the log or in a snapshot. -1 if nothing was. */
+  readonly zxid: Zxid;
+  /** True if the server shut down cleanly, so that it wrote nothing after `zxid`. */
+  readonly isClean: boolean;
+  /** The latest time in a transaction up to `zxid`. A later time at a lower zxid comes from another program. */
+  readonly latestTimeMs: number;
+  /** The values of the epoch files. Higher values mean that another program has taken part in an ensemble since. */
+  readonly acceptedEpoch: number;
+  readonly currentEpoch: number;
+  /** The first transaction of each epoch and the zxid that it follows, oldest first. */
+  readonly epochStarts: readonly (readonly [first: Zxid, previous: Zxid])[];
+  /** The zxids at which a snapshot replaced the state, oldest first. The log before one does not lead to that state. */
+  readonly replacedAt: readonly Zxid[];
+}
+
+export interface StoredWatermark {
+  /** Null if there is no intact file. */
+  readonly watermark: Watermark | null;
+  /** The watermark files that exist but are corrupt. That alone loses no data. */
+  readonly corruptFiles: readonly string[];
+}
+
+export function watermarkPaths({ logs, snapshots }: VersionDirectories): string[] {
+  return [...new Set([logs, snapshots])].map((directory) => join(directory, WATERMARK_FILE));
+}
+
+/** @throws StorageError on an I/O error */
+export async function readWatermark(disk: Disk, directories: VersionDirectories): Promise<StoredWatermark> {
+  let watermark: Watermark | null = null;
+  const corruptFiles: string[] = [];
+  for (const path of watermarkPaths(directories)) {
+    const text = await readSmallFile(disk, path);
+    if (text === null) continue;
+    const [line = ""] = text.split("\n", 1);
+    if (text !== withChecksum(line) || !line.startsWith("{")) {
+      corruptFiles.push(path);
+      continue;
+    }
+    const { format, ...content } = JSON.parse(line) as Watermark & { format: number };
+    if (format === FORMAT) watermark ??= content;
+  }
+  return { watermark, corruptFiles };
+}
+
+/** Resolves once the watermark is durable. @throws StorageError */
+export async function writeWatermark(disk: Disk, directories: VersionDirectories, watermark: Watermark): Promise<void> {
+  const text = withChecksum(JSON.stringify({ format: FORMAT, ...watermark }));
+  for (const path of watermarkPaths(directories)) await writeFileAtomically(disk, path, text);
+}
+
+function withChecksum(line: string): string {
+  return `${line}\n${adler32(Buffer.from(line, "latin1")).toString(16)}\n`;
+}
