@@ -38,3 +38,24 @@ export function sequenceSuffix(parentCversion: number): string {
   const digits = String(Math.abs(parentCversion));
   return parentCversion < 0 ? `-${digits.padStart(9, "0")}` : digits.padStart(10, "0");
 }
+
+/** The largest value of a parent's sequence counter. */
+export const MAX_SEQUENCE = 0x7fff_ffff;
+
+const RAISE_SEQUENCE_SUFFIX = ".vivarium-raise-sequence";
+
+/**
+ * The reserved child name that raises its parent's sequence counter to at least `sequence` when it is created. This is a
+ * Vivarium extension for restoring subtrees, and needs ADMIN permission on the parent. The result is an ordinary create
+ * transaction, whose `parentCVersion` Apache followers apply too. An Apache leader treats the name like any other.
+ */
+export function raiseSequenceName(sequence: number): string {
+  return `${sequence}${RAISE_SEQUENCE_SUFFIX}`;
+}
+
+/** The counter that a path ending in a {@link raiseSequenceName} asks for; 0 for every other path. */
+export function requestedSequence(path: string): number {
+  if (!path.endsWith(RAISE_SEQUENCE_SUFFIX)) return 0;
+  const digits = path.slice(path.lastIndexOf("/") + 1, -RAISE_SEQUENCE_SUFFIX.length);
+  return /^\d{1,10}$/.test(digits) && Number(digits) <= MAX_SEQUENCE ? Number(digits) : 0;
+}

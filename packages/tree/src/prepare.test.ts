@@ -207,6 +207,24 @@ test("requests see what is decided but not applied", () => {
   assert.equal(it.prepare.outstandingChanges, 0);
 });
 
+test("a reserved child name raises the parent's sequence counter, with ADMIN permission only", () => {
+  const createOnly = [{ perms: Perms.CREATE, id: { scheme: "world", id: "anyone" } }];
+  for (const [name, acl, next] of [
+    ["2000000000.vivarium-raise-sequence", undefined, "2000000000"],
+    ["2000000000.vivarium-raise-sequence", createOnly, "0000000001"],
+    ["0.vivarium-raise-sequence", undefined, "0000000001"],
+    ["2147483648.vivarium-raise-sequence", undefined, "0000000001"],
+    ["1e3.vivarium-raise-sequence", undefined, "0000000001"],
+  ] as const) {
+    const it = bench();
+    it.do(create, { path: "/q", ...(acl && { acl }) });
+    it.err(create, { path: `/q/${name}` });
+    it.err(create, { path: "/q/", flags: CreateMode.PERSISTENT_SEQUENTIAL });
+    assert.equal(it.apply().at(-1)?.path, `/q/${next}`, name);
+    assert.deepEqual(it.digestMismatches, []);
+  }
+});
+
 test("sequence numbers count all creates, also those under way", () => {
   const it = bench();
   const paths = [2, 3, 2].map((flags) => {

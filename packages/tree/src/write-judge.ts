@@ -27,6 +27,7 @@ import {
   Perms,
   pathProblem,
   ROLES_PATH,
+  requestedSequence,
   sequenceSuffix,
   type TxnBody,
   type TxnHeader,
@@ -113,7 +114,7 @@ export class WriteJudge {
 
     const { header } = draft;
     const start = draft.writer.length;
-    const body = draft.write(createBody(op, path, acl, parent));
+    const body = draft.write(createBody(op, path, acl, this.#nextCVersion(parent, path, request)));
     this.#records.changing(parent, header.zxid);
     parent.numChildren++;
     this.#growCVersion(parent, body.parentCVersion, header);
@@ -124,6 +125,13 @@ export class WriteJudge {
     this.#records.changed(node);
     draft.hints = hintsOf(parent, node, parent.digest);
     return body;
+  }
+
+  /** The parent's sequence counter after this create: one more, unless the name asks for a higher value. */
+  #nextCVersion(parent: ChangeRecord, path: string, request: WriteRequest): number {
+    const requested = requestedSequence(path);
+    if (requested > parent.cversion && this.may(parent, Perms.ADMIN, request)) return requested;
+    return (parent.cversion + 1) | 0;
   }
 
   /** As the tree does it: after 2147483647 creates the count starts over and the tree no longer follows. */
@@ -329,10 +337,9 @@ function createBody(
   op: WriteOp,
   path: string,
   acl: WriteOp["acl"],
-  parent: ChangeRecord,
+  parentCVersion: number,
 ): CreateTxn | CreateContainerTxn | CreateTTLTxn {
   const { type, data } = op;
-  const parentCVersion = (parent.cversion + 1) | 0;
   if (type === OpCode.createContainer) return { type, path, data, acl, parentCVersion };
   if (type === OpCode.createTTL) return { type, path, data, acl, parentCVersion, ttl: op.ttlMs };
   const plainType = type === OpCode.create2 ? type : OpCode.create;

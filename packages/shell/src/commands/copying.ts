@@ -3,6 +3,7 @@
 import { type Change, carryOut, changesBetween } from "../declared/changes.ts";
 import { type ServerFiles, serverFileFlags } from "../declared/lifetimes.ts";
 import { openPlace, type Place } from "../declared/place.ts";
+import { maxSequenceSteps } from "../declared/sequences.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
@@ -50,6 +51,7 @@ const cp = command({
     recursive: on("R", "And all below it"),
     overwrite: on("o", "Also over nodes that are there"),
     ...serverFileFlags,
+    maxSequenceSteps,
     asynchronous: idle,
     verbose: idle,
     maxItems: taking("", integer("nodes", 0), "No more than so many below it; 0: all"),
@@ -57,7 +59,7 @@ const cp = command({
   switches: ["recursive", "overwrite", "asynchronous", "verbose", "maxItems"],
   example: "cp -R /app zk://other:2181/app",
   writes: true,
-  async *run({ src, dst, recursive, overwrite, maxItems = 0, ...files }, shell) {
+  async *run({ src, dst, recursive, overwrite, maxItems = 0, maxSequenceSteps, ...files }, shell) {
     if (recursive) refuseInside(shell, src, dst);
     const startedMs = performance.now();
     const changes = await withPlaces(shell, [src, dst], async (from, to) => {
@@ -66,7 +68,7 @@ const cp = command({
       if (!overwrite && (await to.read(false)).size > 0 && !dst.startsWith("json:")) {
         throw new UsageError(`Node already exists: ${to.name}. -o copies over it.`);
       }
-      return to.write(entries, { prune: false });
+      return to.write(entries, { prune: false, maxSequenceSteps });
     });
     yield copied(changes, startedMs, "Copying");
   },
@@ -84,6 +86,7 @@ const mirror = command({
   args: { src: one(place), dst: one(place) },
   flags: {
     ...serverFileFlags,
+    maxSequenceSteps,
     async: idle,
     verbose: idle,
     skipPrompt: on("", "Without a question"),
@@ -93,12 +96,12 @@ const mirror = command({
   writes: true,
   question: async ({ src, dst, skipPrompt }) =>
     skipPrompt ? undefined : `Are you sure you want to replace ${dst} with ${src}?`,
-  async *run({ src, dst, ...files }, shell) {
+  async *run({ src, dst, maxSequenceSteps, ...files }, shell) {
     refuseInside(shell, src, dst);
     refuseInside(shell, dst, src);
     const startedMs = performance.now();
     const changes = await withPlaces(shell, [src, dst], async (from, to) =>
-      to.write(await readSource(from, true, files), { prune: true }),
+      to.write(await readSource(from, true, files), { prune: true, maxSequenceSteps }),
     );
     yield copied(changes, startedMs, "Mirroring");
   },
@@ -109,15 +112,15 @@ const mv = command({
   topic: "trees",
   does: "Moves a subtree. It is deleted where it was only when all of it has been copied, and nobody has changed it meanwhile.",
   args: { src: one(path), dst: one(path) },
-  flags: serverFileFlags,
+  flags: { ...serverFileFlags, maxSequenceSteps },
   example: "mv /app/old /app/new",
   writes: true,
-  async run({ src, dst, ...files }, shell) {
+  async run({ src, dst, maxSequenceSteps, ...files }, shell) {
     refuseInside(shell, src, dst);
     await withPlaces(shell, [src, dst], async (from, to) => {
       const entries = await readSource(from, true, files);
       if ((await to.read(false)).size > 0) throw new UsageError(`Node already exists: ${dst}`);
-      await to.write(entries, { prune: false });
+      await to.write(entries, { prune: false, maxSequenceSteps });
       const paths = [...entries].sort(([a], [b]) => (a < b ? 1 : -1));
       const deletes = paths.map(([path, before]): Change => ({ what: "delete", path, before }));
       await carryOut(shell.zk, src, deletes, shell);
@@ -137,7 +140,8 @@ const diff = command({
   async *run({ first, second, exitCode }, shell) {
     const changes = await withPlaces(shell, [first, second], async (from, to) => {
       const [a, b] = [await from.read(true), await to.read(true)];
-      return changesBetween(b, a, { prune: true });
+      // A counter cannot be lowered, so even a mirror can have a higher one.
+      return changesBetween(b, a, { prune: true }).filter((change) => change.what !== "sequence");
     });
     const marks = new Map(changes.map(({ path, what }) => [path.replace(/^\//, "") || ".", MARKS[what]]));
     for (const [path, mark] of marks) yield value({ path, mark }, `${mark} ${path}`);

@@ -4,6 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { type Change, carryOut, changesBetween, showChange } from "../declared/changes.ts";
 import { readLifetimes, serverFileFlags } from "../declared/lifetimes.ts";
 import { collectTree, readTree } from "../declared/live-tree.ts";
+import { maxSequenceSteps } from "../declared/sequences.ts";
 import { isYaml, readEntries, writeEntries } from "../declared/tree-file.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { readText } from "../read-text.ts";
@@ -73,7 +74,7 @@ const apply = command({
   topic: "trees",
   does: "Makes a subtree what a file says. Shows the changes, and asks first.",
   args: { file: one(file) },
-  flags: { under, prune },
+  flags: { under, prune, maxSequenceSteps },
   example: "apply app.yaml --under /app",
   writes: true,
   async question(input, shell) {
@@ -85,13 +86,17 @@ const apply = command({
     return changes.length === 0 ? undefined : `Make ${changes.length} ${changes.length === 1 ? "change" : "changes"}?`;
   },
   async *run(input, shell) {
-    const { file, under = ".", prune } = input;
+    const { file, under = ".", prune, maxSequenceSteps } = input;
+    const { signal, progress } = shell;
     const top = shell.resolve(under);
     const changes = agreed.get(input) ?? (await planOf(shell, file, { top, prune }));
-    await carryOut(shell.zk, top, changes, shell);
+    await carryOut(shell.zk, top, changes, { signal, progress, maxSequenceSteps });
     yield value({ changes: changes.length }, `${changes.length} changed`);
   },
 });
+
+/** Raising a sequence counter overwrites nothing, so it is not a conflict. */
+const overwrites = ({ what }: Change): boolean => what !== "create" && what !== "sequence";
 
 const importTree = command({
   name: "import",
@@ -106,25 +111,26 @@ const importTree = command({
       "What happens to nodes that are there and differ (default fail)",
     ),
     dryRun: on("n", "Only show what would be done"),
+    maxSequenceSteps,
   },
   example: "import app.yaml --under /copy --conflict skip",
   writes: true,
-  async *run({ file, under = ".", conflict = "fail", dryRun }, shell) {
+  async *run({ file, under = ".", conflict = "fail", dryRun, maxSequenceSteps }, shell) {
     const top = shell.resolve(under);
     const all = await planOf(shell, file, { top, prune: false });
-    const differing = all.filter(({ what }) => what !== "create");
+    const differing = all.filter(overwrites);
     if (conflict === "fail" && differing.length > 0) {
       for (const change of differing) yield showChange(top, change);
       throw new UsageError(
         "These are there and differ, so nothing was imported: --conflict skip or overwrite says what is meant.",
       );
     }
-    const changes = conflict === "overwrite" ? all : all.filter(({ what }) => what === "create");
+    const changes = conflict === "overwrite" ? all : all.filter((change) => !overwrites(change));
     if (dryRun) {
       for (const change of changes) yield showChange(top, change);
       return;
     }
-    await carryOut(shell.zk, top, changes, shell);
+    await carryOut(shell.zk, top, changes, { signal: shell.signal, progress: shell.progress, maxSequenceSteps });
     yield value({ changes: changes.length }, `${changes.length} imported`);
   },
 });

@@ -46,7 +46,7 @@ const snapshot = command({
     const { readEntries } = await import("@vivarium/files");
     const { storedTreeText } = await import("../declared/stored-tree.ts");
     try {
-      const nodes = readEntries(new NodeDisk(), file, top);
+      const nodes = () => readEntries(new NodeDisk(), file, top);
       for await (const text of storedTreeText(nodes, { top, yaml })) yield { kind: "piece", text };
     } catch (error) {
       refuse(error as Error);

@@ -13,15 +13,25 @@ import {
 } from "@vivarium/client";
 import { type BatchLimits, batches } from "@vivarium/foundation";
 import { Perms } from "@vivarium/protocol";
-import { inOrder, type Work } from "../commands/walk.ts";
+import { inOrder } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { quoted, visible } from "../language/words.ts";
 import { failureText } from "../results/failure-text.ts";
 import { aclEntry, dataFields } from "../results/json.ts";
 import { type Result, value } from "../results/result.ts";
 import type { Entry, LiveEntry } from "./live-tree.ts";
+import { impliedSequence, raiseSequence, type SequenceWork } from "./sequences.ts";
 
-export type Change =
+export type Change = NodeChange | SequenceChange;
+
+/** Raises the sequence counter of a node. */
+interface SequenceChange {
+  readonly what: "sequence";
+  readonly path: string;
+  readonly sequence: number;
+}
+
+type NodeChange =
   | { readonly what: "create"; readonly path: string; readonly after: Entry }
   | { readonly what: "set"; readonly path: string; readonly before: LiveEntry; readonly after: Entry }
   | { readonly what: "acl"; readonly path: string; readonly before: LiveEntry; readonly after: Entry }
@@ -54,11 +64,31 @@ export function changesBetween(
       if (aclText(before.acl) !== aclText(after.acl)) changes.push({ what: "acl", path, before, after });
     }
   }
+  for (const change of sequenceChanges(all, live)) changes.push(change);
   if (prune) {
     const gone = [...live].filter(([path]) => path !== "" && !all.has(path)).sort(byPath);
     for (const [path, before] of gone.reverse()) changes.push({ what: "delete", path, before });
   }
   return changes;
+}
+
+const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/"));
+
+/** The counters that are still too low after the missing children are created. Where an entry has none, its children's names decide. */
+function* sequenceChanges(wanted: ReadonlyMap<string, Entry>, live: ReadonlyMap<string, LiveEntry>): Iterable<Change> {
+  const created = new Map<string, number>();
+  const implied = new Map<string, number>();
+  for (const path of wanted.keys()) {
+    if (path === "") continue;
+    const parent = parentOf(path);
+    if (!live.has(path)) created.set(parent, (created.get(parent) ?? 0) + 1);
+    implied.set(parent, Math.max(implied.get(parent) ?? 0, impliedSequence(path)));
+  }
+  for (const [path, { sequence = implied.get(path) ?? 0 }] of wanted) {
+    const before = live.get(path);
+    const reached = (before?.liveSequence ?? before?.sequence ?? 0) + (created.get(path) ?? 0);
+    if (sequence > reached) yield { what: "sequence", path, sequence };
+  }
 }
 
 /**
@@ -99,6 +129,8 @@ function changeText(change: Change, path: string): string {
       return `~ ${path}  ${dataText(change.before)} → ${dataText(change.after)}`;
     case "acl":
       return `~ ${path}  who may: ${aclText(change.after.acl) || "anybody"}`;
+    case "sequence":
+      return `~ ${path}  next sequence number: ${change.sequence}`;
     case "delete":
       return `- ${path}`;
   }
@@ -116,52 +148,84 @@ function lifetimeText({ lifetime }: Entry): string {
   return lifetime === "container" ? "  (container)" : `  (goes after ${lifetime.ttlMs} ms)`;
 }
 
-/** @throws UsageError that says how far it came, and how to go on */
+/**
+ * Makes the changes below `top`. A counter that cannot be raised does not stop the other changes; it is reported at the end.
+ *
+ * @throws UsageError that says how many changes were made, and how to continue
+ */
 export async function carryOut(
   zk: ZooKeeper,
   top: string,
   planned: readonly Change[],
-  { signal, progress }: Work,
+  work: SequenceWork,
 ): Promise<void> {
-  const changes = closingLast(planned);
+  const { signal, progress } = work;
+  const { opening, closing } = closingLast(planned);
+  const sequences = planned.filter((change) => change.what === "sequence");
+  const total = opening.length + sequences.length + closing.length;
   let done = 0;
-  const parent = top.slice(0, top.lastIndexOf("/"));
-  if (parent !== "" && changes.length > 0) await zk.ensurePath(parent, { signal });
-  try {
+  const makeAll = async (changes: readonly NodeChange[]) => {
     for (const batch of batches(changes, TOGETHER)) {
       if (await changeTogether(zk, top, batch, signal)) done += batch.length;
       else for await (const _ of inOrder(batch, (change) => changeOne(zk, top, change, signal))) done++;
-      progress.tell(done, "changes made", changes.length);
+      progress.tell(done, "changes made", total);
     }
+  };
+  const problems: string[] = [];
+  const raise = (path: string, sequence: number) =>
+    raiseSequence(zk, path, sequence, work).catch((error: Error) => {
+      const isRefusal = error instanceof UsageError || (error instanceof RequestError && !error.mayHaveHappened);
+      if (signal.aborted || !isRefusal) throw error;
+      problems.push(`The sequence counter of ${path} was not raised to ${sequence}: ${failureText(error)}`);
+    });
+  if (parentOf(top) !== "" && total > 0) await zk.ensurePath(parentOf(top), { signal });
+  try {
+    await makeAll(opening);
+    // After the creates: a container with a raised counter and no children may be deleted at any time.
+    for await (const _ of inOrder(sequences, ({ path, sequence }) => raise(below(top, path), sequence))) done++;
+    // The top of the subtree, and the parents created for it, may have sequence numbers themselves.
+    const isNew = planned.some(({ what, path }) => what === "create" && path === "");
+    for (let path = top; isNew && path !== ""; path = parentOf(path)) {
+      if (impliedSequence(path) > 0) await raise(parentOf(path) || "/", impliedSequence(path));
+    }
+    await makeAll(closing);
   } catch (error) {
-    if (changes.length === 1 || !(error instanceof Error)) throw error;
+    if (total === 1 || !(error instanceof Error)) throw error;
     const hint = "The same command again finds what is left, and goes on.";
     throw new UsageError(
-      `${signal.aborted ? "Interrupted." : failureText(error)}\n${done} of ${changes.length} changes were made before it, and perhaps some behind it. ${hint}`,
+      `${signal.aborted ? "Interrupted." : failureText(error)}\n${done} of ${total} changes were made before it, and perhaps some behind it. ${hint}`,
     );
   }
+  if (problems.length === 0) return;
+  throw new UsageError(
+    `${problems.join("\n")}\nThe nodes were written, but sequential creates there can reuse numbers or fail with NodeExists. Fix the cause and run the command again.`,
+  );
 }
 
-/** A new parent below which nobody may create could never get its children: those that its ACL names may, until they are there. */
-function closingLast(changes: readonly Change[]): Change[] {
-  const parents = new Set(changes.flatMap(({ path }) => (path === "" ? [] : path.slice(0, path.lastIndexOf("/")))));
-  const closing: Change[] = [];
-  const opening = changes.map((change): Change => {
-    if (change.what !== "create" || !parents.has(change.path)) return change;
-    const { path, after } = change;
-    if (after.acl === undefined || after.acl.some(({ perms }) => (perms & Perms.CREATE) !== 0)) return change;
-    const open = {
-      ...after,
-      acl: after.acl.map(({ id, perms }) => ({ id, perms: perms | Perms.CREATE | Perms.ADMIN })),
-    };
-    closing.push({ what: "acl", path, before: { ...open, version: 0 }, after });
-    return { what: "create", path, after: open };
-  });
-  return [...opening, ...closing];
+/**
+ * Creating children needs CREATE permission on the parent, and raising its counter also needs DELETE. If a node's ACL grants
+ * these to no identity, the identities that it names get them until the `closing` changes set the final ACL.
+ */
+function closingLast(changes: readonly Change[]): { opening: NodeChange[]; closing: NodeChange[] } {
+  const needs = new Map(changes.flatMap(({ path }) => (path === "" ? [] : [[parentOf(path), Perms.CREATE as number]])));
+  for (const { what, path } of changes) if (what === "sequence") needs.set(path, Perms.CREATE | Perms.DELETE);
+  const closing: NodeChange[] = [];
+  const opening = changes
+    .filter((change) => change.what !== "sequence")
+    .map((change): NodeChange => {
+      const needed = needs.get(change.path);
+      if (needed === undefined || (change.what !== "create" && change.what !== "acl")) return change;
+      const { path, after } = change;
+      if (after.acl === undefined || after.acl.some(({ perms }) => (perms & needed) === needed)) return change;
+      const open = { ...after, acl: after.acl.map(({ id, perms }) => ({ id, perms: perms | needed | Perms.ADMIN })) };
+      closing.push({ what: "acl", path, before: { ...open, version: 0 }, after });
+      return { ...change, after: open };
+    });
+  return { opening, closing };
 }
 
 /** Of one multi: a server does nothing else while it applies it. */
-const TOGETHER: BatchLimits<Change> = {
+const TOGETHER: BatchLimits<NodeChange> = {
   maxItems: 500,
   maxBytes: 256 * 1024,
   bytesOf: (change) => Buffer.byteLength(change.path) + ("after" in change ? (change.after.data?.length ?? 0) : 0),
@@ -171,7 +235,7 @@ const TOGETHER: BatchLimits<Change> = {
 async function changeTogether(
   zk: ZooKeeper,
   top: string,
-  changes: readonly Change[],
+  changes: readonly NodeChange[],
   signal: AbortSignal,
 ): Promise<boolean> {
   // No multi can change who may do what.
@@ -192,7 +256,7 @@ async function changeTogether(
   }
 }
 
-function changeOne(zk: ZooKeeper, top: string, change: Change, signal: AbortSignal): Promise<unknown> {
+function changeOne(zk: ZooKeeper, top: string, change: NodeChange, signal: AbortSignal): Promise<unknown> {
   const path = below(top, change.path);
   if (change.what === "delete") return zk.delete(path, { version: change.before.version, signal });
   if (change.what === "set") return zk.setData(path, change.after.data, { version: change.before.version, signal });

@@ -2,10 +2,11 @@
  * A subtree of a ZooKeeper as a value, to be compared and carried elsewhere. Paths are relative to its top, which is "".
  * Ephemeral nodes are left out: they belong to a session, and go with it.
  */
-import { type ACL, NoNodeError, type ZooKeeper } from "@vivarium/client";
+import { type ACL, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
 import { PROC_PATH } from "@vivarium/protocol";
 import { inOrder, isInside, readNodes, type Work } from "../commands/walk.ts";
 import { aclEntry } from "../results/json.ts";
+import { mayBeSequential, nextSequenceOf } from "./sequences.ts";
 
 export interface Entry {
   readonly data: Uint8Array | null;
@@ -13,6 +14,8 @@ export interface Entry {
   readonly acl?: readonly ACL[] | undefined;
   /** Undefined: a plain node, or one read from a server, which does not tell its clients. */
   readonly lifetime?: Lifetime | undefined;
+  /** The number of the next sequential child. Undefined: no child was ever deleted or has a sequence number. */
+  readonly sequence?: number | undefined;
 }
 
 /** When a node goes by itself: when its last child has gone, or when nothing has changed it for so long. */
@@ -21,6 +24,8 @@ export type Lifetime = "container" | { readonly ttlMs: number };
 /** An entry that was read from a server. */
 export interface LiveEntry extends Entry {
   readonly version: number;
+  /** The sequence counter on the server, also where `sequence` is left out. Undefined for an entry of a file. */
+  readonly liveSequence?: number;
 }
 
 export interface TreeOptions extends Work {
@@ -37,15 +42,24 @@ export async function* readTree(
   { signal, progress, lifetimes, recursive = true }: TreeOptions,
 ): AsyncGenerator<[path: string, entry: LiveEntry], void, undefined> {
   const nodes = readNodes(zk, top, { signal, progress, depth: recursive ? undefined : 0 });
+  const hasSequentialChild = async (path: string, { numChildren }: Stat) =>
+    numChildren > 0 && (await zk.getChildren(path, { signal })).children.some(mayBeSequential);
   const read = async ({ path, data, stat }: Awaited<ReturnType<typeof nodes.next>>["value"] & object) => {
     if (stat.ephemeralOwner !== 0n || isInside(path, PROC_PATH)) return undefined;
     try {
       const { acl } = await zk.getACL(path, { signal });
       const below = path.slice(top === "/" ? 0 : top.length);
-      return [
-        below,
-        { data, acl: isOpen(acl) ? undefined : acl, lifetime: lifetimes?.get(below), version: stat.version },
-      ] as const;
+      const liveSequence = nextSequenceOf(stat);
+      const hasSequence = recursive && (liveSequence > stat.numChildren || (await hasSequentialChild(path, stat)));
+      const entry: LiveEntry = {
+        data,
+        acl: isOpen(acl) ? undefined : acl,
+        lifetime: lifetimes?.get(below),
+        sequence: hasSequence ? liveSequence : undefined,
+        version: stat.version,
+        liveSequence,
+      };
+      return [below, entry] as const;
     } catch (error) {
       if (error instanceof NoNodeError) return undefined;
       throw error;

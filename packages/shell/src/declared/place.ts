@@ -20,7 +20,10 @@ export interface Place {
   /** Empty when there is nothing. */
   read(recursive: boolean, files?: ServerFiles): Promise<Map<string, LiveEntry>>;
   /** Makes it what is wanted; returns what had to be changed. */
-  write(wanted: ReadonlyMap<string, Entry>, options: { prune: boolean }): Promise<Change[]>;
+  write(
+    wanted: ReadonlyMap<string, Entry>,
+    options: { prune: boolean; maxSequenceSteps?: number | undefined },
+  ): Promise<Change[]>;
   close(): Promise<void>;
 }
 
@@ -63,7 +66,7 @@ function nodePlace(
       collectTree(zk, top, { ...work, recursive, lifetimes: await readLifetimes(files, { hosts, top }) }),
     async write(wanted, options) {
       const changes = changesBetween(wanted, await collectTree(zk, top, work), options);
-      await carryOut(zk, top, changes, work);
+      await carryOut(zk, top, changes, { ...work, maxSequenceSteps: options.maxSequenceSteps });
       return changes;
     },
     close: async () => {},

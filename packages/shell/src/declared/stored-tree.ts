@@ -4,6 +4,7 @@ import { PROC_PATH } from "@vivarium/protocol";
 import { isInside } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { type Entry, isOpen, type Lifetime } from "./live-tree.ts";
+import { impliedSequence, mayBeSequential } from "./sequences.ts";
 import { writeEntries } from "./tree-file.ts";
 
 export interface StoredTreeOptions {
@@ -12,19 +13,27 @@ export interface StoredTreeOptions {
   readonly yaml?: boolean;
 }
 
-/** Ephemeral nodes and ZooKeeper's own are left out. @throws UsageError when nothing is left */
+type NodeBatches = AsyncIterable<readonly NodeEntry[]> | Iterable<readonly NodeEntry[]>;
+
+/**
+ * Writes stored nodes as a tree file, without ephemeral nodes and ZooKeeper's own.
+ *
+ * @param readNodes called twice, because a parent's entry depends on its children; parents come first
+ * @throws UsageError if there is no node to write
+ */
 export async function* storedTreeText(
-  nodes: AsyncIterable<readonly NodeEntry[]> | Iterable<readonly NodeEntry[]>,
+  readNodes: () => NodeBatches,
   { top, yaml = false }: StoredTreeOptions,
 ): AsyncGenerator<string, void, undefined> {
   const prefix = top === "/" ? "" : top;
+  const sequences = await sequencesOf(readNodes());
   let isThere = false;
   async function* entries(): AsyncGenerator<readonly [string, Entry], void, undefined> {
-    for await (const batch of nodes) {
+    for await (const batch of readNodes()) {
       for (const node of batch) {
         if (isInside(node.path, PROC_PATH) || !isInside(node.path, top) || node.kind === "ephemeral") continue;
         isThere = true;
-        yield [node.path === "/" ? "" : node.path.slice(prefix.length), entryOf(node)];
+        yield [node.path === "/" ? "" : node.path.slice(prefix.length), entryOf(node, sequences.get(node.path))];
       }
     }
     if (!isThere) throw new UsageError(`There is no node ${top}.`);
@@ -32,8 +41,30 @@ export async function* storedTreeText(
   yield* writeEntries(entries(), yaml);
 }
 
-function entryOf(node: NodeEntry): Entry {
-  return { data: node.data, acl: isOpen(node.acl) ? undefined : node.acl, lifetime: lifetimeOf(node) };
+/** `Entry.sequence` by path, for the nodes that have one. */
+async function sequencesOf(nodes: NodeBatches): Promise<Map<string, number>> {
+  const parents = new Map<string, { sequence: number; pzxid: number; children: number; hasSequential: boolean }>();
+  for await (const batch of nodes) {
+    for (const { path, stat } of batch) {
+      // Unlike the cversion that clients see, the stored one counts only creates.
+      const { cversion: sequence, pzxid, czxid } = stat;
+      if (sequence > 0) parents.set(path, { sequence, pzxid, children: 0, hasSequential: false });
+      const parent = path === "/" ? undefined : parents.get(path.slice(0, path.lastIndexOf("/")) || "/");
+      if (parent === undefined) continue;
+      parent.children++;
+      parent.hasSequential ||= mayBeSequential(path);
+      // A fuzzy snapshot can hold a child that was created after its parent was written.
+      if (czxid > parent.pzxid) parent.sequence = Math.max(parent.sequence, impliedSequence(path));
+    }
+  }
+  const needed = [...parents].filter(
+    ([, { sequence, children, hasSequential }]) => sequence > children || hasSequential,
+  );
+  return new Map(needed.map(([path, { sequence }]) => [path, sequence]));
+}
+
+function entryOf(node: NodeEntry, sequence: number | undefined): Entry {
+  return { data: node.data, acl: isOpen(node.acl) ? undefined : node.acl, lifetime: lifetimeOf(node), sequence };
 }
 
 export function lifetimeOf({ kind, ttlMs }: NodeEntry): Lifetime | undefined {

@@ -6,11 +6,12 @@
  *   /app/key: { data: "wP8=", encoding: base64, acl: ["digest:frank:…:cdrwa"] }
  *   /app/jobs: { data: null, container: true }
  *   /app/lease: { data: "mine", ttl: 60000 }
+ *   /app/queue: { data: null, sequence: 42 }
  *
  * The files of zk-shell's `cp … json://` are read, too: `content` in base64, and `acls`.
  */
 import type { ACL } from "@vivarium/client";
-import { MAX_TTL_MS } from "@vivarium/protocol";
+import { MAX_SEQUENCE, MAX_TTL_MS } from "@vivarium/protocol";
 import { accessList } from "../commands/parameters.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { aclEntry, dataFields } from "../results/json.ts";
@@ -41,14 +42,15 @@ export async function* writeEntries(
 }
 
 /** Only what there is to say: most nodes are a text that anybody may change. */
-function plainest({ data, acl, lifetime }: Entry): Written {
+function plainest({ data, acl, lifetime, sequence }: Entry): Written {
   const fields = dataFields(data);
-  if (acl === undefined && lifetime === undefined && fields.encoding === undefined) return fields.data;
+  if ([acl, lifetime, sequence, fields.encoding].every((field) => field === undefined)) return fields.data;
   return {
     ...fields,
     ...(acl === undefined ? {} : { acl: acl.map(aclEntry) }),
     ...(lifetime === "container" ? { container: true } : {}),
     ...(typeof lifetime === "object" ? { ttl: lifetime.ttlMs } : {}),
+    ...(sequence === undefined ? {} : { sequence }),
   };
 }
 
@@ -91,7 +93,7 @@ export async function readEntries(text: string, file: string): Promise<Map<strin
   return entries;
 }
 
-const FIELDS = new Set(["data", "encoding", "acl", "container", "ttl", "content", "acls"]);
+const FIELDS = new Set(["data", "encoding", "acl", "container", "ttl", "sequence", "content", "acls"]);
 
 function entryOf(written: Written, where: string): Entry {
   if (written === null) return { data: null };
@@ -99,7 +101,7 @@ function entryOf(written: Written, where: string): Entry {
   const unknown = Object.keys(written).find((field) => !FIELDS.has(field));
   if (unknown !== undefined || Array.isArray(written)) {
     throw new UsageError(
-      `${where}: ${unknown} is none of data, encoding, acl, container and ttl. Data that is JSON is written as a text.`,
+      `${where}: ${unknown} is none of data, encoding, acl, container and ttl, nor sequence. Data that is JSON is written as a text.`,
     );
   }
   const { data, encoding, acl, content, acls } = written;
@@ -110,7 +112,18 @@ function entryOf(written: Written, where: string): Entry {
     data: text === null ? null : Buffer.from(String(text), isBase64 ? "base64" : "utf8"),
     acl: list === undefined || isOpen(list) ? undefined : list,
     lifetime: readLifetime(written, where),
+    sequence: readSequence(written["sequence"], where),
   };
+}
+
+function readSequence(sequence: unknown, where: string): number | undefined {
+  if (sequence === undefined) return undefined;
+  if (typeof sequence === "number" && Number.isInteger(sequence) && sequence >= 0 && sequence <= MAX_SEQUENCE) {
+    return sequence;
+  }
+  throw new UsageError(
+    `${where}: sequence must be a whole number from 0 to ${MAX_SEQUENCE}, not ${JSON.stringify(sequence)}.`,
+  );
 }
 
 function readLifetime(

@@ -16,6 +16,7 @@ import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } fr
 import { ExitCode } from "../exit-code.ts";
 import { identityOptions } from "../identity-options.ts";
 import { ProgressLine } from "../progress-line.ts";
+import { sequenceArguments, sequenceOption } from "../sequence-option.ts";
 import type { Terminal } from "../terminal.ts";
 import { explain } from "./backup-command.ts";
 import { keyOption, readKey, readPlace } from "./places.ts";
@@ -32,6 +33,7 @@ const options: readonly OptionSpec[] = [
   { name: "into", value: "HOSTS", doc: "That ensemble: host:port,host:port" },
   { name: "prune", doc: "With --subtree: also deletes what the backup does not have there" },
   { name: "yes", doc: "With --subtree: do it; without this, it only shows what would change" },
+  sequenceOption,
   { name: "another-ensemble", doc: "The backup may be of another ensemble" },
   {
     name: "auth-file",
@@ -65,6 +67,7 @@ interface Part {
   readonly auth: string | undefined;
   /** The options by which the shell proves who we are, as words. */
   readonly identity: readonly string[];
+  readonly applyArguments: readonly string[];
 }
 
 interface Plan {
@@ -158,6 +161,7 @@ function readTarget(line: CommandLine): string | Part {
   return {
     ...{ subtree, hosts, isPruned: line.has("prune"), isMeant: line.has("yes") },
     auth: readAuth(line.value("auth-file")),
+    applyArguments: sequenceArguments(line),
     identity: identityOptions.flatMap(({ name, value }) =>
       line.has(name) ? [`--${name}`, ...(value === undefined ? [] : line.values(name).slice(-1))] : [],
     ),

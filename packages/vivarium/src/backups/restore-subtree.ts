@@ -29,6 +29,8 @@ export interface RestoreSubtreeOptions {
   readonly auth: string | undefined;
   /** Options of the shell, for TLS, SASL and tokens. */
   readonly identity: readonly string[];
+  /** More arguments for the shell's `apply`. */
+  readonly applyArguments: readonly string[];
 }
 
 /** What commands say on the way belongs to nobody here. */
@@ -50,7 +52,7 @@ export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<Ex
     if (!mayBeAnother) await refuseAnother(options, snapshot);
     const file = join(directory, "backup.json");
     await writeSubtree(snapshot, subtree, file);
-    const change = isMeant ? "apply" : "plan";
+    const change = isMeant ? ["apply", ...options.applyArguments].join(" ") : "plan";
     const outcome = await inShell(options, [
       `${change} ${quoted(file)} --under ${quoted(subtree)}${isPruned ? " --prune" : ""}`,
     ]);

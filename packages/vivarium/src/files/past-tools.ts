@@ -15,6 +15,7 @@ import {
 import { NodeDisk } from "@vivarium/runtime";
 import { type CommandLine, type OptionSpec, UsageError } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
+import { sequenceArguments, sequenceOption } from "../sequence-option.ts";
 import type { Terminal } from "../terminal.ts";
 import { differenceFields, differencesBetween, differenceText } from "./differences.ts";
 import { readPath, readPoint } from "./points.ts";
@@ -87,6 +88,7 @@ const undo: Tool = {
       doc: "Change it there, after showing what and asking; otherwise it is written as JSON",
     },
     { name: "yes", doc: "With --server: without asking" },
+    sequenceOption,
     logDir,
   ],
   async run(line, terminal) {
@@ -99,9 +101,9 @@ const undo: Tool = {
       return ExitCode.unexpected;
     }
     let text = "";
-    for await (const piece of storedTreeText([[...nodes.values()]], { top: path })) text += piece;
+    for await (const piece of storedTreeText(() => [[...nodes.values()]], { top: path })) text += piece;
     const server = line.value("server");
-    if (server !== undefined) return applyThere(server, path, text, line.has("yes"), terminal);
+    if (server !== undefined) return applyThere(server, path, text, line, terminal);
     terminal.print(text);
     return ExitCode.ok;
   },
@@ -114,7 +116,7 @@ async function applyThere(
   server: string,
   path: string,
   text: string,
-  saysYes: boolean,
+  line: CommandLine,
   terminal: Terminal,
 ): Promise<ExitCode> {
   const { runShell } = await import("@vivarium/shell");
@@ -122,7 +124,8 @@ async function applyThere(
   try {
     const file = join(folder, "tree.json");
     await writeFile(file, text, { mode: 0o600 });
-    const words = ["--server", server, ...(saysYes ? ["--yes"] : []), "apply", file, "--under", path, "--prune"];
+    const apply = ["apply", file, "--under", path, "--prune", ...sequenceArguments(line)];
+    const words = ["--server", server, ...(line.has("yes") ? ["--yes"] : []), ...apply];
     const { stdin, stdout, stderr } = process;
     const { onStopSignal } = terminal;
     return (await runShell({ words, input: stdin, output: stdout, errors: stderr, onStopSignal })) as ExitCode;

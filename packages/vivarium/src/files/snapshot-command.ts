@@ -93,7 +93,7 @@ const exportTree: Tool = {
     const { storedTreeText } = await import("@vivarium/shell");
     const top = topOf(line);
     async function* texts() {
-      const nodes = entriesBelow(file, top);
+      const nodes = () => entriesBelow(file, top);
       for await (const text of storedTreeText(nodes, { top, yaml: line.has("yaml") })) yield [text];
     }
     await pour(texts(), terminal, (text) => text);
