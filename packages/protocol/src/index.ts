@@ -1,5 +1,6 @@
 /** ZooKeeper's words: op codes, error codes, records, transactions, paths. */
 export * from "./acl.ts";
+export * from "./cluster-id.ts";
 export * from "./create-mode.ts";
 export * from "./election-greeting.ts";
 export * from "./ephemeral-owner.ts";
@@ -10,6 +11,7 @@ export * from "./notification.ts";
 export * from "./op-code.ts";
 export * from "./path.ts";
 export * from "./quorum-auth.ts";
+export * from "./quorum-extension.ts";
 export * from "./quorum-packet.ts";
 export * from "./quota.ts";
 export * from "./records.ts";

@@ -6,6 +6,7 @@ export { DataDirectories } from "./data-directories.ts";
 export { EpochFiles } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
+export { CLUSTER_ID_FILE, readClusterId, type StoredClusterId, writeClusterId } from "./identity-files.ts";
 export { LogContinuity, type LogEnd, type Succession } from "./log-continuity.ts";
 export { type LogFileEnd, scanLogFile } from "./log-file-scanner.ts";
 export {

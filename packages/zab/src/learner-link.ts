@@ -1,6 +1,6 @@
 /** What a leader knows of one learner's connection, and the clock that tells whether the learner keeps up. */
 import type { Vigil } from "@vivarium/detector";
-import type { Zxid } from "@vivarium/protocol";
+import type { QuorumExtension, Zxid } from "@vivarium/protocol";
 import type { Link } from "./link-io.ts";
 
 /** In the order in which a connection goes through them. */
@@ -32,6 +32,8 @@ export class LearnerLink {
   serverId = -1;
   /** Followers get PROPOSAL and COMMIT, observers INFORM. */
   follower = false;
+  /** From FOLLOWERINFO or OBSERVERINFO; null for Apache and for older Vivarium servers. */
+  extension: QuorumExtension | null = null;
   phase: LinkPhase = LinkPhase.connected;
   /** When it last said anything. */
   heardMs: number;

@@ -14,6 +14,7 @@ import { int, ProtocolError } from "@vivarium/jute";
 import {
   encodeInt,
   makeZxid,
+  OWN_CAPABILITIES,
   packetData,
   QUORUM_PROTOCOL_VERSION,
   type QuorumPacket,
@@ -21,6 +22,8 @@ import {
   quorumPacket,
   quorumPacketName,
   RevalidateRequest,
+  readLearnerExtension,
+  withExtension,
   type Zxid,
   zxidCounter,
   zxidEpoch,
@@ -192,6 +195,7 @@ export class LearnerLinks {
   #introduce(learner: LearnerLink, packet: QuorumPacket, admission: Admission): void {
     const { membership } = this.#options;
     const serverid = introducedServer(packet, this.#options);
+    learner.extension = readLearnerExtension(packet.data);
     this.#replace(serverid);
     learner.serverId = serverid;
     learner.follower = packet.type === QuorumPacketType.FOLLOWERINFO;
@@ -241,8 +245,9 @@ export class LearnerLinks {
 
   #invite(learner: LearnerLink, epoch = this.#epoch): void {
     learner.phase = LinkPhase.invited;
-    const version = encodeInt(QUORUM_PROTOCOL_VERSION);
-    this.send(learner.link, quorumPacket(QuorumPacketType.LEADERINFO, makeZxid(epoch, 0), version));
+    const extension = learner.extension === null ? undefined : { capabilities: OWN_CAPABILITIES };
+    const data = withExtension(encodeInt(QUORUM_PROTOCOL_VERSION), extension);
+    this.send(learner.link, quorumPacket(QuorumPacketType.LEADERINFO, makeZxid(epoch, 0), data));
   }
 
   #acceptEpoch(learner: LearnerLink, packet: QuorumPacket, admission: Admission): void {

@@ -18,8 +18,10 @@ import {
   type Id,
   LearnerInfo,
   makeZxid,
+  OWN_CAPABILITIES,
   packetData,
   QUORUM_PROTOCOL_VERSION,
+  type QuorumExtension,
   type QuorumPacket,
   QuorumPacketType,
   quorumPacket,
@@ -27,6 +29,8 @@ import {
   RevalidateReply,
   RevalidateRequest,
   Role,
+  readLeaderExtension,
+  withExtension,
   type Zxid,
   zxidEpoch,
   zxidHex,
@@ -46,6 +50,7 @@ export class Learner {
   readonly #history: LearnerHistory;
   #phase: LearnerPhase = LearnerPhase.discovery;
   #epoch = 0;
+  #leaderExtension: QuorumExtension | null = null;
   /** The input that packets wait for. */
   #busy: LearnerInput["type"] | null = null;
   readonly #waiting = new Fifo<QuorumPacket>();
@@ -76,6 +81,11 @@ export class Learner {
   /** The leader's epoch; 0 before it was told. */
   get epoch(): number {
     return this.#epoch;
+  }
+
+  /** From LEADERINFO; null before that, and under Apache or an older Vivarium server. */
+  get leaderExtension(): QuorumExtension | null {
+    return this.#leaderExtension;
   }
 
   get isServing(): boolean {
@@ -190,11 +200,13 @@ export class Learner {
     const type = role === Role.observer ? QuorumPacketType.OBSERVERINFO : QuorumPacketType.FOLLOWERINFO;
     const info = { serverid: id, protocolVersion: QUORUM_PROTOCOL_VERSION, configVersion };
     this.#patience();
-    this.#send(type, makeZxid(acceptedEpoch, 0), encode(LearnerInfo, info));
+    const extension = { capabilities: OWN_CAPABILITIES };
+    this.#send(type, makeZxid(acceptedEpoch, 0), withExtension(encode(LearnerInfo, info), extension));
   }
 
   #leaderInfo(packet: QuorumPacket): void {
     if (packet.type !== QuorumPacketType.LEADERINFO) this.#unexpected(packet);
+    this.#leaderExtension = readLeaderExtension(packet.data);
     const { acceptedEpoch } = this.#options;
     const epoch = zxidEpoch(packet.zxid);
     if (epoch < acceptedEpoch) throw refusal(epoch, this.#options, this.#outputs);

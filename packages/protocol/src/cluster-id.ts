@@ -1,0 +1,49 @@
+/** The identity of a cluster's history, as members exchange and store it. See docs/cluster-identity.md. */
+import { type Codec, ProtocolError } from "@vivarium/jute";
+import type { Zxid } from "./zxid.ts";
+
+/** Where a history began: at a bootstrap of empty servers, or at `vivarium recover` or `vivarium restore`. */
+export interface HistoryOrigin {
+  /** The last transaction taken over from the previous history; 0 for a bootstrap. */
+  readonly baseZxid: Zxid;
+  /** The first epoch of this history. Transactions after `baseZxid` and before this epoch belong to another one. */
+  readonly epoch: number;
+}
+
+export interface ClusterId {
+  /** 32 lowercase hexadecimal digits. */
+  readonly id: string;
+  /**
+   * Whether the ID is final. A provisional ID has been proposed by a leader, and a later leader may replace it. Only two
+   * confirmed IDs are ever compared.
+   */
+  readonly isConfirmed: boolean;
+  /** Null for an ID that an existing cluster acquired online. */
+  readonly origin: HistoryOrigin | null;
+}
+
+/** The length of an ID before it is written in hexadecimal. */
+export const CLUSTER_ID_BYTES = 16;
+
+/** Formats the first {@link CLUSTER_ID_BYTES} of `bytes` as an ID. */
+export function formatClusterId(bytes: Uint8Array): string {
+  return Array.from(bytes.subarray(0, CLUSTER_ID_BYTES), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+export const ClusterId: Codec<ClusterId> = {
+  write(writer, { id, isConfirmed, origin }) {
+    writer.ustring(id);
+    writer.bool(isConfirmed);
+    writer.bool(origin !== null);
+    if (origin === null) return;
+    writer.number(origin.baseZxid);
+    writer.int(origin.epoch);
+  },
+  read(reader) {
+    const id = reader.ustring();
+    if (!/^[0-9a-f]{32}$/.test(id)) throw new ProtocolError("invalid cluster ID: expected 32 hexadecimal digits");
+    const isConfirmed = reader.bool();
+    const origin = reader.bool() ? { baseZxid: reader.number(), epoch: reader.int() } : null;
+    return { id, isConfirmed, origin };
+  },
+};

@@ -1,0 +1,92 @@
+/**
+ * Vivarium's extension of the messages between servers. It follows the standard data of FOLLOWERINFO, OBSERVERINFO,
+ * LEADERINFO and election notifications, where Apache ZooKeeper and older Vivarium servers ignore extra bytes.
+ *
+ *   standard data | "VIVA" | int capabilities | (int tag | int length | bytes)…
+ *
+ * A reader skips unknown tags and extra bytes at the end of a field, so both can be added without a new protocol version.
+ * Send anything else that is not standard only to a peer that has announced the capability for it.
+ */
+import { type Codec, type Infer, Reader, Writer } from "@vivarium/jute";
+import { ClusterId } from "./cluster-id.ts";
+
+/** Bits of {@link QuorumExtension.capabilities}. Never reuse a bit. */
+export const Capability = {
+  /** Stores the cluster ID and compares histories when it joins. */
+  clusterIdentity: 1 << 0,
+} as const;
+
+/** The optional fields. Never reuse a tag. */
+const FIELDS = {
+  clusterId: { tag: 1, codec: ClusterId },
+} as const;
+
+type FieldName = keyof typeof FIELDS;
+
+export type QuorumExtension = { readonly capabilities: number } & {
+  readonly [Name in FieldName]?: Infer<(typeof FIELDS)[Name]["codec"]> | undefined;
+};
+
+/** Every capability of this version. */
+export const OWN_CAPABILITIES = Object.values(Capability).reduce((all: number, bit) => all | bit, 0);
+
+/** "VIVA" */
+const MAGIC = 0x5649_5641;
+const HEADER_BYTES = 8;
+
+const fields = Object.entries(FIELDS) as [FieldName, { tag: number; codec: Codec<unknown> }][];
+
+/** Whether a peer has announced a capability. `extension` is null for a peer that sent none. */
+export function hasCapability(extension: QuorumExtension | null | undefined, capability: number): boolean {
+  return ((extension?.capabilities ?? 0) & capability) !== 0;
+}
+
+/** Returns `data` followed by the extension, or `data` itself if there is none. */
+export function withExtension(data: Uint8Array, extension: QuorumExtension | undefined): Uint8Array {
+  if (extension === undefined) return data;
+  const writer = new Writer();
+  const at = writer.claim(data.length);
+  writer.bytes.set(data, at);
+  writer.int(MAGIC);
+  writer.int(extension.capabilities);
+  for (const [name, { tag, codec }] of fields) {
+    const value = extension[name];
+    if (value === undefined) continue;
+    writer.int(tag);
+    const sizeAt = writer.claim(4);
+    codec.write(writer, value);
+    writer.setSize(sizeAt);
+  }
+  return writer.copy();
+}
+
+/**
+ * Reads the extension that follows the standard data. The result shares no memory with `data`.
+ *
+ * @param offset the length of the standard data
+ * @returns null if the sender added none
+ * @throws ProtocolError if it is malformed
+ */
+export function readExtension(data: Uint8Array | null, offset: number): QuorumExtension | null {
+  if (data === null || data.length < offset + HEADER_BYTES) return null;
+  const reader = new Reader(data, offset);
+  if (reader.int() !== MAGIC) return null;
+  const extension: { capabilities: number } & Record<string, unknown> = { capabilities: reader.int() };
+  while (reader.remaining > 0) {
+    const tag = reader.int();
+    const bytes = reader.bufferView();
+    const field = fields.find(([, known]) => known.tag === tag);
+    if (field !== undefined && bytes !== null) extension[field[0]] = field[1].codec.read(new Reader(bytes));
+  }
+  return extension;
+}
+
+/** The extension in the data of FOLLOWERINFO or OBSERVERINFO, after the 20 bytes of LearnerInfo. */
+export function readLearnerExtension(data: Uint8Array | null): QuorumExtension | null {
+  return readExtension(data, 20);
+}
+
+/** The extension in the data of LEADERINFO, after the 4 bytes of the protocol version. */
+export function readLeaderExtension(data: Uint8Array | null): QuorumExtension | null {
+  return readExtension(data, 4);
+}

@@ -1,0 +1,50 @@
+/**
+ * The small files that tie a data directory to one history. They are in dataDir/version-2, beside the epoch files: Apache
+ * ZooKeeper ignores their names, and they are copied or removed together with the data that they describe.
+ *
+ * Each is one line of JSON and one line with its checksum. A missing or damaged file means "unknown" and is never an error.
+ */
+import { join } from "node:path";
+import type { ClusterId } from "@vivarium/protocol";
+import type { Disk } from "@vivarium/runtime";
+import { adler32 } from "./adler32.ts";
+import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+
+export const CLUSTER_ID_FILE = "clusterId";
+
+export interface StoredClusterId extends ClusterId {
+  /**
+   * The last epoch in which the data was known to belong to this ID. A leader that knows no IDs may have replaced the data
+   * in a later epoch, so a member whose data is newer treats the ID as provisional.
+   */
+  readonly epoch: number;
+}
+
+/**
+ * @param directory the version-2 directory of dataDir
+ * @returns null if the file is missing or damaged
+ * @throws StorageError if it cannot be read
+ */
+export function readClusterId(disk: Disk, directory: string): Promise<StoredClusterId | null> {
+  return readChecked(disk, join(directory, CLUSTER_ID_FILE));
+}
+
+/** Replaces the file atomically and durably. @throws StorageError */
+export function writeClusterId(disk: Disk, directory: string, stored: StoredClusterId): Promise<void> {
+  const { id, isConfirmed, origin, epoch } = stored;
+  return writeChecked(disk, join(directory, CLUSTER_ID_FILE), { id, isConfirmed, origin, epoch });
+}
+
+function withChecksum(json: string): string {
+  return `${json}\n${adler32(Buffer.from(json, "latin1")).toString(16)}\n`;
+}
+
+function writeChecked(disk: Disk, path: string, value: object): Promise<void> {
+  return writeFileAtomically(disk, path, withChecksum(JSON.stringify(value)));
+}
+
+async function readChecked<Value>(disk: Disk, path: string): Promise<Value | null> {
+  const text = await readSmallFile(disk, path);
+  const json = text?.split("\n", 1)[0] ?? "";
+  return json !== "" && text === withChecksum(json) ? (JSON.parse(json) as Value) : null;
+}
