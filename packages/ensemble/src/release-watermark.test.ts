@@ -6,8 +6,9 @@ import { readTxn } from "@vivarium/protocol";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member, Settings } from "./testing/member.ts";
 
-const SETTINGS = { reconfigEnabled: true, skipACL: "yes", commitLogCount: 5 };
-const WRITES = 100;
+const SETTINGS = { reconfigEnabled: true, skipACL: "yes" };
+/** More than the committed log holds, by several chunks of entry memory. */
+const WRITES = 800;
 /** Longer than all writes take, and shorter than syncLimit. */
 const STALL_MS = 600;
 
@@ -27,8 +28,8 @@ async function stalledReconfig(role: string, settings: Settings = {}) {
 
 async function write(ensemble: Ensemble, client: RawClient): Promise<void> {
   for (let index = 0; index < WRITES && !client.isClosed; index++) {
-    client.send(create(`/n${index}`, { data: "x".repeat(5000) }));
-    await ensemble.run(2);
+    client.send(create(`/n${index}`, { data: "x".repeat(1000) }));
+    if (index % 10 === 9) await ensemble.run(2);
   }
 }
 
