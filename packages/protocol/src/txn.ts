@@ -6,6 +6,7 @@
  * A body says what to do, never what to check, so that every server applies it alike.
  * @see zookeeper.jute package txn; SerializeUtils for the old forms that must still be read
  */
+import { broken } from "@vivarium/foundation";
 import {
   bool,
   bufferView,
@@ -56,6 +57,30 @@ export const TxnHeader = handWritten(
 );
 export type TxnHeader = Infer<typeof TxnHeader>;
 export const TXN_HEADER_BYTES = 32;
+
+/** After the session id and the cxid. */
+const ZXID_OFFSET = 12;
+
+/** The zxid in the header of an encoded transaction, or -1 if it is too short to have a header. Allocates nothing. */
+export function entryZxid(entry: Uint8Array): number {
+  if (entry.length < TXN_HEADER_BYTES) return -1;
+  let zxid = 0;
+  for (let at = ZXID_OFFSET; at < ZXID_OFFSET + 8; at++) zxid = zxid * 256 + (entry[at] as number);
+  return zxid;
+}
+
+/**
+ * Asserts that an encoded transaction is the one it is passed as. This fails if its pooled memory was reused too early.
+ *
+ * @param use what is done with the entry, for the message: "appended to the log"
+ * @throws InvariantError
+ */
+export function assertEntryZxid(entry: Uint8Array, zxid: number, use: string): void {
+  const actual = entryZxid(entry);
+  if (actual === zxid) return;
+  const found = actual === -1 ? `it has only ${entry.length} bytes` : `its header says 0x${actual.toString(16)}`;
+  broken(`an entry ${use} carries its zxid: expected 0x${zxid.toString(16)}, but ${found}`);
+}
 
 /** The tree's digest after a transaction (digest version 2): a 64-bit integer in two halves, signed as int is. */
 export const TxnDigest = handWritten(

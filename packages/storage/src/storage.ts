@@ -9,7 +9,7 @@
  */
 import { invariant } from "@vivarium/foundation";
 import type { Reader } from "@vivarium/jute";
-import type { SnapshotSource, Zxid } from "@vivarium/protocol";
+import { assertEntryZxid, type SnapshotSource, type Zxid } from "@vivarium/protocol";
 import type { Clock, Disk, Random, Timer } from "@vivarium/runtime";
 import { DataDirectories } from "./data-directories.ts";
 import { directorySizeBytes } from "./directory-size.ts";
@@ -124,6 +124,7 @@ export class Storage {
 
   /** Logs a transaction: `entry` is copied. onFlushed tells when it is safe. */
   append(entry: Uint8Array, zxid: Zxid): void {
+    assertEntryZxid(entry, zxid, "appended to the log");
     this.#log.append(entry, zxid);
     if (!this.#schedule.count(entry.length)) return;
     if (this.#snapshot !== null) return;
