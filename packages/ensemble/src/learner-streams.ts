@@ -2,10 +2,11 @@
  * The connections of a server's learners: what comes by them goes into the machine that has these learners, and what that
  * says is to be done with a connection is done here. A leader has such connections, and a follower that serves observers.
  */
-import { copyOfPacket, type QuorumPacket, QuorumPacketType, type Zxid } from "@vivarium/protocol";
+import { copyOfPacket, type QuorumPacket, QuorumPacketType, type Zxid, zxidEpoch } from "@vivarium/protocol";
 import type { ObserverLink } from "@vivarium/server";
 import type { PacketStream } from "@vivarium/wire";
 import type { LearnerCounts, Link, LinkInput, LinkOutput } from "@vivarium/zab";
+import { assertDurableBeforeSent } from "./durable-before-sent.ts";
 import type { PeerContext } from "./peer-context.ts";
 import type { TermWork } from "./term-work.ts";
 
@@ -100,6 +101,7 @@ export class LearnerStreams {
   }
 
   #send(to: readonly Link[], packet: QuorumPacket): void {
+    assertDurableBeforeSent(packet, this.#options.peer, zxidEpoch(packet.zxid));
     for (const link of to) this.#streams.get(link)?.send(packet);
     if (packet.type !== QuorumPacketType.DIFF && packet.type !== QuorumPacketType.TRUNC) return;
     const { stats } = this.#options.peer;

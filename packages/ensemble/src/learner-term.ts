@@ -28,6 +28,7 @@ import {
   type LogEntry,
   type Vote,
 } from "@vivarium/zab";
+import { assertDurableBeforeSent } from "./durable-before-sent.ts";
 import { Lag } from "./lag.ts";
 import { type Forwarding, LearnerPath } from "./learner-path.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
@@ -48,6 +49,7 @@ export class LearnerTerm implements Term {
   readonly #lag = new Lag();
   /** By which the leader was elected. */
   readonly #vote: Vote;
+  readonly #machine: Learner;
   readonly #driver: MachineDriver<LearnerInput, LearnerOutput>;
   #stream: PacketStream | null = null;
   masterId: number | null = null;
@@ -80,13 +82,13 @@ export class LearnerTerm implements Term {
     this.#entries = new EntryMemory(() => (this.#server === null ? NOTHING_RELEASED : releaseWatermark(peer)));
     this.name = peer.role === Role.observer ? "observer" : "follower";
     this.#lifeSigns = new LifeSigns(peer.config.tickTimeMs);
-    const machine = new Learner({
+    this.#machine = new Learner({
       ...machineOptions(peer),
       role: peer.role,
       configVersion: peer.membership.version,
     });
     this.#driver = new MachineDriver<LearnerInput, LearnerOutput>({
-      machine,
+      machine: this.#machine,
       clock: peer.ports.clock,
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
@@ -169,6 +171,7 @@ export class LearnerTerm implements Term {
   #perform(output: LearnerOutput): void {
     switch (output.type) {
       case "send":
+        assertDurableBeforeSent(output.packet, this.#peer, this.#machine.epoch);
         return this.#stream?.send(output.packet);
       case "append":
       case "commit":

@@ -5,7 +5,7 @@
  */
 import { Fifo, invariant } from "@vivarium/foundation";
 import { Reader } from "@vivarium/jute";
-import { readTxn, type Zxid } from "@vivarium/protocol";
+import { assertEntryZxid, readTxn, type Zxid } from "@vivarium/protocol";
 import type { Clock } from "@vivarium/runtime";
 import type { DataTree } from "@vivarium/tree";
 import type { CommittedLog, LogEntry } from "@vivarium/zab";
@@ -31,6 +31,7 @@ export class UnappliedTail {
   async applyTo(tree: DataTree, log: CommittedLog, clock: Clock): Promise<void> {
     let applied = 0;
     for (let next = this.#take(tree); next !== undefined; next = this.#take(tree)) {
+      assertEntryZxid(next.entry, next.zxid, "that is applied");
       tree.apply(readTxn(new Reader(next.entry)));
       if (next.zxid > log.last) log.add(next.zxid, next.entry);
       if (++applied % APPLY_SLICE === 0) await new Promise<void>((resolve) => clock.defer(resolve));

@@ -7,7 +7,7 @@
  * @see known-protocol-bugs, 4925 and design rule 6
  */
 import { invariant } from "@vivarium/foundation";
-import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/protocol";
+import { assertEntryZxid, type Zxid, zxidCounter, zxidEpoch } from "@vivarium/protocol";
 
 export interface LogEntry {
   readonly zxid: Zxid;
@@ -74,6 +74,8 @@ export class CommittedLog {
 
   /** Adds the successor. One that is not begins the log anew, for nobody may be served across a gap. */
   add(zxid: Zxid, entry: Uint8Array, { checked = true } = {}): void {
+    invariant(zxid > this.last, "transactions are committed in zxid order");
+    assertEntryZxid(entry, zxid, "that is committed");
     if (checked && !isSuccessor(zxid, this.last)) this.reset(zxid - 1);
     this.#entries.push({ zxid, entry });
     this.#bytes += entry.length + ENTRY_BYTES;

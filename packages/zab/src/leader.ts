@@ -24,7 +24,7 @@ import {
   zxidCounter,
 } from "@vivarium/protocol";
 import { LeaderAdmission } from "./admission.ts";
-import type { LogEntry } from "./committed-log.ts";
+import { isSuccessor, type LogEntry } from "./committed-log.ts";
 import { Discovery } from "./discovery.ts";
 import type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
 import { LinkPhase } from "./learner-link.ts";
@@ -182,9 +182,11 @@ export class Leader {
         this.#named = input.successor ?? this.#named;
         return this.#propose(input.zxid, input.entry);
       case "flushed":
+        invariant(input.zxid <= this.#lastProposed, "a leader logs only what it has proposed");
         this.#proposals.ack(this.#options.id, input.zxid);
         return this.#commit();
       case "applied":
+        invariant(input.zxid <= this.lastCommitted, "a leader applies only what is committed");
         this.#options.committedLog.keepAfter = input.zxid;
         return;
       case "logRead":
@@ -278,11 +280,20 @@ export class Leader {
   }
 
   #commit(): void {
+    const before = this.lastCommitted;
+    this.#commitAcknowledged();
+    if (this.lastCommitted === before) return;
+    invariant(this.#proposals.isAcknowledged(this.lastCommitted), "a commit has the acknowledgements of a quorum");
+  }
+
+  #commitAcknowledged(): void {
     const { committedLog, membership } = this.#options;
     while (this.#phase === LeaderPhase.active) {
       const next = this.#proposals.nextCommitted();
       if (next === undefined) return this.#answerSyncs(this.#proposals.first);
       const { zxid, entry } = next;
+      const isNext = isSuccessor(zxid, committedLog.last) || this.#options.initialCounter !== undefined;
+      invariant(isNext, "a leader commits without gaps");
       committedLog.add(zxid, entry);
       if (membership.proposed?.version === zxid) this.#commitMembership(next);
       else this.#links.feed.commit(zxid, entry);

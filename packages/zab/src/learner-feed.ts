@@ -5,7 +5,7 @@
  * the next transaction.
  * @see fact sheet "quorum-protocol", section 7; Leader.startForwarding
  */
-import { QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/protocol";
+import { assertEntryZxid, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/protocol";
 import type { LearnerLink } from "./learner-link.ts";
 import type { Link } from "./link-io.ts";
 import type { Outbox } from "./outbox.ts";
@@ -40,6 +40,7 @@ export class LearnerFeed {
       return;
     }
     for (const { zxid, entry } of this.#proposals) {
+      assertEntryZxid(entry, zxid, "sent to a learner");
       this.#outbox.send([link], quorumPacket(QuorumPacketType.PROPOSAL, zxid, entry));
       learner.proposed(zxid, this.#outbox.nowMs);
     }

@@ -6,9 +6,9 @@
  * A proposal must be the successor of the last one, a commit must be of the oldest that is not committed. Whatever
  * breaks that order means that something was lost between the leader and here.
  */
-import { broken, Fifo } from "@vivarium/foundation";
+import { broken, Fifo, invariant } from "@vivarium/foundation";
 import { ProtocolError } from "@vivarium/jute";
-import { type Zxid, zxidHex } from "@vivarium/protocol";
+import { entryZxid, type Zxid, zxidHex } from "@vivarium/protocol";
 import { type CommittedLog, isSuccessor, type LogEntry } from "./committed-log.ts";
 import type { LearnerOutput } from "./learner-io.ts";
 import type { Rules } from "./rules.ts";
@@ -52,6 +52,9 @@ export class LearnerHistory {
     if (this.#rules.continuity && !isSuccessor(zxid, this.#last)) {
       throw new ProtocolError(`proposal ${zxidHex(zxid)} does not follow ${zxidHex(this.#last)}`);
     }
+    if (entryZxid(entry) !== zxid) {
+      throw new ProtocolError(`proposal ${zxidHex(zxid)} does not carry that zxid in its transaction header`);
+    }
     this.#last = zxid;
     this.#pending.push({ zxid, entry });
   }
@@ -91,6 +94,7 @@ export class LearnerHistory {
     for (; this.#committed > 0; this.#committed--) {
       const { zxid, entry } = this.#pending.shift() ?? broken("what is committed was proposed");
       this.#logged = Math.max(0, this.#logged - 1);
+      invariant(zxid > this.#delivered, "a learner delivers transactions in zxid order");
       this.#delivered = zxid;
       const checked = this.#rules.syncJoinsCommittedLog;
       if (checked || !duringSync) this.#log.add(zxid, entry, { checked });

@@ -27,6 +27,7 @@ import {
   type Zxid,
   zxidCounter,
   zxidEpoch,
+  zxidHex,
 } from "@vivarium/protocol";
 import type { Admission } from "./admission.ts";
 import type { LogEntry } from "./committed-log.ts";
@@ -302,6 +303,13 @@ export class LearnerLinks {
       return;
     }
     if (zxidCounter(zxid) === 0 || !learner.follower) return;
+    // It would otherwise count for proposals that the follower has not seen.
+    const lastSent = Math.max(this.#proposals.last, this.#options.committedLog.last);
+    if (zxid > lastSent) {
+      throw new ProtocolError(
+        `ACK of 0x${zxidHex(zxid)}, but the last proposal is 0x${zxidHex(Math.max(0, lastSent))}`,
+      );
+    }
     learner.acked(zxid);
     this.#proposals.ack(learner.serverId, zxid);
   }

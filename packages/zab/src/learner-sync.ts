@@ -7,7 +7,8 @@
  * first live one nothing can be missed.
  * @see fact sheet "quorum-protocol", section 6; LearnerHandler.syncFollower
  */
-import { makeZxid, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/protocol";
+import { invariant } from "@vivarium/foundation";
+import { assertEntryZxid, makeZxid, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/protocol";
 import type { LogEntry } from "./committed-log.ts";
 import type { LearnerFeed } from "./learner-feed.ts";
 import { type LearnerLink, LinkPhase, type SyncKind } from "./learner-link.ts";
@@ -82,6 +83,7 @@ export class LearnerSync {
     const { membership, rules, outbox, feed } = this.#options;
     const to = [learner.link];
     for (const { zxid, entry } of this.#sendStart(learner, plan)) {
+      assertEntryZxid(entry, zxid, "sent to a learner");
       outbox.send(to, quorumPacket(QuorumPacketType.PROPOSAL, zxid, entry));
       outbox.send(to, quorumPacket(QuorumPacketType.COMMIT, zxid));
     }
@@ -103,6 +105,8 @@ export class LearnerSync {
         plan.mode === "diff"
           ? quorumPacket(QuorumPacketType.DIFF, committedLog.last)
           : quorumPacket(QuorumPacketType.TRUNC, plan.zxid);
+      const end = plan.entries.at(-1)?.zxid ?? (plan.mode === "diff" ? learner.zxid : plan.zxid);
+      invariant(end === committedLog.last, "a sync ends at the last committed transaction");
       outbox.send([link], packet);
       return plan.entries;
     }

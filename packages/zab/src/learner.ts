@@ -38,7 +38,7 @@ import {
 import { LearnerHistory } from "./learner-history.ts";
 import type { LearnerInput, LearnerOptions, LearnerOutput } from "./learner-io.ts";
 import { LearnerPhase } from "./learner-phase.ts";
-import { designatedLeader, entryOf } from "./packet-content.ts";
+import { checkZxid, designatedLeader, entryOf } from "./packet-content.ts";
 import { refusal } from "./refusal.ts";
 import { allRules, type Rules } from "./rules.ts";
 
@@ -176,6 +176,7 @@ export class Learner {
   }
 
   #packet(packet: QuorumPacket): void {
+    if (this.#phase !== LearnerPhase.discovery) checkZxid(packet, this.#epoch);
     switch (this.#phase) {
       case LearnerPhase.discovery:
         return this.#leaderInfo(packet);
@@ -318,6 +319,8 @@ export class Learner {
   }
 
   #sendNewLeaderAck(): void {
+    const isDurable = !this.#memoryOnly && this.#syncEnd === -1;
+    invariant(isDurable || !this.#rules.newLeaderAckAfterFlush, "a sync is durable before NEWLEADER is acknowledged");
     this.#newLeaderAcked = true;
     this.#send(QuorumPacketType.ACK, makeZxid(this.#epoch, 0));
   }

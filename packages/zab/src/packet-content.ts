@@ -1,8 +1,37 @@
 /** What the packets of a leader carry beside a zxid. */
 import { encode, number, ProtocolError, Reader } from "@vivarium/jute";
-import { type QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName, type Zxid } from "@vivarium/protocol";
+import {
+  type QuorumPacket,
+  QuorumPacketType,
+  quorumPacket,
+  quorumPacketName,
+  type Zxid,
+  zxidEpoch,
+} from "@vivarium/protocol";
 
 const LEADER_BYTES = 8;
+
+/**
+ * Checks the zxid of a packet that changes a learner's history. Logging a zxid of a later epoch than the leader's would
+ * leave files that contradict `acceptedEpoch`, and the server could not start again.
+ *
+ * @param epoch the leader's
+ * @throws ProtocolError
+ */
+export function checkZxid({ type, zxid }: QuorumPacket, epoch: number): void {
+  switch (type) {
+    case QuorumPacketType.PROPOSAL:
+    case QuorumPacketType.INFORM:
+    case QuorumPacketType.INFORMANDACTIVATE:
+    case QuorumPacketType.TRUNC:
+    case QuorumPacketType.SNAP:
+      // A leader without any data sends its empty tree as SNAP -1.
+      if (zxid >= (type === QuorumPacketType.SNAP ? -1 : 0) && zxidEpoch(zxid) <= epoch) return;
+      throw new ProtocolError(
+        `${quorumPacketName(type)} with zxid ${zxid.toString(16)}, which is outside epochs 0 to ${epoch} of this leader`,
+      );
+  }
+}
 
 /** The log entry of a transaction. */
 export function entryOf({ type, data }: QuorumPacket): Uint8Array {

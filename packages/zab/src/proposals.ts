@@ -3,7 +3,7 @@
  * Servers acknowledge in order, so what a server has is one number.
  */
 import { Fifo, invariant } from "@vivarium/foundation";
-import type { Zxid } from "@vivarium/protocol";
+import { assertEntryZxid, type Zxid } from "@vivarium/protocol";
 import type { LogEntry } from "./committed-log.ts";
 import type { Membership } from "./membership.ts";
 
@@ -34,6 +34,7 @@ export class Proposals {
 
   push(zxid: Zxid, entry: Uint8Array): void {
     invariant(zxid > (this.#outstanding.last()?.zxid ?? -1), "proposals are made in the order of their zxids");
+    assertEntryZxid(entry, zxid, "that is proposed");
     this.#outstanding.push({ zxid, entry });
   }
 
@@ -52,12 +53,17 @@ export class Proposals {
     this.#acked.delete(id);
   }
 
+  /** Whether a quorum of every current membership has acknowledged all proposals up to `zxid`. */
+  isAcknowledged(zxid: Zxid): boolean {
+    this.#candidate = zxid;
+    return this.#membership.hasQuorum(this.#hasCandidate);
+  }
+
   /** Takes the first out if it is committed. */
   nextCommitted(): LogEntry | undefined {
     const first = this.#outstanding.at(0);
     if (first === undefined) return undefined;
-    this.#candidate = first.zxid;
-    return this.#membership.hasQuorum(this.#hasCandidate) ? this.#outstanding.shift() : undefined;
+    return this.isAcknowledged(first.zxid) ? this.#outstanding.shift() : undefined;
   }
 
   [Symbol.iterator](): Iterator<LogEntry> {

@@ -191,7 +191,7 @@ export const scenarios: readonly Scenario[] = [
         from: 'this.#busy = "currentEpochStored"; this.#outputs.push({ type: "storeCurrentEpoch", epoch: this.#epoch });',
         to: 'this.#outputs.push({ type: "storeCurrentEpoch", epoch: this.#epoch }); this.#ackNewLeader();',
         also: [{ file: "zab/learner.ts", from: "return this.#ackNewLeader();", to: "return;" }],
-        fails: /what is committed survives/,
+        fails: /currentEpoch is durable before NEWLEADER is acknowledged/,
       },
     ],
   },

@@ -28,6 +28,7 @@ import type { Rules } from "../rules.ts";
 import type { Checker } from "./checker.ts";
 import { TestDisk } from "./disk.ts";
 import { versioned } from "./membership-of.ts";
+import { testEntry, textOfEntry } from "./test-entry.ts";
 
 export type Message = { readonly packet: QuorumPacket } | { readonly snapshot: readonly LogEntry[] };
 
@@ -294,7 +295,7 @@ export class TestServer {
   propose(text: string, successor?: number): void {
     const { leader } = this;
     if (!leader?.isActive) return;
-    const entry = Uint8Array.from(text, (char) => char.charCodeAt(0));
+    const entry = testEntry(leader.nextZxid, text);
     this.leaderStep({ type: "propose", zxid: leader.nextZxid, entry, successor });
   }
 
@@ -462,7 +463,7 @@ export class TestServer {
   }
 
   #notice({ entry }: LogEntry): void {
-    const text = String.fromCharCode(...entry);
+    const text = textOfEntry(entry);
     if (text.startsWith("server.")) this.membership.propose(text);
   }
 

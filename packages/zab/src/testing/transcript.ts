@@ -6,6 +6,7 @@
  *   leader … next=1.3:3,4,5                           a change to these voters may or may not have been committed
  *   reconfig 2.3 2,3,4                                proposes a membership of these voters
  *   packet PROPOSAL 1.3                               for a leader, or an observerMaster: packet <link> …
+ *   packet PROPOSAL 1.3 1.4                           the header of its entry says 1.4
  *   committed 1.3 2                                   for an observerMaster; changes the membership, and 2 leads then
  *   tick 500                                          sets the time
  *   committedLog                                      shows it
@@ -44,6 +45,7 @@ import type { Membership } from "../membership.ts";
 import { ObserverMaster, type ObserverMasterInput } from "../observer-master.ts";
 import { allRules, type Rules } from "../rules.ts";
 import { membershipOf, textOf, versioned } from "./membership-of.ts";
+import { testEntry as entry } from "./test-entry.ts";
 
 const MACHINES = new Set(["learner", "leader", "election", "observerMaster"]);
 
@@ -61,8 +63,6 @@ function zxidText(zxid: Zxid): string {
   return zxid < 0 ? "-" : `${zxidEpoch(zxid)}.${zxidCounter(zxid)}`;
 }
 
-const entry = (zxid: Zxid): Uint8Array => Uint8Array.of(zxid % 251);
-
 function parsePacket([name = "", zxid, value = ""]: string[]): QuorumPacket {
   const type = QuorumPacketType[name as keyof typeof QuorumPacketType];
   if (type === undefined) throw new Error(`no packet is called ${name}`);
@@ -73,7 +73,7 @@ function packetBytes(type: number, zxid: Zxid, value: string): Uint8Array | null
   switch (type) {
     case QuorumPacketType.PROPOSAL:
     case QuorumPacketType.INFORM:
-      return entry(zxid);
+      return entry(value === "" ? zxid : parseZxid(value));
     case QuorumPacketType.FOLLOWERINFO:
     case QuorumPacketType.OBSERVERINFO:
       return encode(LearnerInfo, {

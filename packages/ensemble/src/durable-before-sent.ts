@@ -1,0 +1,33 @@
+import { invariant } from "@vivarium/foundation";
+import { type QuorumPacket, QuorumPacketType, zxidCounter } from "@vivarium/protocol";
+import type { PeerContext } from "./peer-context.ts";
+
+/**
+ * Asserts that what a packet promises is durable, just before the packet is sent. The Zab state machines already order
+ * their outputs that way. This asks the storage itself, so it also covers the code between the two.
+ *
+ * @param epoch the epoch of the current term
+ */
+export function assertDurableBeforeSent({ type, zxid }: QuorumPacket, peer: PeerContext, epoch: number): void {
+  const { rules } = peer;
+  const { storage } = peer.database;
+  switch (type) {
+    case QuorumPacketType.LEADERINFO:
+      return invariant(storage.epochs.acceptedEpoch >= epoch, "an epoch is durable before it is proposed");
+    case QuorumPacketType.ACKEPOCH:
+      if (!rules.acceptedEpochFirst) return;
+      return invariant(storage.epochs.acceptedEpoch >= epoch, "an epoch is durable before it is acknowledged");
+    case QuorumPacketType.NEWLEADER:
+      return invariant(storage.epochs.currentEpoch === epoch, "currentEpoch is durable before NEWLEADER is sent");
+    case QuorumPacketType.ACK:
+      if (zxidCounter(zxid) > 0) {
+        const isFlushed = zxid <= storage.lastFlushed;
+        return invariant(isFlushed || !rules.ackAfterFlush, "a proposal is durable before it is acknowledged");
+      }
+      if (!rules.newLeaderAckAfterFlush) return;
+      return invariant(
+        storage.epochs.currentEpoch === epoch,
+        "currentEpoch is durable before NEWLEADER is acknowledged",
+      );
+  }
+}
