@@ -148,8 +148,9 @@ test("a server that was put back and went another way has backups of both ways",
   await server.create(9);
   await backUp(disk, { nowMs: server.nowMs });
   const { tree } = await loadBackup((await findMoment(await backupsOf(disk))).backup, 0x100000005);
-  await restoreDirectory({ disk, clock, dataDir: "/new", tree, lastEpoch: 0 });
+  // Put back by copying files, which continues with the same zxids; `restore` would start a later epoch.
   const again = await SmallServer.resume(disk, "/new", tree, server.nowMs);
+  await again.storage.takeSnapshot(tree.snapshotSource());
   await again.create(7);
   const { notices } = await backUp(disk, { from: "/new", nowMs: again.nowMs });
   assert.match(notices.join(), /another backup is begun: the log has another transaction 0x100000009/);
@@ -273,10 +274,25 @@ test("a server begins with what was restored, and goes on in a later epoch", asy
   const { backup, through } = await findMoment(await backupsOf(disk), { zxid: 0x100000007 });
   const { tree } = await loadBackup(backup, through);
   const restore = (dataDir: string) => restoreDirectory({ disk, clock, dataDir, tree, lastEpoch: 4 });
-  assert.equal(await restore("/new"), "/new/version-2/snapshot.100000007");
+  const restored = await restore("/new");
+  assert.deepEqual([restored.epoch, restored.snapshotPath], [1004, "/new/version-2/snapshot.3ec00000000"]);
+  const copy = await loadBackup(backup, through);
+  const second = await restoreDirectory({ disk, clock, dataDir: "/second", tree: copy.tree, lastEpoch: 9 });
+  assert.equal(second.clusterId, restored.clusterId, "members restored from one backup and zxid share the ID");
+  const earlier = await loadBackup(backup, through - 1);
+  const third = await restoreDirectory({ disk, clock, dataDir: "/third", tree: earlier.tree, lastEpoch: 4 });
+  assert.notEqual(third.clusterId, restored.clusterId);
+  const nearLimit = restoreDirectory({ disk, clock, dataDir: "/high", tree, lastEpoch: 2 ** 21 - 2000 });
+  await assert.rejects(nearLimit, /would start at epoch 2096152 .*--epoch-increment 999 or less/);
+  assert.deepEqual(await disk.readDirectory("/high/version-2"), []);
   const origin = originOf(disk, { dataDir: "/new" });
-  assert.deepEqual((await disk.readDirectory(origin.snapshots)).sort(), ["acceptedEpoch", "snapshot.100000007"]);
-  await assert.rejects(restore("/new"), /has a server's data already \(snapshot.100000007\).*Nothing was changed/);
+  assert.deepEqual((await disk.readDirectory(origin.snapshots)).sort(), [
+    "acceptedEpoch",
+    "clusterId",
+    "currentEpoch",
+    "snapshot.3ec00000000",
+  ]);
+  await assert.rejects(restore("/new"), /has a server's data already \(snapshot.3ec00000000\).*Nothing was changed/);
   await assert.rejects(restore("/data"), /\/data is in use by a small server/);
 });
 

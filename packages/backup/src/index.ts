@@ -11,7 +11,7 @@ export { type LoadedBackup, loadBackup } from "./load-backup.ts";
 export { endOf, type Manifest } from "./manifest.ts";
 export { findMoment, type Moment, type PlaceInTime, rangeOf } from "./moment.ts";
 export { type Origin, originOf } from "./origin.ts";
-export { restoreDirectory } from "./restore-directory.ts";
+export { restoreDirectory, writePlainSnapshot } from "./restore-directory.ts";
 export { type Retention, superfluous } from "./retention.ts";
 export { surveySnapshot } from "./survey-snapshot.ts";
 export { type TakenBackup, takeBackup } from "./take-backup.ts";

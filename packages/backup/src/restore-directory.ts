@@ -2,53 +2,83 @@
  * Brings a tree back as the data directory of a new server: one snapshot, which appears when all of it is on disk. Each member
  * of an ensemble gets the same.
  */
-import { join } from "node:path";
-import { zxidEpoch } from "@vivarium/protocol";
+import { broken } from "@vivarium/foundation";
+import type { SnapshotSource } from "@vivarium/protocol";
 import type { Clock, Disk } from "@vivarium/runtime";
-import { Compression, DataDirectories, writeFileAtomically, writeSnapshot } from "@vivarium/storage";
+import {
+  CLUSTER_ID_FILE,
+  Compression,
+  DataDirectories,
+  EpochFiles,
+  type NewHistory,
+  type NewHistorySettings,
+  type SnapshotFile,
+  startNewHistory,
+  writeSnapshot,
+} from "@vivarium/storage";
 import type { DataTree } from "@vivarium/tree";
 import { BackupError } from "./backup-error.ts";
 
-export interface RestoreDirectoryOptions {
+export interface RestoreDirectoryOptions extends NewHistorySettings {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly dataDir: string;
   /** Default: dataDir. */
   readonly dataLogDir?: string;
   readonly tree: DataTree;
-  /**
-   * The newest epoch that the ensemble is known to have had. The next one comes after it, so that clients who have seen more
-   * than what is restored are not turned away for it.
-   */
+  /** The highest epoch in any backup. The new history starts above it, so clients of the old one are not refused. */
   readonly lastEpoch: number;
 }
 
-const ACCEPTED_EPOCH = "acceptedEpoch";
+/** What an interrupted restore can leave behind. */
+const LEFTOVERS = new Set([CLUSTER_ID_FILE, "acceptedEpoch"].flatMap((name) => [name, `${name}.tmp`]));
 
-/** @returns the snapshot's path. @throws BackupError, StorageError, DirectoryLockedError; then there is no data */
-export async function restoreDirectory(options: RestoreDirectoryOptions): Promise<string> {
-  const { disk, clock, dataDir, dataLogDir, tree, lastEpoch } = options;
+/**
+ * Writes the tree as the start of a new history: see `startNewHistory`, which closes the tree's sessions in place.
+ * @throws BackupError, StorageError, DirectoryLockedError
+ */
+export async function restoreDirectory(options: RestoreDirectoryOptions): Promise<NewHistory> {
+  const { disk, clock, dataDir, dataLogDir, tree, lastEpoch, epochIncrement, keepSessions } = options;
   const place = dataLogDir === undefined ? { dataDir } : { dataDir, dataLogDir };
   const directories = await DataDirectories.open({ disk, ...place, autoCreate: true, holder: "vivarium restore" });
   try {
     const { snapshots, logs } = directories;
     for (const directory of new Set([snapshots, logs])) {
-      // An earlier restore may have come no further than this file.
-      const used = (await disk.readDirectory(directory)).find((name) => name !== ACCEPTED_EPOCH);
-      if (used === undefined) continue;
+      const used = (await disk.readDirectory(directory)).filter((name) => !LEFTOVERS.has(name));
+      if (used.length === 0) continue;
       throw new BackupError(
-        `${directory} has a server's data already (${used})`,
+        `${directory} has a server's data already (${used.find((name) => name.startsWith("snapshot.")) ?? used[0]})`,
         "Restore into a new directory, or move these files away. Nothing was changed.",
       );
     }
-    const epoch = Math.max(lastEpoch, zxidEpoch(tree.lastProcessedZxid));
-    await writeFileAtomically(disk, join(snapshots, ACCEPTED_EPOCH), String(epoch));
-    const file = await writeSnapshot(tree.snapshotSource(), {
-      ...{ disk, clock, directory: snapshots, compression: Compression.none, lastProcessedZxid: true },
-      ...{ unfinishedSuffix: "restore", signal: new AbortController().signal, onWhole: () => {} },
+    return await startNewHistory({
+      disk,
+      directory: snapshots,
+      epochs: new EpochFiles(disk, snapshots),
+      tree,
+      lastEpoch,
+      epochIncrement,
+      keepSessions,
+      writeSnapshot: (source) => writePlainSnapshot(source, { disk, clock, directory: snapshots }),
     });
-    return file?.path ?? "";
   } finally {
     await directories.release();
   }
+}
+
+/** Writes an uncompressed snapshot file, atomically and durably. @throws StorageError */
+export async function writePlainSnapshot(
+  source: SnapshotSource,
+  place: { disk: Disk; clock: Clock; directory: string },
+): Promise<SnapshotFile> {
+  const file = await writeSnapshot(source, {
+    ...place,
+    compression: Compression.none,
+    lastProcessedZxid: true,
+    // Hexadecimal, so that the next attempt or the server removes an unfinished file.
+    unfinishedSuffix: "0",
+    signal: new AbortController().signal,
+    onWhole: () => {},
+  });
+  return file ?? broken("a snapshot that is never aborted is written");
 }

@@ -2,6 +2,7 @@
 export type { Rules } from "@vivarium/zab";
 export { type LoadConfigOptions, loadConfig } from "./load-config.ts";
 export type { QuorumPeer } from "./quorum-peer.ts";
+export { type RecoveredMember, type RecoverMemberOptions, recoverMember } from "./recover-member.ts";
 export {
   checkServer,
   loadMembership,

@@ -1,5 +1,5 @@
 /** The identity of a cluster's history, as members exchange and store it. See docs/cluster-identity.md. */
-import { type Codec, ProtocolError } from "@vivarium/jute";
+import { type Codec, type Infer, int, number, ProtocolError, record } from "@vivarium/jute";
 import type { Zxid } from "./zxid.ts";
 
 /** Where a history began: at a bootstrap of empty servers, or at `vivarium recover` or `vivarium restore`. */
@@ -47,3 +47,7 @@ export const ClusterId: Codec<ClusterId> = {
     return { id, isConfirmed, origin };
   },
 };
+
+/** Identifies one transaction. Two members with different checksums at one zxid have different histories. */
+export const TxnMark = record({ zxid: number, checksum: int });
+export type TxnMark = Infer<typeof TxnMark>;

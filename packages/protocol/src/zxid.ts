@@ -8,6 +8,9 @@ const TWO_POW_32 = 0x1_0000_0000;
 /** The largest counter: the leader must hand over to a new epoch before passing it. */
 export const MAX_COUNTER = 0xffffffff;
 
+/** The largest epoch whose zxids are exact numbers. No leader can follow the leader of this epoch. */
+export const MAX_EPOCH = 2 ** 21 - 1;
+
 export function makeZxid(epoch: number, counter: number): Zxid {
   return epoch * TWO_POW_32 + counter;
 }

@@ -5,12 +5,15 @@
  * Each is one line of JSON and one line with its checksum. A missing or damaged file means "unknown" and is never an error.
  */
 import { join } from "node:path";
-import type { ClusterId } from "@vivarium/protocol";
+import type { ClusterId, TxnMark, Zxid } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
 import { adler32 } from "./adler32.ts";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+import { storageErrorFrom } from "./storage-error.ts";
 
 export const CLUSTER_ID_FILE = "clusterId";
+const REFUSAL_FILE = "historyRefused";
+const COMMIT_POINT_FILE = "commitPoint";
 
 export interface StoredClusterId extends ClusterId {
   /**
@@ -33,6 +36,50 @@ export function readClusterId(disk: Disk, directory: string): Promise<StoredClus
 export function writeClusterId(disk: Disk, directory: string, stored: StoredClusterId): Promise<void> {
   const { id, isConfirmed, origin, epoch } = stored;
   return writeChecked(disk, join(directory, CLUSTER_ID_FILE), { id, isConfirmed, origin, epoch });
+}
+
+/** Records that the cluster refused this member. It is void once the member's zxid or epoch is a different one. */
+export interface StoredRefusal {
+  readonly lastZxid: Zxid;
+  readonly currentEpoch: number;
+  /** Why the cluster refused the member, as a sentence for the operator. */
+  readonly reason: string;
+}
+
+/** @returns null if the file is missing or damaged. @throws StorageError */
+export function readRefusal(disk: Disk, directory: string): Promise<StoredRefusal | null> {
+  return readChecked(disk, join(directory, REFUSAL_FILE));
+}
+
+/** @throws StorageError */
+export function writeRefusal(disk: Disk, directory: string, refusal: StoredRefusal): Promise<void> {
+  return writeChecked(disk, join(directory, REFUSAL_FILE), refusal);
+}
+
+/** @throws StorageError */
+export async function removeRefusal(disk: Disk, directory: string): Promise<void> {
+  const path = join(directory, REFUSAL_FILE);
+  try {
+    if ((await disk.stat(path)) === null) return;
+    await disk.unlink(path);
+    await disk.syncDirectory(directory);
+  } catch (error) {
+    throw storageErrorFrom(error, path, "removing");
+  }
+}
+
+/**
+ * The last transaction that the member knew to be committed. The log does not say which of its transactions are.
+ * @returns null if the file is missing or damaged
+ * @throws StorageError
+ */
+export function readCommitPoint(disk: Disk, directory: string): Promise<TxnMark | null> {
+  return readChecked(disk, join(directory, COMMIT_POINT_FILE));
+}
+
+/** @throws StorageError */
+export function writeCommitPoint(disk: Disk, directory: string, mark: TxnMark): Promise<void> {
+  return writeChecked(disk, join(directory, COMMIT_POINT_FILE), mark);
 }
 
 function withChecksum(json: string): string {

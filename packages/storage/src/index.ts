@@ -3,10 +3,21 @@ export { adler32 } from "./adler32.ts";
 export { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 export { DAMAGE_ADVICE, Damage, DamagedDataError, type LogGap, LogGapError } from "./damaged-data-error.ts";
 export { DataDirectories } from "./data-directories.ts";
-export { EpochFiles } from "./epoch-files.ts";
+export { EpochFiles, readEpochs } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
-export { CLUSTER_ID_FILE, readClusterId, type StoredClusterId, writeClusterId } from "./identity-files.ts";
+export {
+  CLUSTER_ID_FILE,
+  readClusterId,
+  readCommitPoint,
+  readRefusal,
+  removeRefusal,
+  type StoredClusterId,
+  type StoredRefusal,
+  writeClusterId,
+  writeCommitPoint,
+  writeRefusal,
+} from "./identity-files.ts";
 export { LogContinuity, type LogEnd, type Succession } from "./log-continuity.ts";
 export { type LogFileEnd, scanLogFile } from "./log-file-scanner.ts";
 export {
@@ -18,6 +29,14 @@ export {
   logHeader,
   logPartChunks,
 } from "./log-parts.ts";
+export {
+  clusterIdOf,
+  DEFAULT_EPOCH_INCREMENT,
+  type NewHistory,
+  type NewHistorySettings,
+  newHistoryEpoch,
+  startNewHistory,
+} from "./new-history.ts";
 export type { Recovered, StateBuilder } from "./recovery.ts";
 export { SnapshotContentParser } from "./snapshot-content-parser.ts";
 export { writeContent } from "./snapshot-content-writer.ts";

@@ -94,7 +94,10 @@ test("a damaged backup does not stand in the way of the others", async () => {
   assert.match(verified.err, /backup.json is damaged/);
   assert.match((await run("restore", at("two"), "--to", at("new"))).err, /That is the newest backup/);
   const restored = await run("restore", at("two"), "--to", at("new"), "--at", "0x25");
-  assert.deepEqual([restored.code, await readdir(join(at("new"), "version-2"))], [0, ["acceptedEpoch", "snapshot.25"]]);
+  assert.deepEqual(
+    [restored.code, await readdir(join(at("new"), "version-2"))],
+    [0, ["acceptedEpoch", "clusterId", "currentEpoch", "snapshot.3e800000000"]],
+  );
 });
 
 test("half of a server, whose log is elsewhere, is no backup", async () => {

@@ -10,11 +10,13 @@ import {
 } from "@vivarium/backup";
 import { CONFIG_PATH, type Member, parseMembership, zxidEpoch, zxidHex } from "@vivarium/protocol";
 import { isEveryAddress, NodeClock, NodeDisk } from "@vivarium/runtime";
+import type { NewHistorySettings } from "@vivarium/storage";
 import { type DataTree, NONE } from "@vivarium/tree";
 import { readAuth } from "../auth-file.ts";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
 import { identityOptions } from "../identity-options.ts";
+import { describeNewHistory, newHistoryOptions, readNewHistorySettings } from "../new-history-options.ts";
 import { ProgressLine } from "../progress-line.ts";
 import { sequenceArguments, sequenceOption } from "../sequence-option.ts";
 import type { Terminal } from "../terminal.ts";
@@ -29,6 +31,7 @@ const options: readonly OptionSpec[] = [
     doc: "A time, 2026-12-19T02:00Z, or a transaction, 0x100000abc (default: the newest)",
   },
   keyOption,
+  ...newHistoryOptions,
   { name: "subtree", value: "PATH", doc: "Only this node and what is below it, into a live ensemble" },
   { name: "into", value: "HOSTS", doc: "That ensemble: host:port,host:port" },
   { name: "prune", doc: "With --subtree: also deletes what the backup does not have there" },
@@ -76,6 +79,7 @@ interface Plan {
   readonly mayBeAnother: boolean;
   readonly moment: Moment | undefined;
   readonly keyFile: string | undefined;
+  readonly history: NewHistorySettings;
 }
 
 export async function restoreCommand({ words, terminal }: RestoreCommandOptions): Promise<ExitCode> {
@@ -91,9 +95,11 @@ export async function restoreCommand({ words, terminal }: RestoreCommandOptions)
     const place = await readPlace(plan.to);
     if (!plan.mayBeAnother) refuseStrangers(tree, place.membership?.members ?? []);
     const { nodes, lastProcessedZxid } = tree;
-    const file = await restoreDirectory({ disk: new NodeDisk(), clock: new NodeClock(), ...place, tree, lastEpoch });
+    const ports = { disk: new NodeDisk(), clock: new NodeClock() };
+    const history = await restoreDirectory({ ...ports, ...place, ...plan.history, tree, lastEpoch });
     const znodes = `${nodes.size.toLocaleString("en-US")} znodes`;
-    progress.note(`Restored ${znodes}, as after transaction 0x${zxidHex(lastProcessedZxid)}: ${file}`);
+    progress.note(`Restored ${znodes}, as after transaction 0x${zxidHex(lastProcessedZxid)}: ${history.snapshotPath}`);
+    progress.note(describeNewHistory(history));
     return ExitCode.ok;
   } catch (error) {
     return explain("restore", error, progress);
@@ -145,6 +151,7 @@ function readPlan(line: CommandLine): Plan {
     mayBeAnother: line.has("another-ensemble"),
     moment: readMoment(line.value("at")),
     keyFile: line.value("key-file"),
+    history: readNewHistorySettings(line),
   };
 }
 
@@ -157,6 +164,8 @@ function readTarget(line: CommandLine): string | Part {
   if (subtree === undefined || hosts === undefined || to !== undefined) {
     throw new UsageError("--subtree PATH and --into HOSTS go together, without --to.");
   }
+  const misplaced = newHistoryOptions.find(({ name }) => line.has(name));
+  if (misplaced !== undefined) throw new UsageError(`--${misplaced.name} applies only to --to, not to --subtree.`);
   if (!/^\/(?!.*\/$)/.test(subtree)) throw new UsageError(`--subtree ${subtree}: write a path, such as /app.`);
   return {
     ...{ subtree, hosts, isPruned: line.has("prune"), isMeant: line.has("yes") },

@@ -7,7 +7,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
-import { BackupError, restoreDirectory, surveySnapshot } from "@vivarium/backup";
+import { BackupError, surveySnapshot, writePlainSnapshot } from "@vivarium/backup";
 import { isBelow } from "@vivarium/files";
 import { NodeClock, NodeDisk } from "@vivarium/runtime";
 import { quoted, runShell } from "@vivarium/shell";
@@ -48,7 +48,7 @@ export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<Ex
   const directory = await mkdtemp(join(tmpdir(), "vivarium-restore-"));
   try {
     const [disk, clock] = [new NodeDisk(), new NodeClock()];
-    const snapshot = await restoreDirectory({ disk, clock, dataDir: directory, tree, lastEpoch: 0 });
+    const { path: snapshot } = await writePlainSnapshot(tree.snapshotSource(), { disk, clock, directory });
     if (!mayBeAnother) await refuseAnother(options, snapshot);
     const file = join(directory, "backup.json");
     await writeSubtree(snapshot, subtree, file);

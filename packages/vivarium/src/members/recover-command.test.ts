@@ -45,6 +45,8 @@ test("the one server that is left of three begins a new ensemble with its data",
   const after = await connect(servers.hosts(3));
   assert.equal((await after.getData("/kept")).data?.toString(), "all of it");
   await after.create("/new", "written without the others");
+  assert.match(done.out, /starts at epoch 100\d with cluster ID [0-9a-f]{32}/);
+  assert.ok(Number((await after.getData("/new")).stat.czxid) > 1000 * 2 ** 32);
   assert.deepEqual(
     (await after.members()).map(({ id }) => id),
     [3],

@@ -1,28 +1,30 @@
 /**
- * `vivarium recover zoo.cfg`: most servers of an ensemble are lost for good, and one that is left begins a new ensemble with
- * its data. Only configuration files are written, and of each the old one stays beside it; logs and snapshots are read.
+ * `vivarium recover zoo.cfg`: forces a new single-server cluster after permanent quorum loss. This file checks and explains;
+ * `recoverMember` changes the files.
  */
-import { constants, copyFile, rename } from "node:fs/promises";
 import { viewMembers } from "@vivarium/client";
-import { type ServerConfig, withOnlyServer } from "@vivarium/config";
-import { loadConfig } from "@vivarium/ensemble";
-import { type Member, Role, readTxn, type Zxid, zxidHex } from "@vivarium/protocol";
-import { type Disk, type DiskLock, NodeDisk } from "@vivarium/runtime";
+import type { ServerConfig } from "@vivarium/config";
+import { loadConfig, recoverMember } from "@vivarium/ensemble";
+import { type Member, readTxn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import { collectLogs, type Disk, type DiskLock, NodeDisk } from "@vivarium/runtime";
 import {
   DataDirectories,
   listLogs,
   listSnapshots,
-  readSmallFile,
+  type NewHistorySettings,
+  newHistoryEpoch,
+  readEpochs,
   readTxnLog,
-  writeFileAtomically,
 } from "@vivarium/storage";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
+import { describeNewHistory, newHistoryOptions, readNewHistorySettings } from "../new-history-options.ts";
 import { describeFailure } from "../start-failure.ts";
 import type { Terminal } from "../terminal.ts";
 
 const options: readonly OptionSpec[] = [
   { name: "yes", doc: "Do it; without this, it only says what would be done and what may be lost" },
+  ...newHistoryOptions,
   { name: "help", short: "h", doc: "This text" },
 ];
 
@@ -32,12 +34,12 @@ const help = `For an ensemble that has lost its quorum for good: makes a server 
 
 ${optionsHelp(options)}
 
-Logs and snapshots stay as they are, and so does a copy of each configuration file. docs/membership.md tells the rest.
+It raises the epoch, renews the cluster ID and expires the old sessions. Existing logs and snapshots are kept, and so is
+a copy of each configuration file. See docs/membership.md.
 `;
 
 /** How long another member may take to show that it runs. */
 const ANSWER_MS = 3000;
-const KEPT = "before-recovery";
 
 export interface RecoverCommandOptions {
   readonly words: readonly string[];
@@ -47,6 +49,7 @@ export interface RecoverCommandOptions {
 interface Plan {
   readonly file: string;
   readonly isMeant: boolean;
+  readonly history: NewHistorySettings;
 }
 
 export async function recoverCommand({ words, terminal }: RecoverCommandOptions): Promise<ExitCode> {
@@ -66,10 +69,10 @@ function readPlan(line: CommandLine): Plan {
   const [file, ...others] = line.operands;
   if (file === undefined) throw new UsageError("which server? Write the name of its zoo.cfg.");
   if (others.length > 0) throw new UsageError(`one configuration file is enough: what is ${others.join(" ")}?`);
-  return { file, isMeant: line.has("yes") };
+  return { file, isMeant: line.has("yes"), history: readNewHistorySettings(line) };
 }
 
-async function recover({ file, isMeant }: Plan, terminal: Terminal): Promise<ExitCode> {
+async function recover({ file, isMeant, history }: Plan, terminal: Terminal): Promise<ExitCode> {
   const { config } = await loadConfig({ file });
   const { members } = config.membership;
   const self = members.find(({ id }) => id === config.id);
@@ -92,17 +95,29 @@ async function recover({ file, isMeant }: Plan, terminal: Terminal): Promise<Exi
       return ExitCode.unexpected;
     }
     const last = await lastTransaction(disk, directories);
+    const { acceptedEpoch } = await readEpochs(disk, directories.snapshots);
+    const lastEpoch = Math.max(acceptedEpoch, zxidEpoch(last.zxid));
+    const epoch = newHistoryEpoch(config.dataDir, lastEpoch, history.epochIncrement);
     terminal.print(outlook(config, self, others, last));
+    const sessions = history.keepSessions ? "kept" : "expired, and their ephemeral nodes deleted (see --keep-sessions)";
+    terminal.print(`- The epoch goes from ${lastEpoch} to ${epoch}. The old sessions are ${sessions}.\n`);
     if (!isMeant) {
       terminal.print(`\nNothing was changed. If that is what you want: vivarium recover ${file} --yes\n`);
       return ExitCode.unexpected;
     }
-    const kept = await writeConfiguration(disk, file, { ...self, role: Role.participant });
-    terminal.print(`\nDone; what was before is in ${kept.join(" and ")}. Start it: vivarium server ${file}\n`);
-    return ExitCode.ok;
   } finally {
     for (const lock of locks) await lock.release();
   }
+  const logs = collectLogs();
+  const recovered = await recoverMember({ config, logger: logs.logger, ...history });
+  for (const { level, message } of logs.records) {
+    if (level === "warn" || level === "error") terminal.complain(`vivarium recover: ${message}\n`);
+  }
+  terminal.print(`\n${describeNewHistory(recovered)}\n`);
+  terminal.print(
+    `Done; what was before is in ${recovered.keptFiles.join(" and ")}. Start it: vivarium server ${file}\n`,
+  );
+  return ExitCode.ok;
 }
 
 /** So that no server uses them meanwhile. @throws DirectoryLockedError */
@@ -148,30 +163,6 @@ function outlook(
 - The last transaction there is 0x${zxidHex(zxid)}${when}. Whatever the others acknowledged after it is lost.
   Run this without --yes on every server whose disk is left, and choose the one with the highest.
 - The old members (${names}) must never start again with their old data: a majority of them would go on as the old
-  ensemble. Empty their data directories, and let them join as new servers.
+  ensemble. The new cluster refuses them. Move their data directories aside, and let them join as new servers.
 `;
-}
-
-/** @returns the files that hold what was before */
-async function writeConfiguration(disk: Disk, file: string, self: Member): Promise<string[]> {
-  const text = (await readSmallFile(disk, file)) ?? "";
-  const copy = await unused(disk, `${file}.${KEPT}`);
-  await copyFile(file, copy, constants.COPYFILE_EXCL);
-  const kept = [copy];
-  // A change of the old ensemble that was under way must not be waited for.
-  const next = `${file}.dynamic.next`;
-  if ((await disk.stat(next)) !== null) {
-    const moved = await unused(disk, `${next}.${KEPT}`);
-    await rename(next, moved);
-    kept.push(moved);
-  }
-  await writeFileAtomically(disk, file, withOnlyServer(text, self));
-  return kept;
-}
-
-async function unused(disk: Disk, path: string): Promise<string> {
-  for (let number = 1; ; number++) {
-    const name = number === 1 ? path : `${path}.${number}`;
-    if ((await disk.stat(name)) === null) return name;
-  }
 }
