@@ -3,7 +3,7 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";
 
-const usage = `usage: npm run sim -- [--seed N] [--count M] [--servers 1] [--worlds mixed] [--workload calls] [--members fixed] [--trace]
+const usage = `usage: npm run sim -- [--seed N] [--count M] [--servers 1] [--worlds mixed] [--workload calls] [--members mixed] [--trace]
                [--detectors none] [--seconds S] [--workers W] [--keep-going]
   --seed N      the first seed; without it, one from the clock
   --count M     so many seeds, on all cores. Default 1
@@ -11,7 +11,8 @@ const usage = `usage: npm run sim -- [--seed N] [--count M] [--servers 1] [--wor
   --worlds K    long: half a minute in which slow things happen; short: a few seconds full of faults; mixed: the seed
                 chooses, mostly short. Default mixed
   --workload W  what the clients do: calls, recipes, or certain recipes: recipes:mutex,semaphore. Default calls
-  --members M   fixed, or changing: an operator changes who votes, and the ports between servers. Default fixed
+  --members M   fixed; changing: an operator changes who votes, and the ports between servers; mixed: the seed
+                chooses. Default mixed
   --detectors D failure detectors of servers and clients: none, random, or one kind: fixed, chen, bertier, phi, histogram.
                 Default none
   --fault F     only this kind of fault, and seldom, to watch it: kill, isolation, freeze, fullDisk, ... (one seed)
@@ -27,7 +28,7 @@ const { values } = parseArgs({
     servers: { type: "string", default: "1" },
     worlds: { type: "string", default: "mixed" },
     workload: { type: "string", default: "calls" },
-    members: { type: "string", default: "fixed" },
+    members: { type: "string", default: "mixed" },
     detectors: { type: "string", default: "none" },
     fault: { type: "string" },
     trace: { type: "boolean", default: false },

@@ -3,6 +3,7 @@
  * (`ForwardedCxids`), and answered when the transaction with that cxid is committed here. All other transactions are
  * applied and answered to nobody. @see FollowerRequestProcessor, CommitProcessor
  */
+import { internalSizes } from "@vivarium/foundation";
 import { encode, type Reader, Writer } from "@vivarium/jute";
 import { ErrorCode, ForwardedRequestHeader, type Id, OpCode, type Txn, type TxnHeader } from "@vivarium/protocol";
 import type { ClientConnection, OwnedWrite, PendingRequest, WriteHost, WritePath } from "@vivarium/server";
@@ -29,14 +30,13 @@ interface Waiting {
 
 /** Session, cxid and type. */
 const FORWARDED_HEADER_BYTES = 16;
-const CHUNK_BYTES = 64 << 10;
 
 export class LearnerPath implements WritePath {
   readonly #server: WriteHost;
   readonly #forwarding: Forwarding;
   readonly #cxids: ForwardedCxids;
   readonly #waiting = new Map<number, Waiting>();
-  #requests = new Writer(CHUNK_BYTES);
+  #requests = new Writer(internalSizes.forwardChunkBytes);
 
   constructor(server: WriteHost, forwarding: Forwarding, cxids: ForwardedCxids) {
     this.#server = server;
@@ -56,7 +56,7 @@ export class LearnerPath implements WritePath {
     const size = FORWARDED_HEADER_BYTES + record.remaining;
     if (this.#forwarding.takesAtOnce) this.#requests.reset();
     if (this.#requests.bytes.length - this.#requests.length < size) {
-      this.#requests = new Writer(Math.max(size, CHUNK_BYTES));
+      this.#requests = new Writer(Math.max(size, internalSizes.forwardChunkBytes));
     }
     const writer = this.#requests;
     const start = writer.length;

@@ -1,11 +1,9 @@
 /** Stretches of the log on disk: for a learner that the committed log in memory cannot serve, and to bring that log back. */
-import { isFault } from "@vivarium/foundation";
+import { internalSizes, isFault } from "@vivarium/foundation";
 import type { Zxid } from "@vivarium/protocol";
 import type { Database } from "@vivarium/server";
 import type { Storage } from "@vivarium/storage";
 import { CommittedLog, type LogEntry, MAX_CATCH_UP_BYTES } from "@vivarium/zab";
-
-const MIN_WINDOW_BYTES = 1 << 20;
 
 /**
  * Entries after `from`, up to and including `through`, preceded by one that stands at `from` itself when the log has it.
@@ -40,7 +38,7 @@ export function readLogForLearner(
   { tree, storage }: Database,
   { from, through, snapshotSizeFactor }: { from: Zxid; through: Zxid; snapshotSizeFactor: number },
 ): Promise<LogEntry[] | null> {
-  const worthBytes = Math.max(MIN_WINDOW_BYTES, tree.nodes.approximateDataSize * snapshotSizeFactor);
+  const worthBytes = Math.max(internalSizes.minLogWindowBytes, tree.nodes.approximateDataSize * snapshotSizeFactor);
   return readLogWindow(storage, { from, through, limitBytes: Math.min(worthBytes, MAX_CATCH_UP_BYTES) });
 }
 

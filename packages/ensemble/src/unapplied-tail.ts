@@ -3,15 +3,12 @@
  * committed or not, so that the next vote speaks for all that is on disk. The log has it too, but takes as long to read
  * as it is long, and nobody can write meanwhile.
  */
-import { Fifo, invariant } from "@vivarium/foundation";
+import { Fifo, internalSizes, invariant } from "@vivarium/foundation";
 import { Reader } from "@vivarium/jute";
 import { assertEntryZxid, readTxn, type Zxid } from "@vivarium/protocol";
 import type { Clock } from "@vivarium/runtime";
 import type { DataTree } from "@vivarium/tree";
 import type { CommittedLog, LogEntry } from "@vivarium/zab";
-
-/** Transactions that one turn of the event loop applies. */
-const APPLY_SLICE = 256;
 
 export class UnappliedTail {
   readonly #entries = new Fifo<LogEntry>();
@@ -34,7 +31,7 @@ export class UnappliedTail {
       assertEntryZxid(next.entry, next.zxid, "that is applied");
       tree.apply(readTxn(new Reader(next.entry)));
       if (next.zxid > log.last) log.add(next.zxid, next.entry);
-      if (++applied % APPLY_SLICE === 0) await new Promise<void>((resolve) => clock.defer(resolve));
+      if (++applied % internalSizes.tailSliceCount === 0) await new Promise<void>((resolve) => clock.defer(resolve));
     }
   }
 

@@ -1,9 +1,10 @@
 /**
  * What every room stands on: the assertion that is always on, the queue, work cut into batches, the nearest name to a
- * misspelt one, poisoned memory. Runs anywhere; imports nothing.
+ * misspelt one, poisoned memory, internal sizes. Runs anywhere; imports nothing.
  */
 export { type BatchLimits, batches } from "./batches.ts";
 export { Fifo } from "./fifo.ts";
+export { type InternalSizes, internalSizes, setInternalSizes } from "./internal-sizes.ts";
 export { broken, InvariantError, invariant, isFault } from "./invariant.ts";
 export { nearestName } from "./nearest-name.ts";
 export { freed, poisonFreedMemory } from "./poison.ts";

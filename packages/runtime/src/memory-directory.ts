@@ -38,6 +38,11 @@ export class MemoryDirectory {
     this.#before.clear();
   }
 
+  /** Makes one name durable, and leaves the others as they are. */
+  syncName(name: string): void {
+    this.#before.delete(name);
+  }
+
   /** Names that were not synced appear or vanish one by one, as `random` decides. */
   crash(random: Random): void {
     for (const [name, file] of this.#before) {

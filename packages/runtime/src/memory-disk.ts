@@ -3,7 +3,7 @@
  * by one, names that were not synced with their directory appear or vanish one by one, and everything that the dead
  * process still waited for never answers. Faults on demand: a full disk, failing operations, slow syncs.
  */
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import type { Clock } from "./clock.ts";
 import { DirectoryLockedError, type Disk, type DiskFile, type DiskLock, type FileInfo, OpenMode } from "./disk.ts";
 import { MemoryDirectory } from "./memory-directory.ts";
@@ -68,6 +68,38 @@ export class MemoryDisk implements Disk {
     this.#locks.clear();
   }
 
+  /** A copy of every file by its absolute path, as a read would return it now. Not subject to faults or delays. */
+  contents(): Map<string, Uint8Array> {
+    const contents = new Map<string, Uint8Array>();
+    for (const [path, directory] of this.#directories) {
+      for (const name of directory.names()) {
+        const file = directory.get(name) as MemoryFile;
+        const content = new Uint8Array(file.size);
+        file.read(content, 0);
+        contents.set(join(path, name), content);
+      }
+    }
+    return contents;
+  }
+
+  /**
+   * Replaces the content of a file at once and durably, as a storage fault or another machine would. Open handles see the
+   * change. Missing directories are created.
+   * @param content null deletes the file
+   */
+  setContent(path: string, content: Uint8Array | null): void {
+    this.#makeDirectory(dirname(path));
+    const directory = this.#parent(path);
+    if (content === null) {
+      directory.delete(basename(path));
+    } else {
+      const file = directory.get(basename(path)) ?? new MemoryFile();
+      file.replace(content);
+      directory.set(basename(path), file);
+    }
+    directory.syncName(basename(path));
+  }
+
   open(path: string, mode: OpenMode): Promise<DiskFile> {
     return this.perform("open", path, () => {
       const directory = this.#parent(path);
@@ -119,11 +151,13 @@ export class MemoryDisk implements Disk {
 
   /** Directories survive a crash at once: losing whole directories is not part of this model. */
   makeDirectory(path: string): Promise<void> {
-    return this.perform("makeDirectory", path, () => {
-      for (let here = resolve(path); !this.#directories.has(here); here = dirname(here)) {
-        this.#directories.set(here, new MemoryDirectory());
-      }
-    });
+    return this.perform("makeDirectory", path, () => this.#makeDirectory(path));
+  }
+
+  #makeDirectory(path: string): void {
+    for (let here = resolve(path); !this.#directories.has(here); here = dirname(here)) {
+      this.#directories.set(here, new MemoryDirectory());
+    }
   }
 
   removeDirectory(path: string): Promise<void> {

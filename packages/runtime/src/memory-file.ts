@@ -51,6 +51,14 @@ export class MemoryFile {
     this.#size = size;
   }
 
+  /** Replaces the whole content durably. */
+  replace(content: Uint8Array): void {
+    this.#bytes.fill(0);
+    this.#makeRoom(content.length);
+    this.#bytes.set(content);
+    this.#becomeDurable(content.length);
+  }
+
   beginSync(): PendingSync {
     const sync = { before: this.#before, size: this.#size };
     this.#syncs.add(sync);
@@ -87,6 +95,10 @@ export class MemoryFile {
     }
     this.#makeRoom(size);
     this.#bytes.fill(0, size);
+    this.#becomeDurable(size);
+  }
+
+  #becomeDurable(size: number): void {
     this.#size = size;
     this.#durableSize = size;
     this.#before = new Map();

@@ -3,11 +3,16 @@
  *
  *   prepare ─► chaos ─► heal: everybody must come back in time ─► clients leave: nothing of them may stay
  *     ─► power failure of all: what was committed must be there ─► the checkers read the history
+ *     ─► clean stop of all
+ *
+ * After the power failure and after the clean stop, each member is recovered from a copy of its files alone.
  */
 
 import type { Rules } from "@vivarium/ensemble";
+import { setInternalSizes } from "@vivarium/foundation";
 import { OpCode } from "@vivarium/protocol";
 import { checkDoubles } from "./checkers/check-doubles.ts";
+import { checkFiles } from "./checkers/check-files.ts";
 import { checkNoLocalLeft, checkNothingLeft } from "./checkers/check-sessions.ts";
 import { checkTree } from "./checkers/check-tree.ts";
 import type { Committed } from "./checkers/committed.ts";
@@ -51,7 +56,7 @@ export interface SeedOptions {
   worlds?: WorldChoice;
   /** What the clients do. Default: calls. */
   workload?: WorkloadChoice;
-  /** Default: fixed. */
+  /** Default: mixed. */
   members?: MembersChoice;
   /** Default: none. */
   detectors?: DetectorsChoice;
@@ -93,6 +98,7 @@ export interface SeedReport {
 
 /** Enough to lose the leader, to wait for another one, and to be read. */
 const ALONE_MS = 6000;
+const CLEAN_STOP_SHARE = 1 / 3;
 const PREPARE_MS = 60_000;
 const SLOWEST_MS = 9000;
 /** Servers that have long looked in vain ask each other once a minute. */
@@ -128,7 +134,7 @@ class SeedRun {
       servers = 1,
       worlds = "mixed",
       workload = "calls",
-      members = "fixed",
+      members = "mixed",
       detectors = "none",
       certain = [],
       fault,
@@ -196,6 +202,7 @@ class SeedRun {
       address: serverAddress(id),
       clockRate: this.#clockRate(),
       configText: [zooCfg(id, this.#swarm), ...this.#detectors.ofServer(`s${id}`), ...this.#config].join("\n"),
+      commitLogCount: this.#swarm.knobs.commitLogCount,
       ...(this.#rules === undefined ? {} : { rules: this.#rules }),
       isAlone: this.#options.servers === 1,
       onLocalExpiry: (sessionId) => this.#workload.expired(sessionId, { isLocal: true }),
@@ -256,10 +263,13 @@ class SeedRun {
     const { trace } = this.#world;
     trace.add("-", "seed", `${this.#options.seed}`);
     for (const line of describeSwarm(this.#swarm)) trace.add("-", "seed", line);
+    setInternalSizes(this.#swarm.knobs.sizes);
     try {
       await this.#phases();
     } catch (error) {
       if (!(error instanceof Broken)) throw error;
+    } finally {
+      setInternalSizes({});
     }
     return this.#summary();
   }
@@ -286,6 +296,8 @@ class SeedRun {
     await this.#everybodyLeaves();
     if (early !== null) await this.#restore(early);
     if (this.#swarm.hasMistake) await this.#mistake();
+    await this.#shutDown(this.#servers);
+    await this.#checkFiles();
   }
 
   /** One member is left alone for so long that it serves readers. */
@@ -320,6 +332,7 @@ class SeedRun {
     await this.#operates(server, server.putFiles(files));
     server.start();
     await this.#until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
+    await this.#time.pass(this.#slowestMs);
     await this.#powerFailure();
   }
 
@@ -399,12 +412,31 @@ class SeedRun {
     this.#checkServers();
   }
 
+  /** Some servers stop cleanly just before: what a clean stop writes must survive the power failure too. */
   async #powerFailure(): Promise<void> {
+    const dice = this.#world.dice("shutdown");
+    await this.#shutDown(this.#servers.filter(() => dice.chance(CLEAN_STOP_SHARE)));
     this.#world.trace.add("-", "phase", "the power fails everywhere");
     for (const server of this.#servers) server.powerOff();
+    await this.#checkFiles();
     for (const server of this.#servers) server.start();
     await this.#until("every server serves again", HEAL_MS, () => this.#servers.every((server) => server.isServing));
     this.#checkServers();
+  }
+
+  async #shutDown(servers: readonly ServerNode[]): Promise<void> {
+    if (servers.length === 0) return;
+    this.#world.trace.add("-", "phase", `${servers.map(({ name }) => name).join(", ")} stop cleanly`);
+    for (const server of servers) server.shutDown();
+    await this.#until("servers stop", HEAL_MS, () => servers.every((server) => server.isDown));
+  }
+
+  /** All servers are down, and each had time to log everything that is committed. */
+  async #checkFiles(): Promise<void> {
+    for (const { name, config, machine } of this.#servers) {
+      await checkFiles({ name, config, files: machine.disk.contents() }, this.#truth);
+    }
+    this.#time.stopIfBroken();
   }
 
   #checkServers(): void {

@@ -32,7 +32,7 @@ export type Replay = Pick<SeedReport, "seed" | "servers" | "worlds" | "workload"
 
 export function replayCommand({ seed, servers, worlds, workload, members, detectors, fault }: Replay): string {
   const work = workload === "calls" ? "" : ` --workload ${workload}`;
-  const more = members === "fixed" ? work : `${work} --members ${members}`;
+  const more = members === "mixed" ? work : `${work} --members ${members}`;
   const drawn = detectors === "none" ? "" : ` --detectors ${detectors}`;
   const only = fault === undefined ? "" : ` --fault ${fault}`;
   return `npm run sim -- --seed ${seed} --servers ${servers} --worlds ${worlds}${more}${drawn}${only} --trace`;

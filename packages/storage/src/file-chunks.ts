@@ -2,16 +2,15 @@
  * Reads a file from its start to its end, one chunk ahead of who works on it: recovery has hundreds of megabytes to go
  * through, and the disk need not wait for that.
  */
+import { internalSizes } from "@vivarium/foundation";
 import type { DiskFile } from "@vivarium/runtime";
-
-export const CHUNK_BYTES = 1024 * 1024;
 
 /** What reading from start to end needs of a file. */
 export type ReadableFile = Pick<DiskFile, "read" | "size">;
 
 /** Each chunk is valid until the next is asked for. Meanwhile that is read already. */
 export async function* fileChunks(file: ReadableFile, from = 0): AsyncGenerator<Uint8Array, void, void> {
-  const sizeBytes = Math.min(CHUNK_BYTES, await file.size());
+  const sizeBytes = Math.min(internalSizes.fileChunkBytes, await file.size());
   let chunk = new Uint8Array(sizeBytes);
   let other = new Uint8Array(sizeBytes);
   let position = from;

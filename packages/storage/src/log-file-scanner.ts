@@ -2,10 +2,11 @@
  * Reads one log file from its start, in pieces, and gives each whole record to a visitor. It only finds out how the
  * file ends; what that means for the log as a whole is the reader's judgement.
  */
+import { internalSizes } from "@vivarium/foundation";
 import { Reader } from "@vivarium/jute";
 import type { Zxid } from "@vivarium/protocol";
 import { adler32 } from "./adler32.ts";
-import { CHUNK_BYTES, fileChunks, type ReadableFile } from "./file-chunks.ts";
+import { fileChunks, type ReadableFile } from "./file-chunks.ts";
 import { holdsRecord, isZero, looksTorn, SECTOR_BYTES } from "./torn-tail.ts";
 import {
   ENTRY_MIN_BYTES,
@@ -122,7 +123,7 @@ class FileWindow {
     this.#size = size;
     this.#base = from;
     this.#chunks = fileChunks(file, from);
-    this.reader = new Reader(new Uint8Array(Math.min(size, CHUNK_BYTES)));
+    this.reader = new Reader(new Uint8Array(Math.min(size, internalSizes.fileChunkBytes)));
   }
 
   get available(): number {
@@ -141,7 +142,7 @@ class FileWindow {
   /** Makes at least `needed` bytes available; false if the file does not have them. */
   async fill(needed: number): Promise<boolean> {
     const left = this.#size - this.position;
-    const wanted = needed > left ? Math.min(left, CHUNK_BYTES) : needed;
+    const wanted = needed > left ? Math.min(left, internalSizes.fileChunkBytes) : needed;
     while (this.available < wanted) {
       const { value: chunk } = await this.#chunks.next();
       if (chunk === undefined) break;
@@ -153,7 +154,8 @@ class FileWindow {
   #append(chunk: Uint8Array): void {
     const { reader, available } = this;
     const length = available + chunk.length;
-    const bytes = length > reader.bytes.length ? new Uint8Array(Math.max(length, 2 * CHUNK_BYTES)) : reader.bytes;
+    const bytes =
+      length > reader.bytes.length ? new Uint8Array(Math.max(length, 2 * internalSizes.fileChunkBytes)) : reader.bytes;
     bytes.set(reader.bytes.subarray(reader.offset, this.filled));
     bytes.set(chunk, available);
     this.#base += reader.offset;

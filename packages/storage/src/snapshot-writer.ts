@@ -5,6 +5,7 @@
  */
 
 import { dirname } from "node:path";
+import { internalSizes } from "@vivarium/foundation";
 import { Writer } from "@vivarium/jute";
 import { DIGEST_VERSION, type SnapshotSource } from "@vivarium/protocol";
 import type { Clock, Disk, DiskFile } from "@vivarium/runtime";
@@ -31,8 +32,6 @@ export interface WriteSnapshotOptions {
   onWhole(): void;
 }
 
-/** What goes to the disk at a time: each write costs a thread's waking, however small it is. */
-const WRITE_BYTES = 512 * 1024;
 /** Syncing now and then keeps the last sync, and the log's syncs meanwhile, short. */
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
 
@@ -77,7 +76,7 @@ async function writeChunks(
   for await (const chunk of chunks) {
     signal.throwIfAborted();
     gathered.raw(chunk);
-    if (gathered.length < WRITE_BYTES) {
+    if (gathered.length < internalSizes.snapshotWriteBytes) {
       await turn();
       continue;
     }

@@ -3,10 +3,10 @@
  * Where it is known until when an entry is looked at, a chunk is used again after that; otherwise it is left to the
  * garbage collector.
  */
+import { internalSizes } from "@vivarium/foundation";
 import { SpareMemory, Writer } from "@vivarium/jute";
 import type { Zxid } from "@vivarium/protocol";
 
-const CHUNK_BYTES = 64 * 1024;
 /** Of chunks that wait to be used again, at most. */
 const SPARE_BYTES = 16 << 20;
 
@@ -21,7 +21,7 @@ interface FullChunk {
 
 export class EntryMemory {
   /** Where the next entry is made, behind those before it. */
-  readonly writer = new Writer(CHUNK_BYTES);
+  readonly writer = new Writer(internalSizes.entryChunkBytes);
   readonly #released: Released | undefined;
   readonly #full: FullChunk[] = [];
   readonly #spare = new SpareMemory(SPARE_BYTES);
@@ -51,7 +51,7 @@ export class EntryMemory {
       this.#full.push({ memory: writer.bytes, lastZxid: this.#lastZxid });
       this.#takeBack(this.#released());
     }
-    writer.moveTo(this.#spare.take(Math.max(CHUNK_BYTES, bytes)));
+    writer.moveTo(this.#spare.take(Math.max(internalSizes.entryChunkBytes, bytes)));
   }
 
   #takeBack(released: Zxid): void {

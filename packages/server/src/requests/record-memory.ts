@@ -2,13 +2,12 @@
  * Keeps the records of requests that have to wait, for what a socket delivers is only lent. They are small and many,
  * so they share memory; it goes when the last request of it is answered.
  */
+import { internalSizes } from "@vivarium/foundation";
 import { copyBytes } from "@vivarium/jute";
 import type { RequestFrame } from "../clients/intake.ts";
 
-/** Records are cut from memory of this size. */
-const CHUNK_BYTES = 16 * 1024;
-/** A longer record gets memory of its own. */
-const LARGE_BYTES = CHUNK_BYTES / 8;
+/** A record larger than this share of a chunk gets memory of its own. */
+const LARGE_SHARE = 1 / 8;
 
 export class RecordMemory {
   #chunk = new Uint8Array(0);
@@ -17,9 +16,12 @@ export class RecordMemory {
   /** A copy of bytes[start, end). */
   keep(bytes: Uint8Array, start: number, end: number): RequestFrame {
     const size = end - start;
-    if (size > LARGE_BYTES) return { bytes: Uint8Array.prototype.slice.call(bytes, start, end), start: 0, end: size };
+    const { recordChunkBytes } = internalSizes;
+    if (size > recordChunkBytes * LARGE_SHARE) {
+      return { bytes: Uint8Array.prototype.slice.call(bytes, start, end), start: 0, end: size };
+    }
     if (this.#chunk.length - this.#used < size) {
-      this.#chunk = new Uint8Array(CHUNK_BYTES);
+      this.#chunk = new Uint8Array(recordChunkBytes);
       this.#used = 0;
     }
     const at = this.#used;

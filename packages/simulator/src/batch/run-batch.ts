@@ -21,7 +21,7 @@ export interface BatchOptions {
   worlds?: WorldChoice;
   /** Default: calls. */
   workload?: WorkloadChoice;
-  /** Default: fixed. */
+  /** Default: mixed. */
   members?: MembersChoice;
   /** Default: none. */
   detectors?: DetectorsChoice;
@@ -75,7 +75,7 @@ export async function runBatch(options: BatchOptions): Promise<Tally> {
 }
 
 function portion(
-  { firstSeed, servers, worlds = "mixed", workload = "calls", members = "fixed", detectors = "none" }: BatchOptions,
+  { firstSeed, servers, worlds = "mixed", workload = "calls", members = "mixed", detectors = "none" }: BatchOptions,
   from: number,
   to: number,
 ): Portion {

@@ -10,7 +10,7 @@ type Tree = RunningServer["server"]["tree"];
 const NONE = -1;
 const ROOT = 0;
 
-export function checkTree(server: string, tree: Tree, truth: Truth): void {
+export function checkTree(server: string, tree: Tree, truth: Pick<Truth, "model" | "report">): void {
   const { nodes: expected } = truth.model;
   let count = 0;
   const wrong = (what: string, path: string): void =>

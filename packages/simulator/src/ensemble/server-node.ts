@@ -37,6 +37,8 @@ export interface ServerNodeOptions {
   clockRate: number;
   /** Lines of zoo.cfg. */
   configText: string;
+  /** Overrides `commitLogCount`, which zoo.cfg cannot set below 500. */
+  commitLogCount?: number | undefined;
   /** Rules of agreement that are switched off. */
   rules?: Partial<Rules>;
   /** True when nothing can be committed without this server. */
@@ -57,11 +59,16 @@ export class ServerNode {
   readonly id: number;
   #options: ServerNodeOptions;
   #configText: string;
+  /** Parsing takes as long as the rest of a start, so its result is kept. */
+  #parsed: { readonly text: string; readonly config: ServerConfig } | null = null;
+  #config: ServerConfig | null = null;
   #view: ServerView;
   #running: RunningServer | null = null;
   #state: "down" | "starting" | "up" = "down";
   /** An injected disk fault explains what goes wrong in this life. */
   #hasExcuse = false;
+  /** It was stopped for good: the supervisor does not restart it. */
+  #staysDown = false;
   #serving = false;
   #role: string | null = null;
   #reached: Zxid = 0;
@@ -107,6 +114,12 @@ export class ServerNode {
   get running(): RunningServer {
     if (this.#running === null) throw new Error(`${this.name} is not up`);
     return this.#running;
+  }
+
+  /** The configuration of its latest start. @throws Error if it has never read one */
+  get config(): ServerConfig {
+    if (this.#config === null) throw new Error(`${this.name} has never started`);
+    return this.#config;
   }
 
   /** As in /zookeeper/config. @throws Error while it is not up */
@@ -205,6 +218,7 @@ export class ServerNode {
     const life = this.machine.boot();
     this.#view = this.#newView();
     this.#state = "starting";
+    this.#staysDown = false;
     this.#hasExcuse = this.machine.disk.capacityBytes !== Number.POSITIVE_INFINITY;
     this.starts++;
     world.trace.add(this.name, "server", `starts, life ${this.starts}`);
@@ -220,7 +234,11 @@ export class ServerNode {
         onApplied: (txn: Txn, tree: DataTree) => view.applied(txn, tree),
       },
     };
-    this.#startWith((config) => startServerWithRules({ ...options, config }, rules)).then(
+    this.#startWith((parsed) => {
+      const { commitLogCount } = this.#options;
+      this.#config = commitLogCount === undefined ? parsed : { ...parsed, commitLogCount };
+      return startServerWithRules({ ...options, config: this.#config }, rules);
+    }).then(
       (running) => this.#started(running, life),
       (error: unknown) => this.#notStarted(error, life),
     );
@@ -228,9 +246,9 @@ export class ServerNode {
 
   #startWith(start: (config: ServerConfig) => Promise<RunningServer>): Promise<RunningServer> {
     const text = this.#configText;
-    return text.includes("reconfigEnabled=true")
-      ? this.#configOnDisk(text).then(start)
-      : start(configOf(this.id, text));
+    if (text.includes("reconfigEnabled=true")) return this.#configOnDisk(text).then(start);
+    if (this.#parsed?.text !== text) this.#parsed = { text, config: configOf(this.id, text) };
+    return start(this.#parsed.config);
   }
 
   /** Where members change, the servers write into their zoo.cfg themselves. */
@@ -270,7 +288,7 @@ export class ServerNode {
     world.trace.add(this.name, "server", `ends: ${why}`);
     this.#down();
     this.machine.kill();
-    world.loop.after(restartMs(), null, () => this.start());
+    if (!this.#staysDown) world.loop.after(restartMs(), null, () => this.start());
   }
 
   #down(): void {
@@ -317,11 +335,29 @@ export class ServerNode {
     }
   }
 
+  /** Deletes old snapshots and logs, as the autopurge timer does. False: it is not a running ensemble member. */
+  purge(): boolean {
+    if (!this.isUp || this.#options.isAlone) return false;
+    const { trace } = this.#options.world;
+    const { storage } = (this.running as QuorumPeer).database;
+    storage.purge().then(
+      (deleted) => trace.add(this.name, "fault", `has purged ${deleted.length} files`),
+      (error: Error) => trace.add(this.name, "fault", `could not purge: ${error.message}`),
+    );
+    return true;
+  }
+
   // --- its ends
 
   /** Asks the server to stop, as an operator does. */
   stop(): void {
     if (this.isUp) this.running.stop().catch(() => {});
+  }
+
+  /** Stops the server cleanly, and keeps it down until the next `start`. */
+  shutDown(): void {
+    this.#staysDown = true;
+    this.stop();
   }
 
   kill(): void {

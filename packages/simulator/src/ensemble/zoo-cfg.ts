@@ -36,6 +36,7 @@ export function zooCfg(id: number, swarm: SwarmOptions): string {
     `flushDelay=${flushDelayMs}`,
     `globalOutstandingLimit=${outstandingLimit}`,
     `maxClientCnxns=0`,
+    ...Object.entries(swarm.knobs.settings).map(([name, value]) => `${name}=${value}`),
     ...(compression === "" ? [] : [`snapshot.compression.method=${compression}`]),
     ...(swarm.localSessions ? ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"] : []),
     ...(swarm.readers > 0 ? ["readonlymode.enabled=true"] : []),

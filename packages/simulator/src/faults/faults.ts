@@ -40,8 +40,16 @@ export const INNER_FAULTS = [
 
 export type InnerFault = (typeof INNER_FAULTS)[number];
 
-/** No fault at all: an operator changes the members. Only in worlds that are asked for. */
+/** Faults and operations that concern single files. */
+export const FILE_FAULTS = [
+  /** Single operations on one kind of file stall, while the rest of the disk works. */
+  "slowFile",
+  /** A server deletes its old snapshots and logs. */
+  "purge",
+] as const;
+
+/** Not a fault: an operator changes the membership. */
 const MEMBER_CHANGE = "memberChange";
 
-export const FAULTS = [...OUTER_FAULTS, ...INNER_FAULTS, MEMBER_CHANGE] as const;
+export const FAULTS = [...OUTER_FAULTS, ...INNER_FAULTS, ...FILE_FAULTS, MEMBER_CHANGE] as const;
 export type FaultKind = (typeof FAULTS)[number];

@@ -26,6 +26,11 @@ const XIDS = [1, 20, 400];
 const WHOLE_FILE = /snapshot\./;
 /** A server that has thrown is gone at once, or, before it serves, when its disk has done what it was asked for. */
 const ENDS_WITHIN_MS = 10_000;
+/** Bursts of writes that follow a membership change under load, about one commit apart. */
+const BURSTS = 3;
+const MEMBERSHIP_FILES = /^\/conf/;
+/** Logs, snapshots, epoch files, membership files, and everything but logs and snapshots. */
+const SLOW_FILES = [/\/log\./, /\/snapshot\./, /Epoch/, MEMBERSHIP_FILES, /^(?!.*\/(log|snapshot)\.)/];
 const OUTER: ReadonlySet<FaultKind> = new Set(OUTER_FAULTS);
 const WRITING: readonly DiskOperation[] = ["write", "datasync", "syncDirectory", "rename", "open"];
 
@@ -152,8 +157,11 @@ export class Nemesis {
       case "clientKill":
         return this.#killClient();
       case "memberChange":
-        this.#operator.change();
-        return true;
+        return this.#changeMembers();
+      case "slowFile":
+        return this.#slowFile(this.#inner.pick(this.#servers), this.#inner.pick(SLOW_FILES));
+      case "purge":
+        return this.#inner.pick(this.#servers).purge();
       case "ownFault":
         return this.#plantFault(this.#inner.pick(this.#servers));
       case "doubledSession":
@@ -229,6 +237,37 @@ export class Nemesis {
       return WHOLE_FILE.test(path) ? snapshotMs : dice.ms(fromMs, toMs);
     };
     this.#lasting(ms, () => this.#settleDisk(server.machine));
+  }
+
+  /** A change is at its most delicate while one server still writes the new membership and the others commit without it. */
+  #changeMembers(): boolean {
+    const isUnderLoad = this.#inner.chance(0.5);
+    this.#operator.change(() => {
+      if (!this.#active || !isUnderLoad) return;
+      this.#slowFile(this.#inner.pick(this.#servers), MEMBERSHIP_FILES);
+      for (let burst = 1; burst <= BURSTS; burst++) {
+        this.#world.loop.after(burst * (this.#swarm.latencyMs.toMs + this.#swarm.syncMs.toMs), null, () => {
+          if (this.#active) this.#inner.pick(this.#clients).burst?.();
+        });
+      }
+    });
+    return true;
+  }
+
+  #slowFile({ name, machine }: ServerNode, files: RegExp): boolean {
+    const dice = this.#world.dice("files");
+    const { pace } = this.#swarm;
+    const chance = dice.pick([0.2, 1, 1]);
+    const worstMs = dice.pick([100, 300, 1000]) * pace;
+    const ms = dice.ms(1000 * pace, 10_000 * pace);
+    this.#note(name, `operations on ${files} stall for up to ${worstMs} ms with chance ${chance}, for ${ms} ms`);
+    const stallMs = (operation: DiskOperation, path: string): number =>
+      operation !== "read" && files.test(path) && dice.chance(chance) ? dice.ms(0, worstMs) : 0;
+    machine.disk.stallMs = stallMs;
+    this.#lasting(ms, () => {
+      if (machine.disk.stallMs === stallMs) machine.disk.stallMs = () => 0;
+    });
+    return true;
   }
 
   #failingDisk(server: ServerNode): void {

@@ -65,11 +65,14 @@ export class Operator {
     this.#machine = new Machine(world, { name: "operator", address: operatorAddress, clockRate: 1 });
   }
 
-  /** Asks for one change. */
-  change(): void {
+  /** Asks for one change. @param onSent called when the request leaves, which may be after the session is established */
+  change(onSent: () => void): void {
     const change = this.#dice.pick(CHANGES)(this.#dice, this.#servers);
     this.#world.trace.add("operator", "fault", `asks for ${JSON.stringify(change)}`);
-    this.#client.reconfig({ ...change, timeoutMs: SESSION_TIMEOUT_MS }).then(
+    const zk = this.#client;
+    // A session that is never established shows in the answer below.
+    zk.connected().then(onSent, () => {});
+    zk.reconfig({ ...change, timeoutMs: SESSION_TIMEOUT_MS }).then(
       ({ version }) => this.#world.trace.add("operator", "fault", `has version ${version.toString(16)}`),
       (error: Error) => this.#world.trace.add("operator", "fault", `hears ${error.message}`),
     );

@@ -6,7 +6,8 @@
 import { ACTIONS } from "../workload/actions.ts";
 import type { Dice } from "../world/dice.ts";
 import type { World } from "../world/world.ts";
-import { type FaultKind, INNER_FAULTS, type InnerFault, OUTER_FAULTS } from "./faults.ts";
+import { type FaultKind, FILE_FAULTS, INNER_FAULTS, type InnerFault, OUTER_FAULTS } from "./faults.ts";
+import { describeKnobs, drawKnobs, type Knobs, NO_KNOBS } from "./knobs.ts";
 
 /**
  * Long worlds live for half a minute or so, in which slow things happen. Short ones live a few seconds, with short ticks
@@ -16,8 +17,8 @@ export type WorldSize = "long" | "short";
 export const WORLD_SIZES = ["mixed", "long", "short"] as const;
 export type WorldChoice = (typeof WORLD_SIZES)[number];
 
-/** Whether an operator changes who votes while everything else goes on. */
-export const MEMBERS = ["fixed", "changing"] as const;
+/** Whether an operator changes the membership during the chaos. "mixed" lets the seed choose. */
+export const MEMBERS = ["mixed", "fixed", "changing"] as const;
 export type MembersChoice = (typeof MEMBERS)[number];
 
 export interface SwarmOptions {
@@ -60,6 +61,7 @@ export interface SwarmOptions {
   readonly restoresOldData: boolean;
   /** In the end an operator empties the data directories of all servers but some, which come late with the old ones. */
   readonly hasMistake: boolean;
+  readonly knobs: Knobs;
 }
 
 const DRIFT_LIMIT = 0.001;
@@ -72,9 +74,13 @@ const READERS_SHARE = 1 / 4;
 const LONG_SHARE = 1 / 64;
 /** Of all worlds, for each kind. */
 const INNER_SHARE = 0.25;
+/** Of ensembles, where the seed chooses. */
+const CHANGING_SHARE = 1 / 4;
+/** The share of worlds that have each file fault. */
+const FILE_FAULT_SHARES = { slowFile: 1 / 2, purge: 1 / 4 } as const;
 
 /** All but the mistakes of operators and the modes of servers, which have dice of their own. */
-type Drawn = Omit<SwarmOptions, "restoresOldData" | "hasMistake" | "localSessions" | "readers">;
+type Drawn = Omit<SwarmOptions, "restoresOldData" | "hasMistake" | "localSessions" | "readers" | "knobs">;
 
 export interface WorldWish {
   readonly servers: number;
@@ -84,7 +90,7 @@ export interface WorldWish {
   readonly members?: MembersChoice;
 }
 
-export function drawSwarm(world: World, { servers, worlds, certain = [], members }: WorldWish): SwarmOptions {
+export function drawSwarm(world: World, { servers, worlds, certain = [], members = "mixed" }: WorldWish): SwarmOptions {
   const isLong = world.dice("size").chance(LONG_SHARE) ? worlds !== "short" : worlds === "long";
   const dice = world.dice("swarm");
   const hasMistake = servers > 1 && world.dice("mistake").chance(MISTAKE_SHARE);
@@ -93,9 +99,15 @@ export function drawSwarm(world: World, { servers, worlds, certain = [], members
   const localSessions = servers > 1 && modes.chance(LOCAL_SESSIONS_SHARE);
   const readers = servers > 1 && modes.chance(READERS_SHARE) ? 1 : 0;
   const swarm = isLong ? drawLong(dice, servers) : drawShort(dice, servers);
-  const faults = { ...swarm.faults, ...drawInnerFaults(world.dice("inner"), swarm.chaosMs, certain) };
-  const drawn = { ...swarm, faults, restoresOldData, hasMistake, localSessions, readers };
-  if (members !== "changing" || servers === 1) return drawn;
+  const faults = {
+    ...swarm.faults,
+    ...drawInnerFaults(world.dice("inner"), swarm.chaosMs, certain),
+    ...drawFileFaults(world.dice("files"), swarm.chaosMs),
+  };
+  const knobs = drawKnobs(world.dice("knobs"));
+  const drawn = { ...swarm, faults, restoresOldData, hasMistake, localSessions, readers, knobs };
+  const isChanging = members === "mixed" ? world.dice("members").chance(CHANGING_SHARE) : members === "changing";
+  if (!isChanging || servers === 1) return drawn;
   const memberChange = swarm.chaosMs / world.dice("members").between(2, 8);
   // Who empties data directories, or puts old ones back, has to take the files of the membership along.
   return { ...drawn, faults: { ...faults, memberChange }, restoresOldData: false, hasMistake: false };
@@ -104,7 +116,15 @@ export function drawSwarm(world: World, { servers, worlds, certain = [], members
 /** The same world with one kind of fault, which is rare and lasts long: so that people can follow what it does. */
 export function withOnly(fault: FaultKind, swarm: SwarmOptions): SwarmOptions {
   const faults = { [fault]: swarm.chaosMs };
-  return { ...swarm, faults, pace: 1, observers: 0, restoresOldData: false, hasMistake: false };
+  return { ...swarm, faults, pace: 1, observers: 0, restoresOldData: false, hasMistake: false, knobs: NO_KNOBS };
+}
+
+function drawFileFaults(dice: Dice, chaosMs: number): SwarmOptions["faults"] {
+  const faults: Partial<Record<FaultKind, number>> = {};
+  for (const kind of FILE_FAULTS) {
+    if (dice.chance(FILE_FAULT_SHARES[kind])) faults[kind] = chaosMs / dice.between(2, 8);
+  }
+  return faults;
 }
 
 /** Programs that err, in a part of the worlds: the others show what happens without. */
@@ -226,7 +246,7 @@ function drawActions(dice: Dice): string[] {
 
 /** As the first lines of a trace say it. */
 export function describeSwarm(swarm: SwarmOptions): string[] {
-  const { faults, actions, latencyMs, syncMs, ...others } = swarm;
+  const { faults, actions, latencyMs, syncMs, knobs, ...others } = swarm;
   const plain = Object.entries(others).map(([name, value]) => `${name}=${value === "" ? "none" : value}`);
   const times = [`latencyMs=${latencyMs.fromMs}..${latencyMs.toMs}`, `syncMs=${syncMs.fromMs}..${syncMs.toMs}`];
   return [
@@ -236,6 +256,7 @@ export function describeSwarm(swarm: SwarmOptions): string[] {
         .map(([kind, meanMs]) => `${kind}=${meanMs}`)
         .join(" ") || "none"
     }`,
+    `knobs: ${describeKnobs(knobs)}`,
     `actions: ${actions.join(" ")}`,
   ];
 }

@@ -71,6 +71,15 @@ const pipeline: Action = async (actor) => {
   await Promise.all(calls);
 };
 
+/** Pipelines more writes than a small committed log or a small chunk of pooled memory holds. */
+export const burst: Action = async ({ caller, dice }) => {
+  const path = dice.pick(KEYS);
+  const value = "x".repeat(dice.pick([0, 200]));
+  const calls = [caller.create(path)];
+  for (let left = dice.between(10, 40); left > 0; left--) calls.push(caller.setData(path, { value }));
+  await Promise.all(calls);
+};
+
 export function numberIn(data: string): number {
   return Number.parseInt(data, 10);
 }
@@ -189,6 +198,7 @@ export const ACTIONS: Readonly<Record<string, { readonly action: Action; readonl
   watchSubtree: { action: watchSubtree, weight: 3 },
   leave: { action: leave, weight: 1 },
   safeWrite: { action: safeWrite, weight: 8 },
+  burst: { action: burst, weight: 2 },
 };
 
 /** Reads everything once more, after a sync: what a client must be able to do when the world is whole again. */

@@ -10,7 +10,7 @@ import type { Detectors } from "../faults/detectors.ts";
 import type { Dice } from "../world/dice.ts";
 import { Machine } from "../world/machine.ts";
 import type { World } from "../world/world.ts";
-import { ACTIONS, lookAround, prepare } from "./actions.ts";
+import { ACTIONS, burst, lookAround, prepare } from "./actions.ts";
 import type { Action, Actor } from "./actor.ts";
 import { Caller } from "./caller.ts";
 import type { History, SessionRecord } from "./history.ts";
@@ -95,6 +95,12 @@ export class SimClient implements WorldClient {
 
   finish(): void {
     this.#phase = "finish";
+  }
+
+  burst(): void {
+    const caller = this.#caller;
+    if (caller?.zk.state === "connected" && this.#isOpen(caller))
+      burst(this.#actorOf(caller)).catch(this.#options.onError);
   }
 
   /** Ends the session as a good client does. */

@@ -24,6 +24,8 @@ export interface WorldClient {
   kill(): void;
   prepare(): void;
   finish(): void;
+  /** Sends a burst of writes now, beside its other work. Only clients that make plain calls can. */
+  burst?(): void;
   /** Ends the session as a good client does. */
   close(): Promise<void>;
 }

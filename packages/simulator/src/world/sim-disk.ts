@@ -21,6 +21,8 @@ export class SimDisk extends MemoryDisk {
   readonly #world: World;
   /** How long an operation takes, in milliseconds. */
   latencyMs: (operation: DiskOperation, path: string) => number = () => 0;
+  /** Added to that: the delay of single operations that stall while the rest of the disk works. */
+  stallMs: (operation: DiskOperation, path: string) => number = () => 0;
   crashPoint: CrashPoint | null = null;
   /** Operations carried out. */
   operations = 0;
@@ -37,7 +39,7 @@ export class SimDisk extends MemoryDisk {
     const { loop } = this.#world;
     return new Promise((resolve, reject) => {
       // An answer of 0 ms still comes later than the call.
-      loop.after(this.latencyMs(operation, path), process, () => {
+      loop.after(this.latencyMs(operation, path) + this.stallMs(operation, path), process, () => {
         this.operations++;
         if (operation === "datasync") this.syncs++;
         if (this.#crashesHere(process, { operation, path, act })) return;

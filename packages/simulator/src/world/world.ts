@@ -21,7 +21,12 @@ export type StreamName =
   | "restore"
   | "modes"
   | "detectors"
-  | "members";
+  | "members"
+  | "knobs"
+  | "files"
+  | "damage"
+  | "backup"
+  | "shutdown";
 
 export class World {
   readonly loop = new EventLoop();

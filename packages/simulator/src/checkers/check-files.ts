@@ -1,0 +1,116 @@
+/**
+ * Recovers a member from a copy of its files, without peers, and compares the result with the committed history. A
+ * running server can hide damaged files: it serves from memory, and after a restart the leader sends what it lacks.
+ */
+import { basename } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { ServerConfig } from "@vivarium/config";
+import { readTxn, zxidHex } from "@vivarium/protocol";
+import { boundlessMemory, createLogger, SeededRandom } from "@vivarium/runtime";
+import { Database, portsOf, ServerStats } from "@vivarium/server";
+import { DataDirectories, listLogs, StorageError, scanLogFile } from "@vivarium/storage";
+import type { DataTree } from "@vivarium/tree";
+import { drawDamage } from "../faults/damage.ts";
+import type { Dice } from "../world/dice.ts";
+import { type Files, offlineClock, offlineDisk } from "../world/offline-disk.ts";
+import { checkTree } from "./check-tree.ts";
+import { committedFrom, isSame } from "./committed.ts";
+import type { Truth } from "./truth.ts";
+import { violation } from "./violation.ts";
+
+export interface MemberFiles {
+  readonly name: string;
+  readonly config: ServerConfig;
+  readonly files: Files;
+}
+
+const RULE = "a member recovers from its files alone";
+
+/** Checks the undamaged files of a member that is down and has logged every committed transaction. */
+export async function checkFiles(member: MemberFiles, truth: Truth): Promise<void> {
+  const { name } = member;
+  try {
+    checkRecovered(name, await recoverAlone(member), truth);
+    await checkLogs(member, truth);
+  } catch (error) {
+    truth.report(violation(RULE, `${name}: ${(error as Error).message}`, name));
+  }
+}
+
+/**
+ * Damages one file in a copy of a member's files. Recovery must then refuse, or still produce the whole history.
+ * @param dice chooses the file and the damage
+ */
+export async function checkDamagedFiles(member: MemberFiles, truth: Truth, dice: Dice): Promise<void> {
+  const damage = drawDamage(dice, member.files);
+  if (damage === null) return;
+  const name = `${member.name} with ${damage.what}`;
+  const files = new Map(member.files);
+  if (damage.content === null) files.delete(damage.path);
+  else files.set(damage.path, damage.content);
+  try {
+    checkRecovered(name, await recoverAlone({ ...member, files }), truth);
+  } catch (error) {
+    if (error instanceof StorageError) return;
+    truth.report(violation("damage is refused or repaired", `${name}: ${(error as Error).message}`, member.name));
+  }
+}
+
+/** Runs the server's own recovery on a copy of the files. @throws what a starting server would, or the first error it logs */
+export async function recoverAlone({ config, files }: MemberFiles): Promise<DataTree> {
+  const errors: string[] = [];
+  const database = await Database.open({
+    config,
+    ports: portsOf({
+      disk: offlineDisk(files),
+      clock: offlineClock,
+      random: new SeededRandom(0),
+      memory: boundlessMemory,
+    }),
+    logger: createLogger({
+      now: () => 0,
+      write: ({ level, message }) => void (level === "error" && errors.push(message)),
+    }),
+    stats: UNREAD_STATS,
+    onFlushed: () => {},
+    onFatal: (message) => void errors.push(message),
+  });
+  const { lastProcessedZxid } = await database.load();
+  if (config.isDistributed) await database.storage.epochs.load(lastProcessedZxid);
+  if (errors.length > 0) throw new Error(errors[0]);
+  return database.tree;
+}
+
+const UNREAD_STATS = new ServerStats();
+
+/** A recovered tree must hold the whole committed history. */
+export function checkRecovered(name: string, tree: DataTree, truth: Truth): void {
+  const { lastProcessedZxid } = tree;
+  if (lastProcessedZxid < truth.lastZxid) {
+    const what = `the files of ${name} end at 0x${zxidHex(lastProcessedZxid)}, but 0x${zxidHex(truth.lastZxid)} was committed`;
+    truth.report(violation("what is committed survives", what, name));
+    return;
+  }
+  checkTree(`the files of ${name}`, tree, truth);
+  truth.compareDigest(`the files of ${name}`, truth.lastZxid, tree.digest());
+}
+
+/** Recovery skips the logs before the newest snapshot, but backups, learners and a fallback to an older snapshot read them. */
+async function checkLogs({ config, files }: MemberFiles, truth: Truth): Promise<void> {
+  const disk = offlineDisk(files);
+  for (const log of await listLogs(disk, new DataDirectories(config).logs)) {
+    let expected = log.zxid;
+    const end = await scanLogFile(await disk.open(log.path, "read"), (entry, zxid) => {
+      const logged = committedFrom(readTxn(entry), null, 0);
+      const committed = truth.get(zxid) ?? logged;
+      if (zxid < expected || !isSame(logged, committed) || !isDeepStrictEqual(logged.effects, committed.effects)) {
+        throw new Error(`${basename(log.path)} has a record 0x${zxidHex(zxid)} that is not the committed transaction`);
+      }
+      expected = zxid + 1;
+      return true;
+    });
+    if (end.kind === "corrupt" || end.kind === "not a log") {
+      throw new Error(`${basename(log.path)} is ${end.kind} at offset ${end.goodBytes}`);
+    }
+  }
+}

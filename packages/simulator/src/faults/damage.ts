@@ -1,0 +1,73 @@
+/** Storage faults: what a disk, a file system or an operator can do to a file that was written and synced correctly. */
+import { basename } from "node:path";
+import type { Dice } from "../world/dice.ts";
+import type { Files } from "../world/offline-disk.ts";
+
+export interface Damage {
+  readonly path: string;
+  /** What the file holds afterwards. Null: the file is missing. */
+  readonly content: Uint8Array | null;
+  /** The offset of the first byte that is wrong or missing. */
+  readonly offset: number;
+  /** For traces: "bit 3 of byte 17 flipped in log.1". */
+  readonly what: string;
+}
+
+const SECTOR_BYTES = 512;
+
+type Harm = (content: Uint8Array, offset: number, dice: Dice) => Omit<Damage, "path">;
+
+const flipBit: Harm = (original, offset, dice) => {
+  const bit = dice.int(8);
+  const content = original.map((byte, at) => (at === offset ? byte ^ (1 << bit) : byte));
+  return { content, offset, what: `bit ${bit} of byte ${offset} flipped in` };
+};
+
+const zeroSector: Harm = (original, within) => {
+  const offset = within - (within % SECTOR_BYTES);
+  const content = original.slice().fill(0, offset, offset + SECTOR_BYTES);
+  return { content, offset, what: `the sector at ${offset} zeroed in` };
+};
+
+const loseTail: Harm = (original, within) => {
+  const offset = within - (within % SECTOR_BYTES);
+  return { content: original.slice(0, offset), offset, what: `the sectors from ${offset} on lost in` };
+};
+
+const loseFile: Harm = () => ({ content: null, offset: 0, what: "no" });
+
+const HARMS = [flipBit, zeroSector, loseTail, loseFile];
+
+const DATA_FILE = /^\/data\/version-2\/[^/]+(?<!\.tmp)$/;
+const LOG = /\/log\.[0-9a-f]+$/;
+const SNAPSHOT = /\/snapshot\.[0-9a-f]+(\.\w+)?$/;
+
+/** Chooses one file of a data directory and a fault. Null: there is no file of the kind that was chosen. */
+export function drawDamage(dice: Dice, files: Files): Damage | null {
+  const paths = [...files.keys()].filter((path) => DATA_FILE.test(path));
+  const logs = newestFirst(paths.filter((path) => LOG.test(path)));
+  const snapshots = newestFirst(paths.filter((path) => SNAPSHOT.test(path)));
+  const metadata = paths.filter((path) => !LOG.test(path) && !SNAPSHOT.test(path));
+  // Recovery depends on the newest files. After a SNAP sync, the newest snapshot is the only copy of part of the history.
+  const candidates = dice.pick([
+    logs,
+    logs.slice(0, 2),
+    snapshots,
+    snapshots.slice(0, 1),
+    snapshots.slice(0, 1),
+    metadata,
+  ]);
+  if (candidates.length === 0) return null;
+  const path = dice.pick(candidates);
+  const original = files.get(path) as Uint8Array;
+  // Preallocated space at the end of a log holds nothing to damage.
+  const usedBytes = original.findLastIndex((byte) => byte !== 0) + 1;
+  const harm = usedBytes === 0 ? loseFile : dice.pick(HARMS);
+  const { what, ...damage } = harm(original, dice.int(Math.max(usedBytes, 1)), dice);
+  return { ...damage, path, what: `${what} ${basename(path)}` };
+}
+
+function newestFirst(paths: readonly string[]): string[] {
+  const zxidOf = (path: string): number => Number.parseInt(basename(path).split(".")[1] as string, 16);
+  return paths.toSorted((a, b) => zxidOf(b) - zxidOf(a));
+}

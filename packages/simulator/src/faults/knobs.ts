@@ -1,0 +1,58 @@
+/**
+ * Internal sizes and thresholds, drawn per seed as FoundationDB does with its knobs. A simulated run commits about a
+ * hundred transactions. With production sizes it would never reuse a pooled chunk, roll a log by size or need a SNAP sync.
+ */
+import type { InternalSizes } from "@vivarium/foundation";
+import type { Dice } from "../world/dice.ts";
+
+/** Values that differ from their defaults. */
+export interface Knobs {
+  readonly sizes: Partial<InternalSizes>;
+  /** Keys and values for zoo.cfg. */
+  readonly settings: Readonly<Record<string, number>>;
+  /** The length of the committed log in memory. */
+  readonly commitLogCount?: number;
+}
+
+export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
+
+const SIZES: Readonly<Record<keyof InternalSizes, readonly number[]>> = {
+  // Chunks of 4096 bytes and more are reused. Smaller ones are only poisoned when they are released.
+  entryChunkBytes: [128, 512, 4096],
+  recordChunkBytes: [512, 2048],
+  forwardChunkBytes: [64, 1024],
+  fileChunkBytes: [509, 4096],
+  snapshotSliceBytes: [100, 1000],
+  snapshotWriteBytes: [300, 2048],
+  minLogWindowBytes: [1, 2048],
+  tailSliceCount: [1, 4],
+};
+
+const SETTINGS: Readonly<Record<string, readonly number[]>> = {
+  maxBatchSize: [1, 3, 10],
+  txnLogSizeLimitInKb: [1, 4, 16],
+  snapSizeLimitInKb: [4, 32],
+  snapshotSizeFactor: [-1, -1, 0.01],
+  maxUnflushedBytes: [16_384, 65_536],
+};
+
+const COMMIT_LOG_COUNTS = [1, 2, 5, 20];
+
+/** The chance that each knob is changed. Some worlds keep all defaults. */
+const SHARES = [0, 0.5, 0.75, 0.75];
+
+export function drawKnobs(dice: Dice): Knobs {
+  const share = dice.pick(SHARES);
+  const draw = (table: Readonly<Record<string, readonly number[]>>): Record<string, number> =>
+    Object.fromEntries(
+      Object.entries(table)
+        .filter(() => dice.chance(share))
+        .map(([name, values]) => [name, dice.pick(values)]),
+    );
+  return { sizes: draw(SIZES), settings: draw(SETTINGS), ...draw({ commitLogCount: COMMIT_LOG_COUNTS }) };
+}
+
+export function describeKnobs({ sizes, settings, ...others }: Knobs): string {
+  const changed = Object.entries({ ...others, ...sizes, ...settings });
+  return changed.map(([name, value]) => `${name}=${value}`).join(" ") || "none";
+}
