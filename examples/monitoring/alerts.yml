@@ -77,6 +77,19 @@ groups:
         annotations:
           summary: "The data of {{ $labels.instance }} is not what its leader says it should be"
 
+      - alert: ZooKeeperDigestAlarm
+        expr: digest_alarm > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has an unresolved digest mismatch and has suspended purging; run vivarium doctor"
+
+      - alert: ZooKeeperQuarantined
+        expr: digest_quarantined > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has stopped serving because its data is wrong; run vivarium repair on it"
+
       - alert: ZooKeeperArchiveFails
         expr: increase(archive_error_count[5m]) > 0
         for: 15m

@@ -34,6 +34,8 @@ const troubles = {
   RefusesConnections: { connection_rejected: "0+1" },
   FewFileDescriptors: { open_file_descriptor_count: "90+0", max_file_descriptor_count: "100+0" },
   TreesDiffer: { digest_mismatches_count: "0+1" },
+  DigestAlarm: { digest_alarm: "1+0" },
+  Quarantined: { digest_quarantined: "1+0" },
   ArchiveFails: { archive_error_count: "0+6" },
 };
 

@@ -38,7 +38,8 @@ export class Probes {
   }
 }
 
-function serving({ server, serverState, ensemble }: ServerFacts): string | null {
+function serving({ server, serverState, ensemble, outOfService }: ServerFacts): string | null {
+  if (outOfService !== undefined) return outOfService;
   if (server === null) return ensemble === undefined ? "it is reading its files" : "it serves nobody: it has no leader";
   return serverState === "read-only" ? "it has no quorum, and serves reads only" : null;
 }

@@ -116,6 +116,24 @@ export const treeSettings = {
     default: "true",
     doc: "Keeps a digest of the whole tree and writes it into log and snapshots, so that a wrong replica is noticed.",
   }),
+  digestOnMismatch: built("digest.onMismatch", {
+    form: "property",
+    kind: choice<"compare" | "log">({ compare: "compare", log: "log" }),
+    default: "compare",
+    doc: "With compare, a digest mismatch opens an alarm and the members compare recomputed digests; a member that a quorum contradicts stops serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded. Vivarium's own.",
+  }),
+  digestCompareIntervalMs: built("digest.compareIntervalMs", {
+    form: "property",
+    kind: integer({ min: 0, unit: "ms" }),
+    default: "10000",
+    doc: "The minimum pause between two digest comparisons under one leader. The pause is also at least ten times as long as the leader took to recompute its digest. Vivarium's own.",
+  }),
+  digestCompareTimeoutMs: built("digest.compareTimeoutMs", {
+    form: "property",
+    kind: integer({ min: 1, unit: "ms" }),
+    default: "120000",
+    doc: "How long the leader waits for the members to recompute their digests. Vivarium's own.",
+  }),
   closeSessionTxnEnabled: built("closeSessionTxn.enabled", {
     form: "property",
     kind: flag,

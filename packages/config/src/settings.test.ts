@@ -168,6 +168,7 @@ const ours = [
   ...["jwks", "issuer", "audience", "algorithms", "claims", "superUser", "clockTolerance", "ignoreExpired"].map(
     (part) => `token.${part}`,
   ),
+  ...["digest.onMismatch", "digest.compareIntervalMs", "digest.compareTimeoutMs"],
   ...["session.secretFile", "session.passwords", "multiReadMaxBytes"],
   ...["globalOutstandingBytes", "watchMemoryLimit", "treeHeapLimit", "maxUnflushedBytes", "getChildrenMaxBytes"],
   ...["Type", "SanMatchType", "SanMatchRegex", "SanExtractRegex", "SanExtractMatcherGroupIndex"].map(

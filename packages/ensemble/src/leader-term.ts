@@ -7,6 +7,7 @@
  */
 import { ProtocolError, Reader } from "@vivarium/jute";
 import {
+  Capability,
   ErrorCode,
   ForwardedRequestHeader,
   formatMembership,
@@ -23,6 +24,7 @@ import { crc32, Housekeeping, LeaderPath, leaderCheck, SessionExpiry, SessionTra
 import type { WriteRequest } from "@vivarium/tree";
 import type { QuorumListener } from "@vivarium/wire";
 import { Leader, type LeaderInput, type LeaderOutput, type Link, reconfigured } from "@vivarium/zab";
+import { LeaderDigests } from "./leader-digests.ts";
 import { LearnerStreams, withOwnPacket } from "./learner-streams.ts";
 import { LifeSigns } from "./life-signs.ts";
 import { MachineDriver } from "./machine-driver.ts";
@@ -62,6 +64,7 @@ export class LeaderTerm implements Term {
   readonly #leader: Leader;
   readonly #driver: MachineDriver<LeaderInput, LeaderOutput>;
   readonly #streams: LearnerStreams;
+  readonly #digests: LeaderDigests;
   readonly #sessions: SessionTracker;
   readonly #syncs = new Map<number, () => void>();
   readonly #work: TermWork;
@@ -105,10 +108,23 @@ export class LeaderTerm implements Term {
       rested: () => this.#rested(),
       own: withOwnPacket,
     });
+    const digestLinks = () => this.#leader.activeWith(Capability.digestComparison);
+    this.#digests = new LeaderDigests({
+      peer,
+      links: digestLinks,
+      serverOf: (link) => this.#leader.serverOf(link),
+      lastZxid: () => this.#zxid,
+      broadcast: (packet) => this.#streams.broadcastDigest(packet),
+    });
     this.#streams = new LearnerStreams({
       peer,
       work: this.#work,
-      input: (input) => this.#driver.input(input),
+      input: (input) => {
+        this.#driver.input(input);
+        if (input.type === "disconnected") this.#digests.disconnected(input.link);
+      },
+      digestLinks,
+      digestReceived: (link, packet) => this.#digests.received(link, packet),
       counts: () => this.#leader.learnerCounts,
       heard: (link, { type, zxid }) => {
         if (type === QuorumPacketType.ACK) this.#acked(link, zxid);
@@ -134,6 +150,7 @@ export class LeaderTerm implements Term {
   async end(): Promise<void> {
     this.#isOver = true;
     this.#driver.stop();
+    this.#digests.end();
     this.#path?.stop();
     this.#expiry?.stop();
     this.#housekeeping?.stop();
@@ -212,6 +229,9 @@ export class LeaderTerm implements Term {
         return this.#revalidate(output);
       case "synced":
         return this.#synced(output.id);
+      case "sendSnapshot":
+        this.#digests.sendsSnapshot(output.to);
+        return this.#streams.perform(output);
       case "stepDown":
         return this.#peer.lookAgain({ ...output, reload: false });
       default:
@@ -252,6 +272,7 @@ export class LeaderTerm implements Term {
     server.path = this.#path;
     sessions.adopt(server.tree.sessions, this.#nowMs);
     server.tree.digests.settled();
+    this.#digests.activate(epoch);
     this.#server = server;
     this.#expiry = new SessionExpiry(server);
     this.#expiry.start();

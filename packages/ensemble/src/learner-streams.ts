@@ -2,6 +2,8 @@
  * The connections of a server's learners: what comes by them goes into the machine that has these learners, and what that
  * says is to be done with a connection is done here. A leader has such connections, and a follower that serves observers.
  */
+
+import { ProtocolError } from "@vivarium/jute";
 import { copyOfPacket, type QuorumPacket, QuorumPacketType, type Zxid, zxidEpoch } from "@vivarium/protocol";
 import type { ObserverLink } from "@vivarium/server";
 import type { PacketStream } from "@vivarium/wire";
@@ -19,6 +21,10 @@ export interface LearnerStreamsOptions {
   /** The machine, in its driver. */
   input(input: LinkInput): void;
   counts(): LearnerCounts;
+  /** The links of the serving learners that take part in digest comparisons. */
+  digestLinks(): readonly Link[];
+  /** A DIGEST packet has come from one of them. The machine does not see it. @throws ProtocolError */
+  digestReceived(link: Link, packet: QuorumPacket): void;
   /** A packet has come, and the machine is told next. */
   heard?(link: Link, packet: QuorumPacket): void;
 }
@@ -49,6 +55,7 @@ export class LearnerStreams {
     stream.setReadTimeout(0);
     this.#streams.set(link, stream);
     stream.onPacket = (packet) => {
+      if (packet.type === QuorumPacketType.DIGEST) return this.#digestReceived(link, packet);
       heard?.(link, packet);
       input({ type: "packet", link, packet });
     };
@@ -56,6 +63,21 @@ export class LearnerStreams {
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
     };
     input({ type: "connected", link });
+  }
+
+  #digestReceived(link: Link, packet: QuorumPacket): void {
+    if (!this.#options.digestLinks().includes(link)) return this.close(link, "DIGEST is not expected now");
+    try {
+      this.#options.digestReceived(link, packet);
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      this.close(link, error.message);
+    }
+  }
+
+  /** Sends a DIGEST packet to the learners that understand it. */
+  broadcastDigest(packet: QuorumPacket): void {
+    this.#send(this.#options.digestLinks(), packet);
   }
 
   /** The connection itself, which stands for whoever is at its other end; null when it is gone. */

@@ -5,6 +5,8 @@
 import { Fifo } from "@vivarium/foundation";
 import { encode, ProtocolError, Reader, vector } from "@vivarium/jute";
 import {
+  Capability,
+  hasCapability,
   makeZxid,
   type QuorumPacket,
   QuorumPacketType,
@@ -30,6 +32,7 @@ import {
 } from "@vivarium/zab";
 import { assertDurableBeforeSent } from "./durable-before-sent.ts";
 import { Lag } from "./lag.ts";
+import { LearnerDigests } from "./learner-digests.ts";
 import { type Forwarding, LearnerPath } from "./learner-path.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
 import { LifeSigns } from "./life-signs.ts";
@@ -57,6 +60,7 @@ export class LearnerTerm implements Term {
   #observerPort: ObserverPort | null = null;
   #server: ZooKeeperServer | null = null;
   #path: LearnerPath | null = null;
+  #digests: LearnerDigests | null = null;
   #sessions: LearnerSessions | null = null;
   #expiry: SessionExpiry | null = null;
   /** Whom the leader's answers to syncs are for. */
@@ -112,7 +116,10 @@ export class LearnerTerm implements Term {
     this.masterId = id;
     this.#stream = stream;
     this.#connectedMs = this.#peer.ports.clock.monotonicMs();
-    stream.onPacket = (packet) => this.#driver.input({ type: "packet", packet: this.#kept(packet) });
+    stream.onPacket = (packet) => {
+      if (packet.type === QuorumPacketType.DIGEST) this.#digestReceived(packet);
+      else this.#driver.input({ type: "packet", packet: this.#kept(packet) });
+    };
     stream.onPart = () => this.#driver.input({ type: "alive" });
     stream.onClose = (reason) => this.#disconnected(reason);
     this.#driver.input({ type: "start" });
@@ -125,6 +132,18 @@ export class LearnerTerm implements Term {
     const isEntry = type === QuorumPacketType.PROPOSAL || type === QuorumPacketType.INFORM;
     packet.data = isEntry ? this.#entries.keep(data, zxid) : Uint8Array.prototype.slice.call(data);
     return packet;
+  }
+
+  #digestReceived(packet: QuorumPacket): void {
+    if (this.#digests === null) return;
+    // The comparison may follow UPTODATE within one turn, before `#rested` has ended the fuzzy range.
+    this.#peer.database.tree.digests.settled();
+    try {
+      this.#digests.fromMaster(packet);
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      this.#stream?.close(error.message);
+    }
   }
 
   #disconnected(reason: string): void {
@@ -150,6 +169,8 @@ export class LearnerTerm implements Term {
   async end(): Promise<void> {
     this.#isOver = true;
     this.#driver.stop();
+    this.#digests?.end();
+    this.#digests = null;
     this.#expiry?.stop();
     this.#stream?.close("this server looks for another leader");
     await this.#observerPort?.end();
@@ -340,6 +361,13 @@ export class LearnerTerm implements Term {
       this.#expiry = new SessionExpiry(server);
       this.#expiry.start();
     }
+    const compares = hasCapability(this.#machine.leaderExtension, Capability.digestComparison);
+    this.#digests = new LearnerDigests({
+      peer: this.#peer,
+      epoch,
+      send: compares ? (packet) => this.#stream?.send(packet) : null,
+      relay: (packet) => this.#observerPort?.relayDigest(packet),
+    });
     this.#server = server;
     const { stats, ports } = this.#peer;
     const syncMs = ports.clock.monotonicMs() - this.#connectedMs;
@@ -351,7 +379,13 @@ export class LearnerTerm implements Term {
   #serveObservers(given: { epoch: number; forwarding: Forwarding; sessions: LearnerSessions }): void {
     const { listenForObservers: listen, fault } = this.#peer;
     if (listen === undefined) return;
-    this.#observerPort = new ObserverPort({ ...given, listen, peer: this.#peer, work: this.#work });
+    this.#observerPort = new ObserverPort({
+      ...given,
+      listen,
+      peer: this.#peer,
+      work: this.#work,
+      digestReceived: (packet) => this.#digests?.fromObserver(packet),
+    });
     this.#observerPort.open().catch(fault);
   }
 

@@ -8,7 +8,7 @@
  * Who serves no observers follows all the same: a port that cannot be had is tried again, as long as this server follows.
  */
 import { copyOf, ProtocolError, Reader } from "@vivarium/jute";
-import { ForwardedRequestHeader, OpCode, type QuorumPacket, readSessionTouches } from "@vivarium/protocol";
+import { Capability, ForwardedRequestHeader, OpCode, type QuorumPacket, readSessionTouches } from "@vivarium/protocol";
 import type { ObserverLink } from "@vivarium/server";
 import type { QuorumListener } from "@vivarium/wire";
 import {
@@ -34,6 +34,8 @@ export interface ObserverPortOptions {
   readonly epoch: number;
   readonly forwarding: Forwarding;
   readonly sessions: LearnerSessions;
+  /** A DIGEST packet from an observer. @throws ProtocolError */
+  digestReceived(packet: QuorumPacket): void;
 }
 
 const NOTHING = new Uint8Array(0);
@@ -83,7 +85,14 @@ export class ObserverPort {
       own: withOwnPacket,
     });
     const input = (input: ObserverMasterInput): void => driver.input(input);
-    const streams = new LearnerStreams({ peer, work, input, counts: () => machine.counts });
+    const streams = new LearnerStreams({
+      peer,
+      work,
+      input,
+      counts: () => machine.counts,
+      digestLinks: () => machine.activeWith(Capability.digestComparison),
+      digestReceived: (_, packet) => this.#options.digestReceived(packet),
+    });
     return { listener, machine, driver, streams };
   }
 
@@ -98,6 +107,11 @@ export class ObserverPort {
   committed({ zxid, entry, designatedLeader }: CommittedEntry): void {
     const changes = designatedLeader === undefined ? {} : { designatedLeader };
     this.#service?.driver.input({ type: "committed", zxid, entry, ...changes });
+  }
+
+  /** Passes a DIGEST packet of the leader on to the observers. */
+  relayDigest(packet: QuorumPacket): void {
+    this.#service?.streams.broadcastDigest(packet);
   }
 
   /** In the middle of a step that takes long. */

@@ -26,6 +26,8 @@ export function peerFacts(state: PeerState): ServerFacts {
     ...{ config, server, stats, clientPort, secureClientPort },
     serverState: term?.name ?? (server === null ? "follower" : "read-only"),
     serverId: membership.id,
+    digestAlarm: database?.digestAlarm.state ?? "closed",
+    outOfService: database?.digestAlarm.quarantineReason,
     lastSnapshot: database?.lastSnapshot ?? null,
     lastSafe: database?.lastSafe ?? 0,
     directorySizes: async () => (await database?.storage.sizes()) ?? { dataDirBytes: 0, dataLogDirBytes: 0 },

@@ -174,6 +174,7 @@ export class QuorumPeer implements RunningServer {
     await this.#recall();
     // Clients' port first: while the other is waited for, four-letter words tell how the server is.
     await this.#listenForClients();
+    if (this.#isQuarantined) return this.#leaveElections();
     await this.#election.listen();
     // What is stopped while it waits for its ports looks for nobody.
     if (this.#stopping !== null) return;
@@ -205,8 +206,20 @@ export class QuorumPeer implements RunningServer {
     this.#committedLog = await recallCommitted(storage, { last, limit, keptBytes });
   }
 
+  get #isQuarantined(): boolean {
+    return this.database.digestAlarm.state === "quarantined";
+  }
+
+  /** A quarantined member looks like a stopped one to its peers. It only answers four-letter words and probes. */
+  async #leaveElections(): Promise<void> {
+    const reason = this.database.digestAlarm.quarantineReason;
+    this.#options.logger.error("this server neither serves clients nor votes; run vivarium repair on it", { reason });
+    await this.#election.close();
+  }
+
   /** @param leader who it is, if a change of the membership has said so */
   #look(leader?: number): void {
+    if (this.#isQuarantined) return void this.#leaveElections().catch(this.#outcome.fault);
     this.#stats.lookingCount++;
     this.#lookingSinceMs = this.#options.ports.clock.monotonicMs();
     this.#unavailableSinceMs ??= this.#lookingSinceMs;
@@ -297,6 +310,8 @@ export class QuorumPeer implements RunningServer {
   }
 
   #serve(role: Term["name"], server: ZooKeeperServer, epoch: number): void {
+    // The replay after a truncation can quarantine a member in the middle of a term.
+    if (this.#isQuarantined) return this.#lookAgain({ reason: "it is quarantined", reload: false });
     this.#isBlank = false;
     this.#pauses.served();
     const { clock } = this.#options.ports;
@@ -366,6 +381,7 @@ export class QuorumPeer implements RunningServer {
     this.#options.handshakes.close();
     this.#options.ports.handshakes.close();
     await this.#settling;
+    await this.#database?.digestAlarm.saved();
     await this.#database?.storage.close();
     await this.#audit.close();
     this.#log.flush();

@@ -14,6 +14,8 @@ import { ClusterId } from "./cluster-id.ts";
 export const Capability = {
   /** Stores the cluster ID and compares histories when it joins. */
   clusterIdentity: 1 << 0,
+  /** Understands DIGEST packets. */
+  digestComparison: 1 << 1,
 } as const;
 
 /** The optional fields. Never reuse a tag. */

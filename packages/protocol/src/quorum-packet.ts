@@ -63,6 +63,8 @@ export const QuorumPacketType = {
   ACKEPOCH: 18,
   /** The transaction's; the designated leader, then the log entry. */
   INFORMANDACTIVATE: 19,
+  /** The zxid of the comparison; DigestMessage. Vivarium's own, sent only to peers that announced the capability. */
+  DIGEST: 100,
 } as const;
 
 const names = new Map<number, string>(Object.entries(QuorumPacketType).map(([name, type]) => [type, name]));

@@ -10,6 +10,7 @@ import { type Txn, type Zxid, zxidHex } from "@vivarium/protocol";
 import { type Logger, LogThrottle } from "@vivarium/runtime";
 import { type SnapshotFile, SnapshotParser, Storage } from "@vivarium/storage";
 import { type Crc32, DataTree, type DataTreeOptions, crc32 as ownCrc32, SnapshotLoader } from "@vivarium/tree";
+import { DigestAlarm } from "./digest-alarm.ts";
 import type { ServerStats } from "./figures/server-stats.ts";
 import { storageConfig } from "./server-limits.ts";
 import type { ServerPorts } from "./server-ports.ts";
@@ -41,6 +42,7 @@ const DIFFERENCE_INTERVAL_MS = 60_000;
 
 export class Database {
   readonly storage: Storage;
+  readonly digestAlarm: DigestAlarm;
   tree: DataTree;
   /** The last one that is safe on disk, by the clock on the wall. */
   lastSnapshot: { readonly zxid: Zxid; readonly wallMs: number } | null = null;
@@ -78,6 +80,13 @@ export class Database {
     const { config, ports, logger, stats } = options;
     this.#options = options;
     this.storage = storage;
+    this.digestAlarm = new DigestAlarm({
+      disk: ports.disk,
+      directory: storage.directories.snapshots,
+      logger,
+      isEnabled: config.digestEnabled && config.digestOnMismatch === "compare",
+      onFatal: options.onFatal,
+    });
     // Each transaction after the first difference has one, too.
     const now = (): number => ports.clock.monotonicMs();
     const differences = new LogThrottle({ logger, now, burst: 1, intervalMs: DIFFERENCE_INTERVAL_MS });
@@ -101,6 +110,7 @@ export class Database {
           "the tree differs from what the log says it should be; compare this server with others",
           fields,
         );
+        this.digestAlarm.open("mismatch", zxid);
       },
     };
     this.tree = new DataTree(this.#treeOptions);
@@ -126,6 +136,7 @@ export class Database {
     const { ports, logger, stats } = this.#options;
     const startMs = ports.clock.monotonicMs();
     let txnsMs = 0;
+    await this.digestAlarm.load();
     const recovered = await this.storage.recover({
       createEmpty: () => new DataTree(this.#treeOptions),
       createSink: (zxid) => this.loader(zxid),
@@ -140,6 +151,7 @@ export class Database {
     stats.startupSnapLoad.add(tookMs - txnsTookMs);
     stats.startupTxnsLoad.add(txnsTookMs);
     stats.startupTxns.add(recovered.replayed);
+    await this.digestAlarm.saved();
     this.tree = recovered.state;
     this.lastSnapshot = recovered.snapshot;
     if (recovered.lastProcessedZxid > 0) {

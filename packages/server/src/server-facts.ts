@@ -1,6 +1,7 @@
 /** What a server knows of itself, for those who tell it: four-letter words, and the rooms beside the server. */
 import type { ServerConfig } from "@vivarium/config";
 import type { Zxid } from "@vivarium/protocol";
+import type { DigestAlarm } from "./digest-alarm.ts";
 import type { EnsembleFacts } from "./figures/ensemble-facts.ts";
 import type { ServerStats } from "./figures/server-stats.ts";
 import type { ServerInService } from "./server-in-service.ts";
@@ -10,6 +11,9 @@ export interface ServerFacts {
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
   readonly serverState: "standalone" | "leader" | "follower" | "observer" | "read-only";
+  /** Why this server deliberately serves no clients, as a sentence without its full stop; undefined otherwise. */
+  readonly outOfService?: string | undefined;
+  readonly digestAlarm: DigestAlarm["state"];
   /** What a member of an ensemble knows of it; undefined on a standalone server. */
   readonly ensemble?: EnsembleFacts;
   /** As in server.N and myid; 0 when there is none. */

@@ -3,10 +3,12 @@
  * back. Nothing is acknowledged after the log has failed: the server stops, and its `stopped` promise says why.
  */
 
+import { join } from "node:path";
 import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
 import { firstSessionId, type Zxid } from "@vivarium/protocol";
 import type { Logger } from "@vivarium/runtime";
+import { DIGEST_ALARM_FILE, StorageError } from "@vivarium/storage";
 import { type Address, ClientPort } from "./clients/client-port.ts";
 import { crc32, Database } from "./database.ts";
 import { ServerStats } from "./figures/server-stats.ts";
@@ -65,6 +67,7 @@ export class StandaloneServer implements RunningServer {
     return {
       server: this.#port.listener.service === null ? null : this.#server,
       stats: this.#stats,
+      digestAlarm: this.#database?.digestAlarm.state ?? "closed",
       serverState: "standalone",
       serverId: 0,
       ...this.#port.numbers,
@@ -103,6 +106,14 @@ export class StandaloneServer implements RunningServer {
     });
     this.#database = database;
     const { needsSnapshot } = await database.load();
+    const { quarantineReason } = database.digestAlarm;
+    if (quarantineReason !== undefined) {
+      throw new StorageError(
+        join(database.storage.directories.snapshots, DIGEST_ALARM_FILE),
+        `this server does not start: ${quarantineReason}`,
+        "Keep these files, and restore a backup into a new directory. To serve this data nevertheless, start once with digest.onMismatch=log.",
+      );
+    }
     database.tree.digests.settled();
     if (needsSnapshot) await database.takeSnapshot();
     const auth = await buildAuth({ config, ports, logger });
@@ -130,6 +141,7 @@ export class StandaloneServer implements RunningServer {
     const database = this.#database;
     const auth = this.#auth;
     if (this.#server === null || database === null || auth === null) throw new Error("the server is not running");
+    const mismatchesBefore = this.#stats.digestMismatches;
     const tree = await database.read(snapshot);
     try {
       this.#expiry?.stop();
@@ -139,6 +151,7 @@ export class StandaloneServer implements RunningServer {
       database.tree = tree;
       await database.replaceFiles();
       tree.digests.settled();
+      if (this.#stats.digestMismatches === mismatchesBefore) database.digestAlarm.close("a snapshot was restored");
       await this.#serve(database, auth);
     } catch (error) {
       // Half of the old and half of the new would be neither.
@@ -190,6 +203,7 @@ export class StandaloneServer implements RunningServer {
     await this.#port.close(async () => this.#database?.storage.drained());
     this.#options.ports.handshakes.close();
     this.#server?.log.flush();
+    await this.#database?.digestAlarm.saved();
     await this.#database?.storage.close();
     await this.#audit.close();
     this.#outcome.done();

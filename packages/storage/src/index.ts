@@ -3,6 +3,13 @@ export { adler32 } from "./adler32.ts";
 export { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 export { DAMAGE_ADVICE, Damage, DamagedDataError, type LogGap, LogGapError } from "./damaged-data-error.ts";
 export { DataDirectories } from "./data-directories.ts";
+export {
+  DIGEST_ALARM_FILE,
+  type DigestAlarmRecord,
+  digestAlarmText,
+  readDigestAlarm,
+  writeDigestAlarm,
+} from "./digest-alarm-file.ts";
 export { EpochFiles, readEpochs } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";

@@ -3,11 +3,13 @@
  * oldest snapshot kept. A log's name says only where it begins, so the last log that begins at or before that snapshot
  * stays.
  */
+import { join } from "node:path";
 import type { Disk } from "@vivarium/runtime";
 import type { DataDirectories } from "./data-directories.ts";
+import { DIGEST_ALARM_FILE, readDigestAlarm } from "./digest-alarm-file.ts";
 import { listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
 import { looksWhole } from "./snapshot-reader.ts";
-import { storageErrorFrom } from "./storage-error.ts";
+import { StorageError, storageErrorFrom } from "./storage-error.ts";
 
 /** Apache refuses fewer. */
 export const MIN_SNAP_RETAIN_COUNT = 3;
@@ -16,6 +18,13 @@ export const MIN_SNAP_RETAIN_COUNT = 3;
 export async function purge(disk: Disk, directories: DataDirectories, snapRetainCount: number): Promise<string[]> {
   if (snapRetainCount < MIN_SNAP_RETAIN_COUNT) {
     throw new RangeError(`autopurge.snapRetainCount must be at least ${MIN_SNAP_RETAIN_COUNT}, not ${snapRetainCount}`);
+  }
+  if ((await readDigestAlarm(disk, directories.snapshots)) !== null) {
+    throw new StorageError(
+      join(directories.snapshots, DIGEST_ALARM_FILE),
+      "a digest alarm is open, so the older snapshots and logs may be the last good ones and are not purged",
+      "Run vivarium doctor and resolve the alarm before the disk fills up.",
+    );
   }
   const snapshots = await listSnapshots(disk, directories.snapshots);
   const retained: SnapshotFile[] = [];

@@ -32,6 +32,7 @@ import { type AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import type { Roles } from "./auth/roles.ts";
 import type { Crc32 } from "./crc32.ts";
 import { DigestHistory, type DigestMismatch } from "./digest-history.ts";
+import type { DigestScan } from "./digest-scan.ts";
 import type { Hints } from "./hints.ts";
 import { NONE, type NodeStore, ROOT } from "./node-store.ts";
 import type { OwnedNodes } from "./owned-nodes.ts";
@@ -99,6 +100,11 @@ export class DataTree {
   /** The tree's digest (version 2) as a signed 64-bit integer; 0 when digests are off. */
   digest(): bigint {
     return this.nodes.treeDigest.toBigInt();
+  }
+
+  /** Starts recomputing the current digest from the nodes. Close the scan before starting another. */
+  scanDigest(): DigestScan {
+    return this.#znodes.scanDigest();
   }
 
   /** Who may do what where, beside the ACLs; null where the tree has no roles. */

@@ -1,6 +1,6 @@
 /**
  * Compares the tree with the digests that transactions and snapshots carry, and remembers some of its own for the
- * four-letter word `hash`. A mismatch is reported, never fatal.
+ * four-letter word `hash`. A mismatch is reported to the owner of the tree, which decides what follows.
  *
  * A snapshot is fuzzy: until replay reaches the zxid at which its own digest was taken, the tree is in no state that
  * any transaction's digest describes, and nothing is compared. One that came without a digest, as a leader sends it,
@@ -29,6 +29,8 @@ export class DigestHistory {
   readonly #history: ZxidDigest[] = [];
   #ofSnapshot: ZxidDigest | undefined;
   #isUnsettled = false;
+  #matchedZxid: Zxid = -1;
+  #waiter: { readonly zxid: Zxid; readonly action: () => void } | null = null;
 
   constructor(tree: TreeDigest, onMismatch: DigestMismatch | undefined) {
     this.#tree = tree;
@@ -53,6 +55,26 @@ export class DigestHistory {
     return this.#ofSnapshot;
   }
 
+  /** Whether the tree may contain effects of transactions after its last zxid. Its digest means nothing then. */
+  get isFuzzy(): boolean {
+    return this.#isUnsettled || this.#ofSnapshot !== undefined;
+  }
+
+  /** The last zxid at which the tree matched the digest of a transaction or snapshot; -1 if there was none. */
+  get matchedZxid(): Zxid {
+    return this.#matchedZxid;
+  }
+
+  /** Calls `action` once, directly after the first transaction at or beyond `zxid`. Replaces an earlier request. */
+  whenApplied(zxid: Zxid, action: () => void): void {
+    this.#waiter = { zxid, action };
+  }
+
+  /** Withdraws the request made with {@link whenApplied}. */
+  cancelWhenApplied(): void {
+    this.#waiter = null;
+  }
+
   unsettled(): void {
     this.#isUnsettled = true;
   }
@@ -72,6 +94,14 @@ export class DigestHistory {
 
   /** After a transaction has been applied. */
   applied(zxid: Zxid, digest: TxnDigest | null): void {
+    this.#check(zxid, digest);
+    const waiter = this.#waiter;
+    if (waiter === null || zxid < waiter.zxid) return;
+    this.#waiter = null;
+    waiter.action();
+  }
+
+  #check(zxid: Zxid, digest: TxnDigest | null): void {
     if (this.#ofSnapshot !== undefined) {
       this.#compareSnapshot(zxid);
       return;
@@ -96,7 +126,7 @@ export class DigestHistory {
   }
 
   #compare(zxid: Zxid, expected: TxnDigest): void {
-    if (this.#onMismatch === undefined || this.#tree.equals(expected)) return;
-    this.#onMismatch(zxid, digestToBigInt(expected), this.#tree.toBigInt());
+    if (this.#tree.equals(expected)) this.#matchedZxid = zxid;
+    else this.#onMismatch?.(zxid, digestToBigInt(expected), this.#tree.toBigInt());
   }
 }

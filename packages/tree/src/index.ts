@@ -11,6 +11,7 @@ export { SaslProvider, type SaslProviderOptions } from "./auth/sasl-provider.ts"
 export { type AlternativeNameRule, X509Provider, type X509ProviderOptions } from "./auth/x509-provider.ts";
 export { type Crc32, crc32 } from "./crc32.ts";
 export { DataTree, type DataTreeOptions, type TxnResult } from "./data-tree.ts";
+export type { DigestScan, RecomputedDigest } from "./digest-scan.ts";
 export { EntryMemory } from "./entry-memory.ts";
 export type { Hints } from "./hints.ts";
 export { Kind } from "./node-record.ts";

@@ -4,6 +4,7 @@
  * @see client-protocol section 10 "Node state rules"; disk-format 4.1
  */
 import { OPEN_ACL_ID } from "./acl-table.ts";
+import type { DigestScan } from "./digest-scan.ts";
 import type { Hints } from "./hints.ts";
 import { LARGE_DATA_BYTES } from "./node-extras.ts";
 import type { NodeId, NodeMemory } from "./node-memory.ts";
@@ -18,6 +19,8 @@ export interface When {
 }
 
 export class NodeChanges {
+  /** The open digest scan, which must see each node before it changes. */
+  scan: DigestScan | null = null;
   readonly #memory: NodeMemory;
   readonly #parts: NodeParts;
 
@@ -33,6 +36,7 @@ export class NodeChanges {
   insert(parent: NodeId, path: Uint8Array, nameStart: number, pathEnd: number, data: Uint8Array | null): NodeId {
     const { index, cells, links } = this.#parts;
     const id = this.#memory.records.allocate();
+    this.scan?.created(id);
     index.insert(path, 0, pathEnd, id);
     cells.make(id, path, nameStart, pathEnd - nameStart, data === null ? -1 : data.length);
     if (data !== null) cells.fill(id, data);
@@ -76,6 +80,7 @@ export class NodeChanges {
 
   setData(id: NodeId, data: Uint8Array | null, version: number, { zxid, time }: When, hints?: Hints): void {
     const { digests, cells } = this.#parts;
+    this.scan?.changing(id);
     cells.exchangeData(id, data);
     const crc = hints === undefined ? digests.computePrefixCrc(id) : hints.prefixCrc;
     const extra = this.#parts.extras.ensure(id, crc);
@@ -90,6 +95,7 @@ export class NodeChanges {
   /** Changes the data and nothing else: what the statistics of a quota need. */
   replaceData(id: NodeId, data: Uint8Array | null): void {
     const { digests, cells, extras } = this.#parts;
+    this.scan?.changing(id);
     cells.exchangeData(id, data);
     const crc = digests.computePrefixCrc(id);
     this.#memory.extras.setInt(extras.ensure(id, crc), at.PREFIX_CRC, crc);
@@ -107,6 +113,7 @@ export class NodeChanges {
 
   /** What a parent keeps of its children's creates and deletes. */
   setChildrenChanged(id: NodeId, cversion: number, pzxid: number, digest?: number): void {
+    this.scan?.changing(id);
     const { extras } = this.#memory;
     const extra = this.#parts.extras.ensure(id);
     extras.setInt(extra, at.CVERSION, cversion);

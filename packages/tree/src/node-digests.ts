@@ -58,6 +58,13 @@ export class NodeDigests {
     return this.crc32(memory.slab.memory.bytes, dataAt, dataAt + dataLength, pathCrc);
   }
 
+  /** The node's unsigned share of the tree digest, computed from its path, data and Stat instead of cached values. */
+  recompute(id: NodeId): number {
+    if (this.isUndigested(id)) return 0;
+    copyDigestedStat(this.#memory, id, this.#stat);
+    return crc32OfView(this.#stat, 0, DIGEST_STAT_BYTES, this.computePrefixCrc(id)) >>> 0;
+  }
+
   /** Whether it is below /zookeeper, whose nodes are no part of the tree's digest. */
   isUndigested(id: NodeId): boolean {
     return this.hasUndigested(this.#memory.records.int(id, at.PARENT));

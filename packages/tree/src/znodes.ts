@@ -6,6 +6,7 @@
  * the result says what was found, and what is left is what the transactions say.
  * @see disk-format 4, idempotence rules
  */
+import { invariant } from "@vivarium/foundation";
 import { asciiWrite, utf8Length, utf8Write } from "@vivarium/jute";
 import {
   type CreateContainerTxn,
@@ -25,6 +26,7 @@ import {
 } from "@vivarium/protocol";
 import { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import { Roles, RolesError } from "./auth/roles.ts";
+import { DigestScan } from "./digest-scan.ts";
 import type { Hints } from "./hints.ts";
 import { NodeChanges, type When } from "./node-changes.ts";
 import { NodeLoader } from "./node-loader.ts";
@@ -89,6 +91,17 @@ export class Znodes {
     this.watches = new WatchTable(options.hashSeed);
     this.owned = new OwnedNodes(this.#parts);
     this.quotas = new QuotaStats(this.nodes, this.#changes, options.hashSeed);
+  }
+
+  /** Starts recomputing the current digest. Only one scan may be open at a time. */
+  scanDigest(): DigestScan {
+    invariant(this.#changes.scan === null, "one digest scan is open at a time");
+    const scan = new DigestScan(this.#parts, () => {
+      if (this.walks.delete(scan)) this.#changes.scan = null;
+    });
+    this.walks.add(scan);
+    this.#changes.scan = scan;
+    return scan;
   }
 
   create(

@@ -58,7 +58,8 @@ export class PacketReader {
     const { view, offset, remaining } = reader;
     if (remaining < 4) return 4;
     const type = view.getInt32(offset);
-    if (type < QuorumPacketType.REQUEST || type > LAST_TYPE) throw new ProtocolError(unknownType(type));
+    const isKnown = (type >= QuorumPacketType.REQUEST && type <= LAST_TYPE) || type === QuorumPacketType.DIGEST;
+    if (!isKnown) throw new ProtocolError(unknownType(type));
     if (remaining < DATA_AT) return DATA_AT;
     let size = DATA_AT + this.#length(view.getInt32(offset + DATA_AT - 4)) + 4;
     if (remaining < size) return size;

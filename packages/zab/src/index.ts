@@ -9,6 +9,12 @@
  * Disk is not in here: what is durable comes in as an input, and nothing that depends on it goes out before.
  */
 export { COMMIT_LOG_COUNT, CommittedLog, isSuccessor, type LogEntry, MAX_CATCH_UP_BYTES } from "./committed-log.ts";
+export {
+  DigestComparison,
+  type DigestComparisonInput,
+  type DigestComparisonOutput,
+  digestVerdict,
+} from "./digest-comparison.ts";
 export type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
 export { FastLeaderElection } from "./fast-leader-election.ts";
 export type { History } from "./foreign-history.ts";

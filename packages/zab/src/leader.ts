@@ -134,6 +134,11 @@ export class Leader {
     return this.#links.observers;
   }
 
+  /** The links of the serving learners that announced this capability. */
+  activeWith(capability: number): Link[] {
+    return this.#links.activeWith(capability);
+  }
+
   /** Which server is at the other end of a link; undefined before it has said so. */
   serverOf(link: Link): number | undefined {
     return this.#links.serverOf(link);

@@ -13,6 +13,7 @@ import { Vigil } from "@vivarium/detector";
 import { int, ProtocolError } from "@vivarium/jute";
 import {
   encodeInt,
+  hasCapability,
   makeZxid,
   OWN_CAPABILITIES,
   packetData,
@@ -106,6 +107,12 @@ export class LearnerLinks {
   get observers(): Link[] {
     const inStep = [...this.#links.values()].filter(({ follower, phase }) => !follower && phase >= LinkPhase.synced);
     return inStep.map(({ link }) => link);
+  }
+
+  /** The links of the serving learners that announced this capability. */
+  activeWith(capability: number): Link[] {
+    const active = [...this.#links.values()].filter(({ phase }) => phase === LinkPhase.active);
+    return active.filter(({ extension }) => hasCapability(extension, capability)).map(({ link }) => link);
   }
 
   /** Who is at the other end; undefined before it has said so. */

@@ -78,6 +78,11 @@ export class ObserverMaster {
     return this.#links.observers;
   }
 
+  /** The links of the serving learners that announced this capability. */
+  activeWith(capability: number): Link[] {
+    return this.#links.activeWith(capability);
+  }
+
   serverOf(link: Link): number | undefined {
     return this.#links.serverOf(link);
   }

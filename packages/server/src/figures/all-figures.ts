@@ -1,5 +1,6 @@
 /** All figures that a server has of itself, by what they are about. */
 
+import type { DigestAlarm } from "../digest-alarm.ts";
 import type { ServerInService } from "../server-in-service.ts";
 import type { EnsembleFacts } from "./ensemble-facts.ts";
 import type { Figure, FigureRow } from "./figure.ts";
@@ -32,6 +33,7 @@ const rows = Object.values(figureRows).flat();
 export function* figuresOf(known: {
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
+  readonly digestAlarm?: DigestAlarm["state"];
   readonly ensemble?: EnsembleFacts | undefined;
 }): Generator<Figure, void, void> {
   const { server, ensemble } = known;

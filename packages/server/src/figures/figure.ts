@@ -6,6 +6,7 @@
  *
  * Names and kinds are Apache ZooKeeper's where it has the figure, because dashboards and alerts are built on them.
  */
+import type { DigestAlarm } from "../digest-alarm.ts";
 import type { ServerInService } from "../server-in-service.ts";
 import type { EnsembleFacts, LeaderFigures } from "./ensemble-facts.ts";
 import type { QuotaSums } from "./quota-sums.ts";
@@ -17,6 +18,7 @@ export interface FigureSource {
   /** Null while this process serves nobody. */
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
+  readonly digestAlarm?: DigestAlarm["state"];
   /** Undefined on a standalone server. */
   readonly ensemble: EnsembleFacts | undefined;
   /** Undefined where this server does not lead. */

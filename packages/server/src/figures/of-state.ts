@@ -1,5 +1,8 @@
 /** Figures of what the server keeps: the tree with its watches and quotas, the log and snapshots. */
+import type { DataTree } from "@vivarium/tree";
 import { by, counter, distribution, type FigureRow, gauge, summary } from "./figure.ts";
+
+const hasDigest = (tree: DataTree): boolean => tree.digestEnabled && !tree.digests.isFuzzy;
 
 export const treeFigures: readonly FigureRow[] = [
   gauge("znode_count", "znodes", "Nodes in the tree.", ({ server }) => server?.tree.nodes.size),
@@ -32,6 +35,19 @@ export const treeFigures: readonly FigureRow[] = [
     "transactions",
     "Transactions after which the tree was not what it should be.",
     "digestMismatches",
+  ),
+  counter("digest_comparisons_count", "comparisons", "Digest comparisons with other members.", "digestComparisons"),
+  gauge("digest_alarm", "", "1 while a digest mismatch is unresolved, otherwise 0.", ({ digestAlarm = "closed" }) =>
+    Number(digestAlarm !== "closed"),
+  ),
+  gauge("digest_quarantined", "", "1 if this member has stopped serving because its tree is wrong.", (source) =>
+    Number(source.digestAlarm === "quarantined"),
+  ),
+  gauge("tree_digest", "", "The lowest 48 bits of the tree's digest at tree_digest_zxid.", ({ server }) =>
+    server !== null && hasDigest(server.tree) ? Number(BigInt.asUintN(48, server.tree.digest())) : undefined,
+  ),
+  gauge("tree_digest_zxid", "", "The last transaction that tree_digest includes.", ({ server }) =>
+    server !== null && hasDigest(server.tree) ? server.tree.lastProcessedZxid : undefined,
   ),
 ];
 

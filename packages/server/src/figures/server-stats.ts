@@ -93,6 +93,7 @@ export class ServerStats {
   /** From the time in a transaction's header, by the leader's clock, to its being applied here. */
   readonly propagation = new Distribution();
   digestMismatches = 0;
+  digestComparisons = 0;
   /** How many watchers each change had, by what it was; a change that nobody watched does not count. */
   readonly watchersOfCreated = new Distribution();
   readonly watchersOfDeleted = new Distribution();

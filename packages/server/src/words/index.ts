@@ -118,7 +118,9 @@ function finish(connection: ClientConnection, name: string, text: string): void 
 
 function answer(context: WordContext, name: string): Answer {
   const word = words[name] as Word;
-  if (context.server === null && !word.always) return NOT_SERVING;
+  if (context.server === null && !word.always) {
+    return context.outOfService === undefined ? NOT_SERVING : `${NOT_SERVING}Reason: ${context.outOfService}\n`;
+  }
   return word.answer(context);
 }
 

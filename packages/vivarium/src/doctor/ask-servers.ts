@@ -9,8 +9,6 @@ export interface ServerFacts {
   readonly figures: ReadonlyMap<string, number>;
   /** Of `conf`. */
   readonly settings: ReadonlyMap<string, string>;
-  /** Of `hash`: the tree's digest after some transactions, by zxid in hexadecimal. */
-  readonly digests: ReadonlyMap<string, string>;
   /** Of `envi`. */
   readonly environment: ReadonlyMap<string, string>;
   readonly dump: string;
@@ -44,7 +42,6 @@ export async function askServer(view: ServerView, options: Omit<ViewOptions, "ho
     name: view.id === null ? String(view.client) : `server ${view.id} (${view.client ?? "no client port"})`,
     figures: new Map(pairs(answers.mntr, /^zk_(\S+)\t(-?[\d.]+)$/gm).map(([name, value]) => [name, Number(value)])),
     settings: new Map(pairs(answers.conf, /^([\w.]+)=(.*)$/gm)),
-    digests: new Map(pairs(answers.hash, /^([0-9a-f]+): (\S+)$/gm)),
     environment: new Map(pairs(answers.envi, /^([\w.]+)=(.*)$/gm)),
     clients: [...answers.cons.matchAll(/^ \/(.+):\d+\[/gm)].map(([, host = ""]) => host),
   };

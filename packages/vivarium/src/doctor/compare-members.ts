@@ -1,47 +1,99 @@
 /**
- * Whether all members hold the same tree. Servers remember its digest after some transactions; where two differ about the
- * same one, their nodes are read and compared.
+ * Compares the trees of live members by their digests and node counts at a common zxid. Where two differ, their nodes
+ * are read to name the paths.
  */
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
+import { zxidText } from "@vivarium/files";
 import type { ServerFacts } from "./ask-servers.ts";
-import type { Finding } from "./finding.ts";
+import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
+import type { MemberState } from "./member-states.ts";
 import { walkTree } from "./walk-tree.ts";
 
-/** Nodes that are named. */
+/** How many differing paths are listed. */
 const TOLD = 10;
 
+/** Two members whose trees differ. */
+export interface Difference {
+  readonly one: ServerFacts;
+  readonly other: ServerFacts;
+  readonly evidence: readonly string[];
+}
+
 export async function compareMembers(
-  servers: readonly ServerFacts[],
+  members: readonly MemberState[],
   options: { readonly identity: ClientOptions; readonly most: number },
-): Promise<Finding[]> {
-  const [first, ...others] = servers.filter(({ digests }) => digests.size > 0);
-  if (first === undefined) return [];
+): Promise<Diagnosis> {
+  const { differences, uncompared } = compareStates(members);
   const findings: Finding[] = [];
-  for (const other of others) {
-    const zxid = firstDifference(first, other);
-    if (zxid === undefined) continue;
-    const paths = await differingNodes(first, other, options).catch((error: Error) => [`(${error.message})`]);
+  for (const { one, other, evidence } of differences) {
+    const paths = await differingNodes(one, other, options).catch((error: Error) => [`(${error.message})`]);
     findings.push({
-      ...{ kind: "unequal-data", severity: "error", where: `${first.name}, ${other.name}` },
+      kind: "unequal-data",
+      severity: "error",
+      where: `${one.name}, ${other.name}`,
       cause: "These servers do not hold the same data: what clients read depends on where they are connected.",
       evidence: [
-        `After transaction 0x${zxid} the digest of ${first.name} is ${first.digests.get(zxid)}, that of ${other.name} ${other.digests.get(zxid)}.`,
+        ...evidence,
         ...paths.slice(0, TOLD).map((path) => `They differ in ${path}`),
         ...(paths.length > TOLD ? [`and ${paths.length - TOLD} more.`] : []),
       ],
-      remedy:
-        "Find out which of them is right: most likely the one that others agree with. Stop the other one, empty its data directories but for myid, and start it: it copies from the leader.",
+      remedy: `Back up both, then decide which is right: usually the one that a quorum agrees with. ${REPAIR_ADVICE}`,
     });
   }
-  return findings;
+  const unchecked = uncompared.map(
+    ({ name }) =>
+      `${name} has no digest at a zxid in common with the other members. It needs digest.enabled=true, and mntr and hash in 4lw.commands.whitelist. Apache remembers only the digest of every 128th transaction since its start.`,
+  );
+  return { findings, notes: [], unchecked };
 }
 
-function firstDifference(one: ServerFacts, other: ServerFacts): string | undefined {
-  return [...one.digests.keys()].find((zxid) => {
-    const digest = other.digests.get(zxid);
-    return digest !== undefined && digest !== one.digests.get(zxid);
-  });
+/** Compares every member with the largest group of members that agree. A member without a digest is never "equal". */
+export function compareStates(members: readonly MemberState[]): {
+  differences: Difference[];
+  uncompared: ServerFacts[];
+} {
+  const differences: Difference[] = [];
+  const uncompared: ServerFacts[] = [];
+  const groups = members
+    .toSorted((a, b) => b.digests.size - a.digests.size)
+    .map((first) => [first, ...members.filter((other) => other !== first && compare(first, other)?.length === 0)]);
+  const [group = []] = groups.sort((a, b) => b.length - a.length);
+  for (const member of members) {
+    if (member === group[0]) continue;
+    const results = group.flatMap((one) => {
+      const evidence = one === member ? undefined : compare(one, member);
+      return evidence === undefined ? [] : [{ one: one.server, other: member.server, evidence }];
+    });
+    const difference = results.find(({ evidence }) => evidence.length > 0);
+    if (difference !== undefined) differences.push(difference);
+    else if (results.length === 0) uncompared.push(member.server);
+  }
+  return { differences, uncompared };
+}
+
+/** The evidence that two members differ: empty if they are equal, and undefined if that is unknown. */
+function compare(one: MemberState, other: MemberState): string[] | undefined {
+  const [a, b] = [one.server.name, other.server.name];
+  const evidence: string[] = [];
+  // Only the newest common digest counts: Apache also remembers digests from a snapshot's fuzzy range.
+  const digests = newestCommon(one.digests, other.digests);
+  if (digests !== undefined && digests.one !== digests.other) {
+    const [here, there] = [digests.one.toString(16), digests.other.toString(16)];
+    evidence.push(`After transaction ${zxidText(digests.zxid)} the digest of ${a} is ${here}, that of ${b} ${there}.`);
+  }
+  const counts = newestCommon(one.nodeCounts, other.nodeCounts);
+  if (counts !== undefined && counts.one !== counts.other) {
+    const [here, there] = [plural(counts.one, "node"), plural(counts.other, "node")];
+    evidence.push(`After transaction ${zxidText(counts.zxid)} ${a} has ${here}, and ${b} has ${there}.`);
+  }
+  return digests === undefined && evidence.length === 0 ? undefined : evidence;
+}
+
+function newestCommon<T>(ones: ReadonlyMap<number, T>, others: ReadonlyMap<number, T>) {
+  const zxid = Math.max(...[...ones.keys()].filter((key) => others.has(key)));
+  const [one, other] = [ones.get(zxid), others.get(zxid)];
+  return one === undefined || other === undefined ? undefined : { zxid, one, other };
 }
 
 async function differingNodes(

@@ -31,8 +31,8 @@ const help = `Finds out what is wrong, and tells the cause, what shows it, and w
 
 ${optionsHelp(options)}
 
-It ends with 0 when nothing is wrong, with 1 when something is, and with 2 for words that make no sense. docs/doctor.md lists
-what it finds.
+Exit codes: 0 healthy, 1 damage or another problem was found, 2 invalid arguments, 5 nothing was found but the data could
+not be checked. docs/doctor.md lists the findings.
 `;
 
 export interface DoctorCommandOptions {
@@ -60,14 +60,19 @@ export async function doctorCommand({ words, terminal }: DoctorCommandOptions): 
 }
 
 function tell(diagnosis: Diagnosis, plan: Plan, terminal: Terminal): ExitCode {
-  const { findings, notes } = diagnosis;
+  const { findings, notes, unchecked = [] } = diagnosis;
   if (plan.asJson) terminal.print(`${JSON.stringify(diagnosis, null, 2)}\n`);
   else {
     terminal.print(findings.map(findingText).join("\n"));
-    terminal.print(findings.length === 0 ? "Nothing is wrong.\n" : `\n${plural(findings.length, "trouble")}.\n`);
+    if (findings.length > 0) terminal.print(`\n${plural(findings.length, "trouble")}.\n`);
+    else if (unchecked.length === 0) terminal.print("Nothing is wrong.\n");
+    if (unchecked.length > 0) {
+      terminal.print(`The doctor could not check everything:\n${unchecked.map((line) => `  ${line}\n`).join("")}`);
+    }
     for (const note of notes) terminal.complain(`${note}\n`);
   }
-  return findings.length === 0 ? ExitCode.ok : ExitCode.unexpected;
+  if (findings.length > 0) return ExitCode.unexpected;
+  return unchecked.length > 0 ? ExitCode.couldNotCheck : ExitCode.ok;
 }
 
 async function readPlan(line: CommandLine): Promise<Plan> {

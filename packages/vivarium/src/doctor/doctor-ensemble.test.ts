@@ -114,7 +114,7 @@ test("a healthy ensemble has no trouble, and each that is planted is found", onL
     );
     const disk = new SlowDisk();
     disk.syncDelayMs = 40;
-    const spoilt = await start(3, "syncLimit=77\nmemoryLimit=1000000\n", {
+    const spoilt = await start(3, "syncLimit=77\nmemoryLimit=1000000\ndigest.onMismatch=log\n", {
       clock: new FastClock(),
       disk,
     });
@@ -134,7 +134,7 @@ test("a healthy ensemble has no trouble, and each that is planted is found", onL
     await direct.sync("/");
     const found = await examine(hosts.join());
     const kinds = kindsOf(found);
-    for (const kind of ["clocks", "configuration-differs", "memory", "slow-fsync", "unequal-data"]) {
+    for (const kind of ["clocks", "configuration-differs", "digest-mismatch", "memory", "slow-fsync", "unequal-data"]) {
       assert.ok(kinds.includes(kind), `${kind} is not among ${kinds}`);
     }
     const unequal = found.findings.find(({ kind }) => kind === "unequal-data");

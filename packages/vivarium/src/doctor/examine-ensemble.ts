@@ -1,9 +1,20 @@
 /** What is wrong with servers that run: what they tell of themselves, and what is in their tree. Nothing is changed. */
-import { type ClientOptions, RequestError, viewEnsemble, ZooKeeper } from "@vivarium/client";
+import {
+  type ClientOptions,
+  parseConnectString,
+  RequestError,
+  type ServerView,
+  viewEnsemble,
+  viewMembers,
+  ZooKeeper,
+} from "@vivarium/client";
+import { formatHostAndPort } from "@vivarium/protocol";
 import { inspectLocks } from "@vivarium/recipes";
-import { askServer } from "./ask-servers.ts";
+import { askServer, type ServerFacts } from "./ask-servers.ts";
 import { compareMembers } from "./compare-members.ts";
-import type { Diagnosis, Finding } from "./finding.ts";
+import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding } from "./finding.ts";
+import { digestAlarms, severalLeaders } from "./integrity-findings.ts";
+import { sampleMembers } from "./member-states.ts";
 import { serverChecks } from "./server-findings.ts";
 import { sessionFindings } from "./session-findings.ts";
 import { TreeSurvey } from "./tree-survey.ts";
@@ -25,26 +36,57 @@ export async function examineEnsemble(options: ExamineOptions): Promise<Diagnosi
     const { config, servers: views, problems } = await viewEnsemble(zk, { hosts, timeoutMs, tls: identity.tls });
     // The port in a member's line is a plain one.
     const asking = { timeoutMs, tls: config === undefined ? identity.tls : undefined };
-    const servers = await Promise.all(views.map((view) => askServer(view, asking)));
+    if (config === undefined && views.every(({ answerMs }) => answerMs === null)) return unreachable(views);
+    const members = await Promise.all(views.map((view) => askServer(view, asking)));
+    const outsiders = await askOutsiders(members, options);
+    const servers = [...members, ...outsiders];
     const findings = serverChecks.flatMap((check) => check(servers));
     if (config === undefined) findings.push(noQuorum(hosts, problems));
-    findings.push(...sessionFindings(servers, Date.now()));
+    findings.push(...sessionFindings(members, Date.now()));
     const refused = servers.filter((server) => server.refused.length > 0);
     const notes = refused.map(
       (server) =>
         `${server.name} does not answer ${server.refused.join(", ")}: with these in its 4lw.commands.whitelist, more can be told.`,
     );
-    if (config === undefined) return { findings, notes };
-    findings.push(...(await compareMembers(servers, { identity, most: mostNodes })));
-    const tree = await examineTree(zk, mostNodes).catch((error: unknown): Diagnosis => {
-      // An ensemble in trouble may stop answering; what was found so far is still worth telling.
+    const serving = servers.filter(({ view }) => view.isServing);
+    const states = await sampleMembers(serving, asking);
+    findings.push(...severalLeaders(states));
+    const parts = [{ findings, notes }, digestAlarms(servers)];
+    parts.push(await compareMembers(states, { identity, most: mostNodes }));
+    if (config === undefined) return diagnosisOf(parts);
+    const tree = await examineTree(zk, mostNodes).catch((error: unknown) => {
+      // An ensemble in trouble may stop answering; what was found so far is still reported.
       if (!(error instanceof RequestError)) throw error;
-      return { findings: [], notes: [`The tree could not be looked at: ${error.message}`] };
+      return couldNotCheck(`The tree could not be read: ${error.message}`);
     });
-    return { findings: [...findings, ...tree.findings], notes: [...notes, ...tree.notes] };
+    return diagnosisOf([...parts, tree]);
   } finally {
     await zk.close();
   }
+}
+
+/** Without a single answer, a stopped ensemble cannot be told from a wrong address or a firewall. */
+function unreachable(views: readonly ServerView[]): Diagnosis {
+  return couldNotCheck(
+    ...views.map(({ client, problem }) => `${client} did not answer: ${problem}. Check the address, and that it runs.`),
+  );
+}
+
+/**
+ * Servers in `hosts` that the membership does not list, such as the other side of a fork. They are recognized by their
+ * server ID, because one server can have several addresses.
+ */
+async function askOutsiders(members: readonly ServerFacts[], options: ExamineOptions): Promise<ServerFacts[]> {
+  const { hosts, identity, timeoutMs } = options;
+  const asking = { timeoutMs };
+  const ids = new Set(members.map(({ view }) => view.id));
+  if (ids.has(null) || identity.tls !== undefined) return [];
+  const addresses = new Set(members.map(({ view }) => view.client));
+  const others = parseConnectString(hosts).hosts.filter((host) => !addresses.has(formatHostAndPort(host)));
+  const asked = others.map((client) => ({ id: -1, role: "participant" as const, addresses: [], client }));
+  const views = await viewMembers(asked, { hosts, ...asking });
+  const servers = await Promise.all(views.map((view) => askServer({ ...view, id: null, role: null }, asking)));
+  return servers.filter(({ settings }) => settings.has("serverId") && !ids.has(Number(settings.get("serverId"))));
 }
 
 function noQuorum(hosts: string, problems: readonly string[]): Finding {
@@ -53,7 +95,7 @@ function noQuorum(hosts: string, problems: readonly string[]): Finding {
     cause: "No quorum serves: nothing can be written.",
     evidence: problems,
     remedy:
-      "Start the servers that do not run, until more than half of the voters do. If they are lost for good: vivarium recover.",
+      "Start the servers that do not run, until more than half of the voters do. Only if they are lost for good, back up the remaining members and run vivarium recover on the one with the latest data.",
   };
 }
 

@@ -18,8 +18,10 @@ export interface Finding {
 export interface Diagnosis {
   /** Errors first. */
   readonly findings: readonly Finding[];
-  /** What could not be looked at, and how it can be, as sentences. */
+  /** Optional checks that were skipped, and how to enable them, as sentences. They do not affect the outcome. */
   readonly notes: readonly string[];
+  /** Why the data could not be checked, as sentences; absent if it could. With any, the outcome is never "healthy". */
+  readonly unchecked?: readonly string[];
 }
 
 /** One of several; errors come first, otherwise in the order of looking. */
@@ -28,11 +30,20 @@ export function diagnosisOf(parts: readonly Diagnosis[]): Diagnosis {
   const all = parts.flatMap((part) => part.findings);
   const findings = [...new Map(all.map((one) => [`${one.kind} ${one.where} ${one.cause}`, one])).values()];
   const ranks = { error: 0, warning: 1 } as const;
+  const unchecked = [...new Set(parts.flatMap((part) => part.unchecked ?? []))];
   return {
     findings: findings.sort((a, b) => ranks[a.severity] - ranks[b.severity]),
     notes: [...new Set(parts.flatMap((part) => part.notes))],
+    ...(unchecked.length === 0 ? {} : { unchecked }),
   };
 }
+
+/** A diagnosis that only says why something could not be checked. */
+export const couldNotCheck = (...unchecked: string[]): Diagnosis => ({ findings: [], notes: [], unchecked });
+
+/** The advice for a member whose data is wrong. It deletes nothing. */
+export const REPAIR_ADVICE =
+  "Do not delete any files: they may hold the only copy of some writes. If a quorum of healthy members is serving, run vivarium repair on the affected member, which moves its files aside and copies from the leader (on an Apache member: stop it and move its version-2 directories aside). Otherwise restore a backup into a new directory.";
 
 export const plural = (count: number, one: string, many = `${one}s`): string =>
   `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;

@@ -1,6 +1,6 @@
 /** What the figures of servers say, each by itself and beside the others'. Each row is one trouble. */
 import type { ServerFacts } from "./ask-servers.ts";
-import { bytesText, type Finding, plural } from "./finding.ts";
+import { bytesText, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
 
 type Check = (servers: readonly ServerFacts[]) => Finding[];
 
@@ -21,6 +21,17 @@ const ENOUGH_PROPOSALS = 10;
 
 const notServing: Check = each(({ name, view }) => {
   if (view.isServing) return undefined;
+  const reason = /^Reason: (.*)$/m.exec(view.problem ?? "")?.[1];
+  if (reason !== undefined) {
+    return {
+      kind: reason.includes("quarantined") ? "quarantined" : "out-of-service",
+      severity: "error",
+      where: name,
+      cause: "This server deliberately does not serve, because its data cannot be trusted.",
+      evidence: [`${reason}.`],
+      remedy: REPAIR_ADVICE,
+    };
+  }
   return {
     ...{ kind: "not-serving", severity: "error", where: name },
     cause: "This server does not serve.",

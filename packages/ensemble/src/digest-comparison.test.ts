@@ -1,0 +1,209 @@
+// What an ensemble does after a digest mismatch: who stops, who goes on, and what survives a restart.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { create } from "@vivarium/probe";
+import { OpCode } from "@vivarium/protocol";
+import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
+import type { Member } from "./testing/member.ts";
+
+const ALARM_FILE = "/data/version-2/digestAlarm";
+const INTERVAL_MS = 1000;
+
+async function start(t: TestContext, options: EnsembleOptions = {}): Promise<Ensemble> {
+  const settings = { "digest.compareIntervalMs": INTERVAL_MS, "readonlymode.enabled": true, ...options.settings };
+  const ensemble = await Ensemble.start({ ...options, settings });
+  t.after(() => ensemble.end());
+  await write(ensemble, "/a");
+  return ensemble;
+}
+
+async function write(ensemble: Ensemble, path: string): Promise<void> {
+  const client = await ensemble.client(ensemble.leader);
+  assert.equal(await client.outcome(create(path)), "OK");
+  await ensemble.settle();
+}
+
+/** Changes a node behind the log's back, as a bug in applying a transaction would. */
+function diverge({ tree }: Member, data = "wrong"): void {
+  tree.apply({
+    header: { clientId: 0n, cxid: 0, zxid: tree.lastProcessedZxid, time: 1, type: OpCode.setData },
+    body: { type: OpCode.setData, path: "/a", data: Buffer.from(data), version: 9 },
+    digest: null,
+  });
+}
+
+/** The leader stamps a wrong digest on one transaction, and its tree stays right. */
+async function sendOneWrongDigest(ensemble: Ensemble): Promise<void> {
+  const client = await ensemble.client(ensemble.leader);
+  const { treeDigest } = ensemble.leader.tree.nodes;
+  treeDigest.add(1);
+  ensemble.leader.onApplied = () => {
+    ensemble.leader.onApplied = () => {};
+    treeDigest.subtract(1);
+  };
+  assert.equal(await client.outcome(create("/wrong-digest")), "OK");
+}
+
+const alarmOf = ({ peer }: Member) => peer.facts().digestAlarm;
+const states = ({ up }: Ensemble) => up.map((member) => [member.role !== null, alarmOf(member)]);
+const healthy = [true, "closed"];
+const quarantined = [false, "quarantined"];
+
+const victims: readonly [about: string, options: EnsembleOptions, pick: (ensemble: Ensemble) => Member][] = [
+  ["a follower", {}, ({ followers }) => followers[0] as Member],
+  ["the leader", {}, ({ leader }) => leader],
+  ["the leader of five", { servers: 5 }, ({ leader }) => leader],
+  ["an observer", { observers: 1 }, (ensemble) => ensemble.member(4)],
+  ["an observer behind a follower", { observers: 1, settings: { observerMasterPort: 2191 } }, (e) => e.member(4)],
+];
+
+for (const [about, options, pick] of victims) {
+  test(`${about} with a diverged tree is quarantined, also after a snapshot and a restart`, async (t) => {
+    const ensemble = await start(t, options);
+    const victim = pick(ensemble);
+    diverge(victim);
+    await ensemble.clock.runUntil(victim.peer.database.takeSnapshot());
+    // Creating a session changes no node, but it carries the leader's digest.
+    await (await ensemble.connect(ensemble.leader)).hello();
+    const expected = ensemble.up.map((member) => (member === victim ? quarantined : healthy));
+    await ensemble.run(5 * INTERVAL_MS);
+    assert.deepEqual(states(ensemble), expected);
+    await write(ensemble, "/b");
+
+    await victim.powerFailure();
+    await victim.start();
+    await ensemble.run(5 * INTERVAL_MS);
+    assert.deepEqual(states(ensemble), expected);
+    assert.equal(victim.peer.facts().server, null, "it does not serve read-only clients either");
+    assert.match(await ensemble.word(victim, "srvr"), /not currently serving requests\nReason: it is quarantined/);
+    await assert.rejects(ensemble.clock.runUntil(victim.peer.database.storage.purge()), /a digest alarm is open/);
+    await victim.stop();
+  });
+}
+
+test("one wrong digest from the leader stops no member, and the alarms close", async (t) => {
+  const ensemble = await start(t);
+  const { leader } = ensemble;
+  await sendOneWrongDigest(ensemble);
+  await ensemble.run(3 * INTERVAL_MS);
+  assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
+  assert.equal(ensemble.leader, leader);
+  for (const follower of ensemble.followers) {
+    const { digestMismatches, digestComparisons, lookingCount } = follower.peer.facts().stats;
+    assert.deepEqual([digestMismatches, digestComparisons, lookingCount], [1, 1, 1]);
+    assert.equal(await follower.read(ALARM_FILE), null);
+  }
+
+  // The wrong digest is in every log now, so every member meets it again in its replay.
+  for (const member of ensemble.members) await member.kill();
+  for (const member of ensemble.members) await member.start();
+  await ensemble.run(5 * INTERVAL_MS);
+  assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
+  assert.ok(ensemble.up.every(({ peer }) => peer.facts().stats.digestMismatches === 1));
+});
+
+test("without a quorum for either digest both members serve and keep their alarms, until the third is back", async (t) => {
+  const ensemble = await start(t);
+  const [absent, victim] = ensemble.followers as [Member, Member];
+  await absent.kill();
+  diverge(victim);
+  await write(ensemble, "/b");
+  await ensemble.run(5 * INTERVAL_MS);
+  assert.deepEqual([victim.role, alarmOf(victim), alarmOf(ensemble.leader)], ["follower", "mismatch", "disputed"]);
+  assert.match(await ensemble.word(victim, "mntr"), /^zk_digest_alarm\t1$/m);
+  assert.ok(victim.peer.facts().stats.digestComparisons <= 6, "comparisons are rate-limited");
+  await write(ensemble, "/c");
+
+  await absent.start();
+  await ensemble.run(5 * INTERVAL_MS);
+  assert.deepEqual(
+    states(ensemble),
+    ensemble.up.map((member) => (member === victim ? quarantined : healthy)),
+  );
+});
+
+test("three different trees stop no member", async (t) => {
+  const ensemble = await start(t);
+  for (const follower of ensemble.followers) diverge(follower, `wrong on ${follower.id}`);
+  await write(ensemble, "/b");
+  await ensemble.run(5 * INTERVAL_MS);
+  assert.ok(ensemble.up.every((member) => member.role !== null && alarmOf(member) !== "closed"));
+});
+
+test("the comparison uses the nodes, not the running digest", async (t) => {
+  const ensemble = await start(t);
+  const [follower] = ensemble.followers as [Member];
+  follower.tree.nodes.treeDigest.add(1);
+  await write(ensemble, "/b");
+  await ensemble.run(3 * INTERVAL_MS);
+  assert.deepEqual([follower.role, alarmOf(follower)], ["follower", "mismatch"]);
+  await ensemble.restart(follower);
+  await ensemble.run(3 * INTERVAL_MS);
+  assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
+});
+
+test("members compare at one zxid while writes are in flight", async (t) => {
+  const latencyMs = (from: string, to: string) => (from.endsWith(".1") || to.endsWith(".1") ? 7 : 1);
+  const ensemble = await start(t, { latencyMs, settings: { "digest.compareIntervalMs": 0 } });
+  const client = await ensemble.client(ensemble.leader);
+  for (let count = 0; count < 30; count++) {
+    client.send(create(`/w${count}a`));
+    ensemble.leader.peer.database.digestAlarm.open("disputed", 0);
+    for (let step = 0; step < 10; step++) {
+      client.send(create(`/w${count}-${step}`));
+      await ensemble.run(3);
+    }
+  }
+  await ensemble.run(INTERVAL_MS);
+  assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
+  assert.ok(ensemble.up.every(({ peer }) => peer.facts().stats.digestComparisons > 5));
+  await ensemble.agree();
+});
+
+test("a member without digests is no witness against another", async (t) => {
+  const ensemble = await start(t);
+  const [silent, victim] = ensemble.followers as [Member, Member];
+  silent.settings = { "digest.enabled": false };
+  await ensemble.restart(silent);
+  await ensemble.serving();
+  diverge(victim);
+  await write(ensemble, "/b");
+  await ensemble.run(5 * INTERVAL_MS);
+  assert.ok(ensemble.up.every(({ role }) => role !== null));
+  assert.deepEqual([silent, victim].map(alarmOf), ["closed", "mismatch"]);
+});
+
+test("a copy of a suspect leader's tree does not outvote the only good member", async (t) => {
+  const ensemble = await start(t);
+  const { leader } = ensemble;
+  const [good, copy] = ensemble.followers as [Member, Member];
+  await copy.kill();
+  copy.wipe();
+  copy.settings = { "db.autocreate": false };
+  diverge(leader);
+  leader.peer.database.digestAlarm.open("mismatch", leader.tree.lastProcessedZxid);
+  await write(ensemble, "/b");
+  await copy.start();
+  await ensemble.run(5 * INTERVAL_MS);
+  assert.equal(copy.tree.digest(), leader.tree.digest());
+  assert.deepEqual([good.role, alarmOf(good), alarmOf(leader)], ["follower", "mismatch", "mismatch"]);
+});
+
+test("digest.onMismatch=log only logs, and releases a quarantined member", async (t) => {
+  const ensemble = await start(t);
+  const [victim] = ensemble.followers as [Member];
+  diverge(victim);
+  await ensemble.clock.runUntil(victim.peer.database.takeSnapshot());
+  await write(ensemble, "/b");
+  await ensemble.until("it is quarantined", () => alarmOf(victim) === "quarantined");
+  await victim.stop();
+  victim.settings = { "digest.onMismatch": "log" };
+  await victim.start();
+  await ensemble.serving();
+  await write(ensemble, "/c");
+  await ensemble.run(5 * INTERVAL_MS);
+  assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
+  assert.ok(victim.peer.facts().stats.digestMismatches > 0);
+  assert.equal(await victim.read(ALARM_FILE), null);
+});

@@ -1,0 +1,149 @@
+import { type DigestReport, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import type { Timer } from "@vivarium/runtime";
+import type { DigestScan, RecomputedDigest } from "@vivarium/tree";
+import { digestVerdict } from "@vivarium/zab";
+import type { PeerContext } from "./peer-context.ts";
+
+/** How a member reaches the leader's part of the comparison. */
+export interface DigestChannel {
+  request(): void;
+  /** `digest` is null if this member has none at that zxid. */
+  report(zxid: Zxid, digest: bigint | null): void;
+}
+
+/** The comparison that this member takes part in. Its own result and the leader's results arrive in either order. */
+interface Comparison {
+  readonly zxid: Zxid;
+  scan: DigestScan | null;
+  own: RecomputedDigest | null;
+  reports: readonly DigestReport[] | null;
+}
+
+/** How much of the tree one turn of the event loop scans: about a millisecond of work. */
+const SLICE_BYTES = 512 << 10;
+
+/**
+ * A member's part in digest comparisons, for one term in which it serves: asks for one while its alarm is open,
+ * recomputes its digest when the leader says so, and acts on the verdict.
+ */
+export class DigestWitness {
+  readonly #peer: PeerContext;
+  readonly #epoch: number;
+  readonly #channel: DigestChannel | null;
+  #comparison: Comparison | null = null;
+  #timer: Timer | null = null;
+
+  /** @param channel null if the leader does not support comparisons */
+  constructor(peer: PeerContext, epoch: number, channel: DigestChannel | null) {
+    this.#peer = peer;
+    this.#epoch = epoch;
+    this.#channel = channel;
+    const { digestAlarm } = peer.database;
+    digestAlarm.onOpened = () => this.#askAfter(0);
+    if (digestAlarm.state !== "closed") this.#askAfter(0);
+  }
+
+  /** Recomputes the digest at `zxid`. The leader sends this before it commits any later transaction. */
+  start(zxid: Zxid): void {
+    this.#abandon();
+    const { tree } = this.#peer.database;
+    const comparison: Comparison = { zxid, scan: null, own: null, reports: null };
+    this.#comparison = comparison;
+    // Counter 0 is the beginning of the epoch, which every serving member has reached without a transaction.
+    const isReached = tree.lastProcessedZxid >= zxid || zxidCounter(zxid) === 0;
+    if (isReached || !tree.digestEnabled) this.#beginScan(comparison);
+    else tree.digests.whenApplied(zxid, () => this.#beginScan(comparison));
+  }
+
+  /** The leader has collected these reports. */
+  results(zxid: Zxid, reports: readonly DigestReport[]): void {
+    const comparison = this.#comparison;
+    if (comparison?.zxid !== zxid) return;
+    comparison.reports = reports;
+    this.#conclude(comparison);
+  }
+
+  end(): void {
+    this.#peer.database.digestAlarm.onOpened = () => {};
+    this.#timer?.cancel();
+    this.#abandon();
+  }
+
+  #abandon(): void {
+    this.#peer.database.tree.digests.cancelWhenApplied();
+    this.#comparison?.scan?.close();
+    this.#comparison = null;
+  }
+
+  #askAfter(delayMs: number): void {
+    this.#timer?.cancel();
+    this.#timer = this.#peer.ports.clock.setTimer(delayMs, () => this.#ask());
+  }
+
+  #ask(): void {
+    const { database, config } = this.#peer;
+    const { digestAlarm, tree } = database;
+    if (digestAlarm.state === "closed") return;
+    this.#askAfter(config.tickTimeMs);
+    if (this.#channel !== null) {
+      // A new comparison would abandon a scan that is still running.
+      if ((this.#comparison?.scan ?? null) === null) this.#channel.request();
+    } else if (zxidEpoch(tree.digests.matchedZxid) === this.#epoch) {
+      digestAlarm.confirm(tree.digests.matchedZxid, "a later transaction of the leader has this server's digest");
+    }
+  }
+
+  /** May run while a transaction is being applied, so everything but opening the scan is deferred. */
+  #beginScan(comparison: Comparison): void {
+    const { tree } = this.#peer.database;
+    const hasDigest = tree.digestEnabled && !tree.digests.isFuzzy && tree.lastProcessedZxid <= comparison.zxid;
+    if (hasDigest) comparison.scan = tree.scanDigest();
+    this.#scanLater(comparison);
+  }
+
+  #scanLater(comparison: Comparison): void {
+    this.#peer.ports.clock.defer(() => {
+      if (this.#comparison === comparison) this.#scanSlice(comparison);
+    });
+  }
+
+  #scanSlice(comparison: Comparison): void {
+    const { scan, zxid } = comparison;
+    if (scan === null) return this.#channel?.report(zxid, null);
+    comparison.own = scan.advance(SLICE_BYTES);
+    if (comparison.own === null) return this.#scanLater(comparison);
+    scan.close();
+    comparison.scan = null;
+    this.#channel?.report(zxid, comparison.own.digest);
+    this.#conclude(comparison);
+  }
+
+  #conclude(comparison: Comparison): void {
+    const { zxid, own, reports } = comparison;
+    if (own === null || reports === null || this.#comparison !== comparison) return;
+    this.#comparison = null;
+    const { database, membership, stats, log } = this.#peer;
+    const { digestAlarm } = database;
+    const verdict = digestVerdict(own.digest, reports, membership);
+    stats.digestComparisons++;
+    const fields = {
+      zxid: `0x${zxidHex(zxid)}`,
+      digest: own.digest.toString(16),
+      reported: reports.map(({ serverId, digest }) => `${serverId}=${digest.toString(16)}`).join(","),
+    };
+    if (verdict === "outvoted") {
+      log.error("a quorum agrees on a digest that differs from this server's; run vivarium repair on it", fields);
+      // The peer sees the quarantine when the term has ended, and does not look for a leader again.
+      if (digestAlarm.quarantine("quorum", zxid)) this.#peer.lookAgain({ reason: "it is quarantined", reload: false });
+    } else if (verdict === "disputed") {
+      log.error("the members' digests differ and no quorum agrees on one; still serving; run vivarium doctor", fields);
+      digestAlarm.open("disputed", zxid);
+    } else if (own.digest !== own.runningDigest) {
+      const running = own.runningDigest.toString(16);
+      log.error("this server's running digest does not match its own nodes; restart it", { ...fields, running });
+      digestAlarm.open("mismatch", zxid);
+    } else if (verdict === "confirmed") {
+      digestAlarm.confirm(zxid, "other members recomputed the same digest");
+    }
+  }
+}

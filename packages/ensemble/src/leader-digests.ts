@@ -1,0 +1,119 @@
+import {
+  DigestMessage,
+  DigestMessageKind,
+  digestPacket,
+  packetData,
+  type QuorumPacket,
+  type Zxid,
+} from "@vivarium/protocol";
+import { DigestComparison, type DigestComparisonInput, type DigestComparisonOutput, type Link } from "@vivarium/zab";
+import { DigestWitness } from "./digest-witness.ts";
+import { MachineDriver } from "./machine-driver.ts";
+import type { PeerContext } from "./peer-context.ts";
+
+export interface LeaderDigestsOptions {
+  readonly peer: PeerContext;
+  /** The last zxid given to a transaction. No learner has been told to commit a later one. */
+  lastZxid(): Zxid;
+  /** The links of the serving learners that support comparisons. */
+  links(): readonly Link[];
+  serverOf(link: Link): number | undefined;
+  /** Sends to those learners. */
+  broadcast(packet: QuorumPacket): void;
+}
+
+/** Runs the {@link DigestComparison} machine for one term as leader, and takes part in it as a member. */
+export class LeaderDigests {
+  readonly #options: LeaderDigestsOptions;
+  readonly #driver: MachineDriver<DigestComparisonInput, DigestComparisonOutput>;
+  /** Learners that copied this leader's tree after it had failed a digest. Their agreement would prove nothing. */
+  readonly #copies = new Set<number>();
+  /** The server IDs of the learners that were asked in the latest comparison. */
+  #asked = new Map<Link, number>();
+  /** Null until the leader serves. */
+  #witness: DigestWitness | null = null;
+
+  constructor(options: LeaderDigestsOptions) {
+    this.#options = options;
+    const { membership, config, ports } = options.peer;
+    this.#driver = new MachineDriver<DigestComparisonInput, DigestComparisonOutput>({
+      machine: new DigestComparison({
+        membership,
+        intervalMs: config.digestCompareIntervalMs,
+        timeoutMs: config.digestCompareTimeoutMs,
+      }),
+      clock: ports.clock,
+      tick: { type: "tick" },
+      perform: (output) => this.#perform(output),
+    });
+  }
+
+  /** The leader has begun to serve. */
+  activate(epoch: number): void {
+    const { peer } = this.#options;
+    this.#witness = new DigestWitness(peer, epoch, {
+      request: () => this.#request(),
+      report: (zxid, digest) => this.#driver.input({ type: "report", serverId: peer.membership.id, zxid, digest }),
+    });
+  }
+
+  /** A DIGEST packet from a learner. @throws ProtocolError */
+  received(link: Link, packet: QuorumPacket): void {
+    const { kind, reports } = packetData(DigestMessage, packet);
+    const serverId = this.#asked.get(link);
+    if (kind === DigestMessageKind.request) this.#request();
+    if (kind === DigestMessageKind.report && serverId !== undefined) {
+      this.#driver.input({ type: "report", serverId, zxid: packet.zxid, digest: reports[0]?.digest ?? null });
+    }
+  }
+
+  /** The leader sends its tree over this link. */
+  sendsSnapshot(link: Link): void {
+    const serverId = this.#options.serverOf(link);
+    if (this.#isSuspect && serverId !== undefined) this.#copies.add(serverId);
+  }
+
+  disconnected(link: Link): void {
+    const serverId = this.#asked.get(link);
+    if (serverId !== undefined) this.#driver.input({ type: "disconnected", serverId });
+  }
+
+  end(): void {
+    this.#driver.stop();
+    this.#witness?.end();
+  }
+
+  get #isSuspect(): boolean {
+    return this.#options.peer.database.digestAlarm.state === "mismatch";
+  }
+
+  #request(): void {
+    const { peer, lastZxid } = this.#options;
+    if (!this.#isSuspect) this.#copies.clear();
+    const others = [...this.#witnesses().values()];
+    if (this.#witness === null || others.length === 0) return;
+    this.#driver.input({ type: "request", zxid: lastZxid(), witnesses: [peer.membership.id, ...others] });
+  }
+
+  /** The learners whose reports count, with their server IDs. */
+  #witnesses(): Map<Link, number> {
+    const witnesses = new Map<Link, number>();
+    for (const link of this.#options.links()) {
+      const serverId = this.#options.serverOf(link);
+      if (serverId !== undefined && !this.#copies.has(serverId)) witnesses.set(link, serverId);
+    }
+    return witnesses;
+  }
+
+  #perform(output: DigestComparisonOutput): void {
+    const { broadcast } = this.#options;
+    if (output.type === "start") {
+      this.#asked = this.#witnesses();
+      broadcast(digestPacket(DigestMessageKind.start, output.zxid));
+      return this.#witness?.start(output.zxid);
+    }
+    broadcast(digestPacket(DigestMessageKind.results, output.zxid, output.reports));
+    // The verdict may end the term, which must not happen in the middle of a step of the Leader machine.
+    this.#options.peer.ports.clock.defer(() => this.#witness?.results(output.zxid, output.reports));
+  }
+}

@@ -1,0 +1,53 @@
+import { DigestMessage, DigestMessageKind, digestPacket, packetData, type QuorumPacket } from "@vivarium/protocol";
+import { DigestWitness } from "./digest-witness.ts";
+import type { PeerContext } from "./peer-context.ts";
+
+export interface LearnerDigestsOptions {
+  readonly peer: PeerContext;
+  readonly epoch: number;
+  /** Sends to the leader or observer master; null if that server does not support comparisons. */
+  readonly send: ((packet: QuorumPacket) => void) | null;
+  /** Passes a packet on to the observers that this follower serves. */
+  relay(packet: QuorumPacket): void;
+}
+
+/** Translates between DIGEST packets and the {@link DigestWitness} of a follower or observer, for one term. */
+export class LearnerDigests {
+  readonly #options: LearnerDigestsOptions;
+  readonly #witness: DigestWitness;
+
+  constructor(options: LearnerDigestsOptions) {
+    this.#options = options;
+    const { peer, epoch, send } = options;
+    const serverId = peer.membership.id;
+    this.#witness = new DigestWitness(
+      peer,
+      epoch,
+      send && {
+        request: () => send(digestPacket(DigestMessageKind.request, -1)),
+        report: (zxid, digest) =>
+          send(digestPacket(DigestMessageKind.report, zxid, digest === null ? [] : [{ serverId, digest }])),
+      },
+    );
+  }
+
+  /** A DIGEST packet from the leader or observer master. @throws ProtocolError */
+  fromMaster(packet: QuorumPacket): void {
+    const { kind, reports } = packetData(DigestMessage, packet);
+    this.#options.relay(packet);
+    if (kind === DigestMessageKind.start) this.#witness.start(packet.zxid);
+    if (kind === DigestMessageKind.results) this.#witness.results(packet.zxid, reports);
+  }
+
+  /**
+   * A DIGEST packet from an observer that this follower serves. Only requests are passed on: an observer is in no
+   * quorum, and needs only the results to reach its verdict. @throws ProtocolError
+   */
+  fromObserver(packet: QuorumPacket): void {
+    if (packetData(DigestMessage, packet).kind === DigestMessageKind.request) this.#options.send?.(packet);
+  }
+
+  end(): void {
+    this.#witness.end();
+  }
+}

@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OpCode } from "@vivarium/protocol";
+import fc from "fast-check";
+import { DigestScan } from "./digest-scan.ts";
+import { NodeChanges } from "./node-changes.ts";
+import { NodeParts } from "./node-parts.ts";
+import { ROOT } from "./node-store.ts";
+import { Workbench } from "./testing/workbench.ts";
+
+const paths = fc.constantFrom("/a", "/b", "/c", "/a/a", "/a/b", "/b/a", "/a/a/a", "/zookeeper/x", "/");
+const types = fc.constantFrom(OpCode.create, OpCode.create, OpCode.delete, OpCode.setData, OpCode.setACL);
+const writes = fc.array(fc.record({ type: types, path: paths, data: fc.string(), scans: fc.boolean() }), {
+  minLength: 20,
+  maxLength: 60,
+});
+
+test("a scan gives the digest at its start, whatever is written while it runs", () => {
+  const property = fc.property(writes, writes, (before, during) => {
+    const bench = new Workbench();
+    const write = ({ type, path, data }: (typeof before)[0]) => {
+      bench.err(type, { path, data });
+      bench.apply();
+    };
+    for (const each of before) write(each);
+    const digest = bench.tree.digest();
+    const scan = bench.tree.scanDigest();
+    for (const each of during) {
+      write(each);
+      if (each.scans) scan.advance(1);
+    }
+    assert.deepEqual(scan.advance(Number.POSITIVE_INFINITY), { digest, runningDigest: digest });
+    scan.close();
+    assert.equal(bench.tree.scanDigest().advance(Number.POSITIVE_INFINITY)?.digest, bench.tree.digest());
+  });
+  fc.assert(property);
+});
+
+test("a scan sees data that changed in memory without its cached checksum", () => {
+  const parts = new NodeParts({ rules: { extendedTypes: false, emulate353Ttl: false }, digest: true });
+  new NodeChanges(parts).replaceData(ROOT, Uint8Array.of(1));
+  parts.cells.fill(ROOT, Uint8Array.of(2));
+  const result = new DigestScan(parts, () => {}).advance(Number.POSITIVE_INFINITY);
+  assert.equal(result?.runningDigest, parts.digests.ofTree.toBigInt());
+  assert.notEqual(result?.digest, result?.runningDigest);
+});
+
+test("a scan stops when its budget is spent", () => {
+  const bench = new Workbench();
+  for (const path of ["/a", "/b", "/c"]) bench.do(OpCode.create, { path, data: "x".repeat(10_000) });
+  const scan = bench.tree.scanDigest();
+  assert.deepEqual([scan.advance(10_000), scan.advance(10_000)], [null, null]);
+  assert.equal(scan.advance(20_000)?.digest, bench.tree.digest());
+});

@@ -1,0 +1,69 @@
+/** Findings about the integrity of the data, from what running servers report about themselves. */
+import type { ServerFacts } from "./ask-servers.ts";
+import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
+import type { MemberState } from "./member-states.ts";
+
+/** Open digest alarms and past mismatches. A serving member without metrics counts as not checked. */
+export function digestAlarms(servers: readonly ServerFacts[]): Diagnosis {
+  const unchecked = servers.flatMap(({ name, view, figures }) => {
+    if (!view.isServing) return [`The data of ${name} was not checked, because it is not serving.`];
+    if (figures.size > 0) return [];
+    return [`${name} did not answer mntr, so a digest mismatch would go unseen. Add mntr to 4lw.commands.whitelist.`];
+  });
+  // Apache also counts the mismatches in the fuzzy range of a snapshot from its leader, which mean nothing.
+  const hasPeers = servers.filter(({ view }) => view.isServing).length > 1;
+  const apache = servers.filter(({ view }) => hasPeers && view.version?.includes("vivarium") === false);
+  const notes = apache
+    .filter(({ figures }) => (figures.get("digest_mismatches_count") ?? 0) > 0)
+    .map(({ name }) => `${name} has counted digest mismatches, as Apache can after a SNAP sync under load.`);
+  return { findings: servers.filter((server) => !apache.includes(server)).flatMap(digestAlarm), notes, unchecked };
+}
+
+function digestAlarm({ name, figures }: ServerFacts): Finding[] {
+  const mismatches = figures.get("digest_mismatches_count") ?? 0;
+  const alarm = figures.get("digest_alarm");
+  if (mismatches === 0 && alarm !== 1) return [];
+  const evidence = [
+    `${plural(mismatches, "transaction")} since the server started had a different digest than its tree.`,
+    ...(alarm === 1 ? ["Its digest alarm is open."] : []),
+  ];
+  const common = { kind: "digest-mismatch", where: name, evidence };
+  if (alarm === 0 && (figures.get("digest_comparisons_count") ?? 0) > 0) {
+    return [
+      {
+        ...common,
+        severity: "warning",
+        cause: "This server saw a digest mismatch. It has since compared digests with other members, and has no alarm.",
+        remedy:
+          "Its log has the result. If it was confirmed, look for the member that led at the time. The four-letter word srst resets the count.",
+      },
+    ];
+  }
+  return [
+    {
+      ...common,
+      severity: "error",
+      cause: "This server's tree, or that of its leader, may be wrong. No comparison has shown which.",
+      remedy: `Start all members, so that they can compare their digests; see docs/digests.md. ${REPAIR_ADVICE}`,
+    },
+  ];
+}
+
+/** Several servers that lead at the same time have separate histories. */
+export function severalLeaders(members: readonly MemberState[]): Finding[] {
+  const leaders = members.filter(({ leads }) => leads).map(({ server }) => server);
+  if (leaders.length < 2) return [];
+  return [
+    {
+      kind: "split-brain",
+      severity: "error",
+      where: leaders.map(({ name }) => name).join(", "),
+      cause: "More than one of these servers accepts writes as a leader, so their histories have forked.",
+      evidence: leaders.map(({ name, view }) => `${name}: ${view.state}`),
+      remedy: FORK_ADVICE,
+    },
+  ];
+}
+
+const FORK_ADVICE =
+  "Stop the clients and back up both sides: each may hold the only copy of some writes. Choose the history to keep, give all members the same server lines, and run vivarium repair on the members of the other side.";

@@ -1,0 +1,80 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { fourLetterWord, type ViewOptions } from "@vivarium/client";
+import type { ServerFacts } from "./ask-servers.ts";
+
+/** What one member reported about its tree. The maps are keyed by zxid. */
+export interface MemberState {
+  readonly server: ServerFacts;
+  /** Whether it claimed to lead in every sample. */
+  readonly leads: boolean;
+  /** The lowest 48 bits of the tree's digest: from `hash` for every 128th zxid, and from `mntr` for the latest. */
+  readonly digests: ReadonlyMap<number, bigint>;
+  readonly nodeCounts: ReadonlyMap<number, number>;
+}
+
+type Asking = Omit<ViewOptions, "hosts">;
+
+/** Members are sampled this many times at most, in the hope of finding them all at one zxid. */
+const MAX_SAMPLES = 6;
+const SAMPLE_PAUSE_MS = 50;
+const DIGEST_BITS = 48;
+
+/** Samples the serving members at about the same time, until they are at one zxid or it is clear that they are busy. */
+export async function sampleMembers(servers: readonly ServerFacts[], asking: Asking): Promise<MemberState[]> {
+  const samplers = servers.map((server) => new Sampler(server, asking));
+  for (let count = 1; count <= MAX_SAMPLES; count++) {
+    const zxids = new Set(await Promise.all(samplers.map((sampler) => sampler.sample())));
+    if (zxids.size === 1 && !zxids.has(undefined)) break;
+    await delay(SAMPLE_PAUSE_MS);
+  }
+  await Promise.all(samplers.map((sampler) => sampler.readHistory()));
+  return samplers;
+}
+
+class Sampler implements MemberState {
+  readonly server: ServerFacts;
+  leads = true;
+  readonly digests = new Map<number, bigint>();
+  readonly nodeCounts = new Map<number, number>();
+  readonly #asking: Asking;
+  #previous = "";
+
+  constructor(server: ServerFacts, asking: Asking) {
+    this.server = server;
+    this.#asking = asking;
+  }
+
+  /** Returns the member's zxid if it has not moved since the previous sample. */
+  async sample(): Promise<number | undefined> {
+    const metrics = await this.#ask("mntr");
+    const metric = (name: string) => new RegExp(`^zk_${name}\\t(\\d+)$`, "m").exec(metrics)?.[1];
+    const [digest, digestZxid] = [metric("tree_digest"), metric("tree_digest_zxid")];
+    if (digest !== undefined && digestZxid !== undefined) this.digests.set(Number(digestZxid), BigInt(digest));
+
+    const status = await this.#ask("srvr");
+    this.leads &&= /^Mode: (leader|standalone)$/m.test(status);
+    const hex = /^Zxid: 0x([0-9a-f]+)$/m.exec(status)?.[1];
+    const count = /^Node count: (\d+)$/m.exec(status)?.[1];
+    // Apache reads the zxid and the count at different times, so they belong together only if neither changes.
+    const isStable = this.#previous === `${hex} ${count}`;
+    this.#previous = `${hex} ${count}`;
+    if (hex === undefined || count === undefined || !isStable) return undefined;
+    const zxid = Number.parseInt(hex, 16);
+    this.nodeCounts.set(zxid, Number(count));
+    return zxid;
+  }
+
+  async readHistory(): Promise<void> {
+    for (const [, hex = "", digest = ""] of (await this.#ask("hash")).matchAll(/^([0-9a-f]+): (-?\d+)$/gm)) {
+      const zxid = Number.parseInt(hex, 16);
+      if (!this.digests.has(zxid)) this.digests.set(zxid, BigInt.asUintN(DIGEST_BITS, BigInt(digest)));
+    }
+  }
+
+  /** A member that does not answer contributes nothing, and is later reported as not compared. */
+  async #ask(word: "mntr" | "srvr" | "hash"): Promise<string> {
+    const { view, refused } = this.server;
+    if (view.client === null || refused.includes(word)) return "";
+    return fourLetterWord(view.client, word, this.#asking).catch(() => "");
+  }
+}

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DigestComparison, type DigestVerdict, digestVerdict } from "./digest-comparison.ts";
+import { majority } from "./quorum-verifier.ts";
+
+const quorums = (voters: number[], next?: number[]) => ({
+  id: 1,
+  committed: majority(voters),
+  proposed: next === undefined ? null : majority(next),
+});
+const three = quorums([1, 2, 3]);
+
+/** Server 1 judges. Its own digest is 7, and `digests` are by server ID. */
+const verdicts: readonly [string, ReturnType<typeof quorums>, digests: Record<number, number>, DigestVerdict][] = [
+  ["all agree", three, { 1: 7, 2: 7, 3: 7 }, "confirmed"],
+  ["a quorum agrees with it", three, { 1: 7, 2: 7, 3: 8 }, "confirmed"],
+  ["a quorum agrees against it", three, { 1: 7, 2: 8, 3: 8 }, "outvoted"],
+  ["a quorum agreed before it had reported", three, { 2: 8, 3: 8 }, "outvoted"],
+  ["all differ", three, { 1: 7, 2: 8, 3: 9 }, "disputed"],
+  ["one other differs and the third is silent", three, { 1: 7, 2: 8 }, "disputed"],
+  ["an observer sides with the other", three, { 1: 7, 2: 8, 4: 8 }, "disputed"],
+  ["the leader misreports its digest", three, { 1: 8, 2: 8 }, "disputed"],
+  ["one member is listed twice", three, { 2: 8 }, "disputed"],
+  ["no other reports", three, { 1: 7 }, "unknown"],
+  ["it is the only voter", quorums([1]), { 1: 7 }, "unknown"],
+  ["only the old membership has a quorum", quorums([1, 2, 3], [1, 2, 3, 4, 5]), { 1: 7, 2: 8, 3: 8 }, "disputed"],
+];
+
+for (const [about, membership, digests, expected] of verdicts) {
+  test(`the verdict is ${expected} when ${about}`, () => {
+    const reports = Object.entries(digests).map(([id, digest]) => ({ serverId: Number(id), digest: BigInt(digest) }));
+    assert.equal(digestVerdict(7n, [...reports, ...reports], membership), expected);
+  });
+}
+
+const request = { type: "request", zxid: 5, witnesses: [1, 2, 3] } as const;
+const report = (serverId: number, digest: bigint | null, zxid = 5) =>
+  ({ type: "report", serverId, zxid, digest }) as const;
+
+function started(): DigestComparison {
+  const machine = new DigestComparison({ membership: three, intervalMs: 100, timeoutMs: 1000 });
+  assert.deepEqual(machine.step(request, 0), [{ type: "start", zxid: 5 }]);
+  return machine;
+}
+
+const endings = [
+  ["a quorum agrees", [report(2, 7n)], 0, [1, 2]],
+  ["all have reported", [report(2, 8n), report(3, null)], 0, [1, 2]],
+  ["the last member disconnects", [report(2, 8n), { type: "disconnected", serverId: 3 }], 0, [1, 2]],
+  ["time is up, ignoring invalid reports", [report(2, 7n, 4), report(9, 7n), report(1, 7n), request], 1000, [1]],
+] as const;
+
+for (const [about, inputs, tickMs, reporters] of endings) {
+  test(`a comparison ends when ${about}`, () => {
+    const machine = started();
+    const outputs = [report(1, 7n), ...inputs].flatMap((input) => machine.step(input, 0));
+    outputs.push(...machine.step({ type: "tick" }, tickMs));
+    assert.deepEqual(
+      outputs.map((output) => output.type === "results" && output.reports.map(({ serverId }) => serverId)),
+      [reporters],
+    );
+  });
+}
+
+for (const [scanMs, pauseMs] of [
+  [1, 100],
+  [50, 500],
+] as const) {
+  test(`after a scan of ${scanMs} ms the next comparison waits ${pauseMs} ms`, () => {
+    const machine = started();
+    machine.step(report(1, 7n), scanMs);
+    machine.step(report(2, 7n), scanMs);
+    assert.deepEqual(machine.step(request, scanMs + pauseMs - 1), []);
+    assert.deepEqual(machine.step(request, scanMs + pauseMs), [{ type: "start", zxid: 5 }]);
+  });
+}

@@ -1,0 +1,119 @@
+/**
+ * Decides whose tree is wrong after a digest mismatch.
+ *
+ *   request ─► leader ─ start(zxid) ─► members recompute ─ report ─► leader ─ results ─► each member: digestVerdict
+ *
+ * The digest in a transaction only triggers a comparison and is never evidence in it. Any two quorums intersect, so at
+ * most one digest has a quorum, and the members that stop are never needed for that quorum.
+ */
+import type { DigestReport, Zxid } from "@vivarium/protocol";
+import type { Membership } from "./membership.ts";
+
+type Quorums = Pick<Membership, "id" | "committed" | "proposed">;
+
+/**
+ * - `outvoted`: a quorum agreed on a different digest.
+ * - `confirmed`: another member has the same digest, and either a quorum has it or no member has a different one.
+ * - `disputed`: members have different digests, and none has a quorum.
+ * - `unknown`: no other member reported a digest.
+ */
+export type DigestVerdict = "outvoted" | "confirmed" | "disputed" | "unknown";
+
+/** What `reports` mean for this member, which recomputed `own` at the same zxid. */
+export function digestVerdict(own: bigint, reports: readonly DigestReport[], membership: Quorums): DigestVerdict {
+  // The member trusts its own result over the leader's account of it.
+  const table = reports.map((report) => (report.serverId === membership.id ? { ...report, digest: own } : report));
+  const others = table.filter(({ serverId }) => serverId !== membership.id);
+  const agreed = quorumDigest(table, membership);
+  if (agreed !== undefined && agreed !== own) return "outvoted";
+  if (agreed === undefined && others.some(({ digest }) => digest !== own)) return "disputed";
+  return others.some(({ digest }) => digest === own) ? "confirmed" : "unknown";
+}
+
+/** The digest that a quorum reported. The oracle is not consulted: it knows which member is up, not which is right. */
+function quorumDigest(reports: readonly DigestReport[], { committed, proposed }: Quorums): bigint | undefined {
+  return reports.find(({ digest }) => {
+    const agrees = (id: number) => reports.some((report) => report.serverId === id && report.digest === digest);
+    return committed.hasQuorum(agrees) && (proposed?.hasQuorum(agrees) ?? true);
+  })?.digest;
+}
+
+export interface DigestComparisonOptions {
+  readonly membership: Quorums;
+  /** The minimum pause between two comparisons. */
+  readonly intervalMs: number;
+  /** How long to wait for reports. */
+  readonly timeoutMs: number;
+}
+
+export type DigestComparisonInput =
+  /** A member asks for a comparison. `witnesses` are the servers whose reports count, the leader included. */
+  | { readonly type: "request"; readonly zxid: Zxid; readonly witnesses: readonly number[] }
+  /** `digest` is null if the member has none at that zxid. */
+  | { readonly type: "report"; readonly serverId: number; readonly zxid: Zxid; readonly digest: bigint | null }
+  | { readonly type: "disconnected"; readonly serverId: number }
+  | { readonly type: "tick" };
+
+/** Both go to all members. */
+export type DigestComparisonOutput =
+  | { readonly type: "start"; readonly zxid: Zxid }
+  | { readonly type: "results"; readonly zxid: Zxid; readonly reports: readonly DigestReport[] };
+
+interface Round {
+  readonly zxid: Zxid;
+  readonly startedMs: number;
+  readonly awaited: Set<number>;
+  readonly reports: DigestReport[];
+  /** How long the leader took to recompute its own digest; 0 until it has. */
+  ownScanMs: number;
+}
+
+/** The pause is at least this multiple of the leader's scan time, so that a large tree is not scanned continuously. */
+const PAUSE_FACTOR = 10;
+
+/**
+ * The leader's part: runs one comparison at a time, with a pause between two. A request that arrives in between is
+ * dropped, because a member repeats it for as long as its alarm is open.
+ */
+export class DigestComparison {
+  readonly #options: DigestComparisonOptions;
+  #round: Round | null = null;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: DigestComparisonOptions) {
+    this.#options = options;
+  }
+
+  /** When the next `tick` is due. */
+  get deadlineMs(): number {
+    return this.#round === null ? Number.POSITIVE_INFINITY : this.#round.startedMs + this.#options.timeoutMs;
+  }
+
+  step(input: DigestComparisonInput, nowMs: number): DigestComparisonOutput[] {
+    const round = this.#round;
+    if (round === null) {
+      if (input.type !== "request" || nowMs < this.#pausedUntilMs) return [];
+      const { zxid, witnesses } = input;
+      this.#round = { zxid, startedMs: nowMs, awaited: new Set(witnesses), reports: [], ownScanMs: 0 };
+      return [{ type: "start", zxid }];
+    }
+    if (input.type === "disconnected") round.awaited.delete(input.serverId);
+    if (input.type === "report" && input.zxid === round.zxid && round.awaited.delete(input.serverId)) {
+      const { serverId, digest } = input;
+      if (digest !== null) round.reports.push({ serverId, digest });
+      if (serverId === this.#options.membership.id) round.ownScanMs = nowMs - round.startedMs;
+    }
+    if (round.awaited.size > 0 && nowMs < this.deadlineMs && !this.#isDecided(round)) return [];
+    this.#round = null;
+    this.#pausedUntilMs = nowMs + Math.max(this.#options.intervalMs, PAUSE_FACTOR * round.ownScanMs);
+    return [{ type: "results", zxid: round.zxid, reports: round.reports }];
+  }
+
+  /** Further reports cannot change any verdict: a quorum agrees, and each member of it is confirmed by another. */
+  #isDecided({ reports, awaited }: Round): boolean {
+    const { membership } = this.#options;
+    const agreed = quorumDigest(reports, membership);
+    // The leader's own report is awaited in any case, because the pause depends on it.
+    return !awaited.has(membership.id) && reports.filter(({ digest }) => digest === agreed).length > 1;
+  }
+}
