@@ -96,3 +96,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot write to its archive.folder; its log says why"
+
+      # Also fires without any error: on a member that has no quorum, lags behind its leader, or waits for a hung mount.
+      # Keep the threshold well above archive.interval.
+      - alert: ZooKeeperArchiveStale
+        expr: archive_age / 1000 > 900
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The archive of {{ $labels.instance }} may lack the writes of the last {{ $value | humanizeDuration }}"

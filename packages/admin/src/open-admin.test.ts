@@ -235,6 +235,7 @@ test("a server gives its files piece by piece, and no others", async (t) => {
   assert.equal((await bed.ask("/commands/files")).status, 401);
   const all = { last_zxid: "0x2", files: ["log.1", "snapshot.0"], command: "files", error: null };
   assert.deepEqual(await (await ask("")).json(), all);
+  assert.deepEqual(await (await ask("?sync=true")).json(), { ...all, latest_zxid: "0x2" });
   const log = await ask("?name=log.1");
   const whole = Buffer.from(await log.arrayBuffer());
   assert.equal(whole.subarray(0, 4).toString(), "ZKLG");

@@ -1,6 +1,7 @@
 /** The admin server as commands ask it: whatever goes wrong is a sentence that says what to do. */
 import type { Zxid } from "@vivarium/protocol";
 import { BackupError } from "./backup-error.ts";
+import type { OriginStatus } from "./origin.ts";
 
 export class AdminServer {
   readonly url: string;
@@ -20,6 +21,20 @@ export class AdminServer {
     return found && { lastZxid: Number(found.last_zxid), files: found.files };
   }
 
+  /** Has a Vivarium server sync with its leader first. An older one does not say how recent its data is. */
+  async status(): Promise<OriginStatus | null> {
+    const found = await this.json<{ last_zxid: string; latest_zxid?: string | null }>("files?sync=true");
+    const latest = found?.latest_zxid ?? null;
+    return found && { committed: Number(found.last_zxid), latest: latest === null ? null : Number(latest) };
+  }
+
+  /** A small file that describes the data, such as the watermark; null if the server has none or does not give it. */
+  async smallFile(name: string): Promise<Uint8Array | null> {
+    const answer = await this.ask(`files?name=${name}`, [400, 404]);
+    const bytes = new Uint8Array(await answer.arrayBuffer().catch(this.brokeOff));
+    return answer.ok ? bytes : null;
+  }
+
   /** Null: it has no such command. @throws BackupError */
   async json<Answer>(command: string): Promise<Answer | null> {
     const answer = (await (await this.ask(command)).json().catch(() => null)) as { error?: unknown } | null;
@@ -34,8 +49,11 @@ export class AdminServer {
     throw new BackupError(`The answer of ${this.url} broke off: ${error.message}`, "Try again.");
   };
 
-  /** @throws BackupError when it is not there, or refuses */
-  async ask(command: string): Promise<Response> {
+  /**
+   * @param tolerated error statuses that are returned instead of thrown
+   * @throws BackupError if the server is unreachable or refuses
+   */
+  async ask(command: string, tolerated: readonly number[] = command === "files" ? [404] : []): Promise<Response> {
     const answer = await fetch(`${this.#commands}/${command}`, { headers: this.#headers }).catch((error: Error) => {
       const { message } = (error.cause ?? error) as Error;
       throw new BackupError(
@@ -43,7 +61,7 @@ export class AdminServer {
         "Name the admin server (admin.enableServer=true, admin.serverPort=8080), not the port for clients.",
       );
     });
-    if (answer.ok || (answer.status === 404 && command === "files")) return answer;
+    if (answer.ok || tolerated.includes(answer.status)) return answer;
     const { error = null } = (await answer.json().catch(() => ({}))) as { error?: string | null };
     const advice = ADVICE[answer.status] ?? "Its log may tell more.";
     throw new BackupError(`${this.url} refuses (${answer.status}${error === null ? "" : `: ${error}`})`, advice);

@@ -5,9 +5,10 @@
 import { isFault } from "@vivarium/foundation";
 import { type Clock, type DiskLock, type Logger, LogThrottle, type Timer } from "@vivarium/runtime";
 import { listSnapshots } from "@vivarium/storage";
+import type { Backup } from "./backup.ts";
 import type { BackupFolder } from "./backup-folder.ts";
 import type { Origin } from "./origin.ts";
-import { type Retention, superfluous } from "./retention.ts";
+import { applyRetention, type Retention } from "./retention.ts";
 import { takeBackup } from "./take-backup.ts";
 
 export interface ArchiveOptions {
@@ -22,7 +23,7 @@ export interface ArchiveOptions {
   readonly renewalMs: number;
   /** Undefined: all backups are kept. */
   readonly retention: Retention | undefined;
-  /** The folder has all there was at `wallMs`. */
+  /** A run has succeeded, and the folder has every write acknowledged before `wallMs`. */
   onArchived?(wallMs: number): void;
   onFailure?(): void;
 }
@@ -62,13 +63,12 @@ export class Archive {
   }
 
   async #run(): Promise<void> {
-    const { clock, origin, onArchived, onFailure } = this.#options;
-    const nowMs = clock.wallMs();
+    const { origin, onArchived, onFailure } = this.#options;
     try {
       const from = origin();
       if (from !== null) {
-        await this.#archive(from);
-        onArchived?.(nowMs);
+        const { manifest } = await this.#archive(from);
+        onArchived?.(manifest.checkedMs);
       }
     } catch (error) {
       if (isFault(error)) throw error;
@@ -79,7 +79,7 @@ export class Archive {
     if (!this.#closing.signal.aborted) this.#timer = this.#schedule();
   }
 
-  async #archive(origin: Origin): Promise<void> {
+  async #archive(origin: Origin): Promise<Backup> {
     const { clock, logger, retention } = this.#options;
     const { folder } = await this.#hold();
     const { backup, isNew } = await takeBackup({
@@ -87,13 +87,13 @@ export class Archive {
       signal: this.#closing.signal,
       onNotice: (message) => this.#log.warn(message),
     });
-    if (!isNew) return;
+    if (!isNew) return backup;
     logger.info("archive: another backup is begun", { path: backup.path });
-    if (retention === undefined) return;
-    for (const old of superfluous(await folder.backups(() => {}), retention, clock.wallMs())) {
-      await folder.remove(old);
+    if (retention === undefined) return backup;
+    for await (const old of applyRetention(folder, retention, clock.wallMs())) {
       logger.info("archive: an old backup is deleted", { path: old.path });
     }
+    return backup;
   }
 
   async #hold() {

@@ -6,7 +6,7 @@
  * the backup, and the next run writes over it. So whoever reads one is not disturbed by who continues it.
  */
 import { createHash, type Hash } from "node:crypto";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { Disk, DiskFile } from "@vivarium/runtime";
 import { fileChunks, readSmallFile, writeFileAtomically } from "@vivarium/storage";
 import { BackupError, DamageError } from "./backup-error.ts";
@@ -43,6 +43,11 @@ export class Backup extends ReadOnlyDisk {
     this.path = place.path;
     this.#place = place;
     this.#manifest = manifest;
+  }
+
+  /** The name of its directory in the folder. */
+  get name(): string {
+    return basename(this.path);
   }
 
   get manifest(): Manifest {

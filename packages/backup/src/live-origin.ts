@@ -38,7 +38,14 @@ export async function liveOrigin(url: string, authorization: string | null): Pro
   const through = async () => (await server.list())?.lastZxid ?? 0;
   const disk = new RemoteDisk(server);
   const place = { name: url, disk, snapshots: url, logs: url };
-  return { ...place, through, isSnapshotOnly: false, notice: null, close: async () => {} };
+  return {
+    ...place,
+    through,
+    status: () => server.status(),
+    isSnapshotOnly: false,
+    notice: null,
+    close: async () => {},
+  };
 }
 
 /** The files of a live server. Its directories are one here. */
@@ -55,8 +62,36 @@ class RemoteDisk extends ReadOnlyDisk {
   }
 
   async open(path: string): Promise<DiskFile> {
-    return new RemoteFile(this.#server, path);
+    const name = path.slice(Math.max(path.lastIndexOf("/"), path.lastIndexOf("\\")) + 1);
+    if (/^(log|snapshot)\./.test(name)) return new RemoteFile(this.#server, path, name);
+    // In one request, because the server replaces these files while it runs.
+    const bytes = await this.#server.smallFile(name);
+    if (bytes === null) throw Object.assign(new Error(`${this.#server.url} has no ${name}`), { code: "ENOENT" });
+    return new FetchedFile(path, bytes);
   }
+}
+
+class FetchedFile extends ReadOnlyFile {
+  readonly path: string;
+  readonly #bytes: Uint8Array;
+
+  constructor(path: string, bytes: Uint8Array) {
+    super();
+    this.path = path;
+    this.#bytes = bytes;
+  }
+
+  async read(target: Uint8Array, position: number): Promise<number> {
+    const part = this.#bytes.subarray(position, position + target.length);
+    target.set(part);
+    return part.length;
+  }
+
+  async size(): Promise<number> {
+    return this.#bytes.length;
+  }
+
+  async close(): Promise<void> {}
 }
 
 class RemoteFile extends ReadOnlyFile {
@@ -65,11 +100,11 @@ class RemoteFile extends ReadOnlyFile {
   readonly #name: string;
   #size = -1;
 
-  constructor(server: AdminServer, path: string) {
+  constructor(server: AdminServer, path: string, name: string) {
     super();
     this.path = path;
     this.#server = server;
-    this.#name = path.slice(Math.max(path.lastIndexOf("/"), path.lastIndexOf("\\")) + 1);
+    this.#name = name;
   }
 
   async read(target: Uint8Array, position: number): Promise<number> {
@@ -102,6 +137,7 @@ async function snapshotOf(server: AdminServer): Promise<LiveOrigin> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
   const close = () => rm(directory, { recursive: true, force: true });
   try {
+    const askedMs = Date.now();
     const answer = await server.ask("snapshot?streaming=true");
     if (!answer.headers.has("last_zxid"))
       throw new BackupError(
@@ -120,7 +156,11 @@ async function snapshotOf(server: AdminServer): Promise<LiveOrigin> {
         ? null
         : `Clients wrote while this snapshot was taken: what they did from 0x${zxidHex(zxid + 1)} to 0x${zxidHex(last)} may be there in part. The data directory gives an exact backup.`;
     const place = { name: server.url, snapshots: directory, logs: directory };
-    return { ...origin, ...place, isSnapshotOnly: true, notice, close };
+    // A follower can lag behind its leader; the other roles have every acknowledged write.
+    const role = await server.json<{ server_stats?: { server_state?: string } }>("server_stats");
+    const isAuthoritative = ["leader", "standalone"].includes(role?.server_stats?.server_state ?? "");
+    const status = async () => ({ committed: last, latest: isAuthoritative ? last : null, askedMs });
+    return { ...origin, ...place, status, isSnapshotOnly: true, notice, close };
   } catch (error) {
     await close();
     throw error;

@@ -4,10 +4,10 @@
  */
 import { ProtocolError } from "@vivarium/jute";
 import { readTxn, type Zxid, zxidHex } from "@vivarium/protocol";
-import { Compression, readSnapshot, readTxnLog } from "@vivarium/storage";
+import { Compression, DamagedDataError, readSnapshot, readTxnLog } from "@vivarium/storage";
 import { type DataTree, SnapshotLoader } from "@vivarium/tree";
 import type { Backup } from "./backup.ts";
-import { DamageError } from "./backup-error.ts";
+import { BackupError, DamageError } from "./backup-error.ts";
 
 export interface LoadedBackup {
   readonly tree: DataTree;
@@ -40,11 +40,18 @@ export async function loadBackup(backup: Backup, through: Zxid, onFile = (_: str
       const problem = `${backup.path}: after transaction 0x${zxidHex(differsAt)} the tree is not what the server had`;
       throw new DamageError(problem);
     }
+    if (tree.lastProcessedZxid !== through) {
+      throw new BackupError(
+        `${backup.path} has no transaction 0x${zxidHex(through)}: its log stops at 0x${zxidHex(tree.lastProcessedZxid)} before it`,
+        "Restore another point; `vivarium backup list` shows the ranges.",
+      );
+    }
     return { tree, replayed };
   } catch (error) {
-    // What a right checksum covers and still makes no sense was wrong before it was backed up.
+    // The checksums match, so this was already wrong when it was backed up.
+    if (error instanceof DamagedDataError) throw new DamageError(`${error.file}: ${error.problem}`, error);
     if (!(error instanceof ProtocolError)) throw error;
-    throw new DamageError(`${backup.path} makes no sense: ${error.message}`, error);
+    throw new DamageError(`${backup.path} is invalid: ${error.message}`, error);
   }
 }
 

@@ -39,9 +39,19 @@ export interface StoredLog extends StoredFile {
 export interface Manifest {
   /** Where the files come from, for people. */
   readonly origin: string;
-  /** When it was begun, and when it was last seen that there was nothing newer, by the clock of who took the backup. */
+  /** When it was started, by the clock of the machine that took it. */
   readonly begunMs: number;
+  /**
+   * It has every write acknowledged before this time: the last time a server confirmed that there was nothing newer, or
+   * else the time of its last transaction.
+   */
   readonly checkedMs: number;
+  /** The confirmed cluster ID of the origin; null if it had none. */
+  readonly clusterId: string | null;
+  /** Backups of one history share this label: the name of the first of them, or "" in older manifests. */
+  readonly history: string;
+  /** Transactions after this zxid were not known to be committed. Null in older manifests. */
+  readonly committed: Zxid | null;
   readonly snapshot: StoredSnapshot;
   readonly logs: readonly StoredLog[];
   /** The transaction with which it ends, by which its log is known again; null: it has no log yet. */
@@ -59,10 +69,14 @@ export function endOf({ snapshot, logs }: Manifest): Zxid {
 
 /** @param seal proves to who has the key that nobody else wrote this; null without a key */
 export function manifestText(manifest: Manifest, seal: ((text: string) => string) | null): string {
-  const { origin, begunMs, checkedMs, snapshot, logs, last, landmarks, keyId } = manifest;
+  const { origin, begunMs, checkedMs, snapshot, logs, last, landmarks, keyId, clusterId, history, committed } =
+    manifest;
   const content = {
     ...{ format: FORMAT, version: VERSION, origin },
     ...{ begun: timeText(begunMs), checked: timeText(checkedMs) },
+    clusterId,
+    history,
+    committed: committed === null ? null : zxidText(committed),
     snapshot: snapshotFields(snapshot),
     logs: logs.map(({ first, through, earliestMs, latestMs, ...file }) => ({
       ...file,
@@ -127,6 +141,9 @@ function manifestOf(fields: Fields): Manifest {
     origin: fields.text("origin"),
     begunMs: fields.time("begun"),
     checkedMs: fields.time("checked"),
+    clusterId: fields.has("clusterId") ? fields.text("clusterId") : null,
+    history: fields.has("history") ? fields.text("history") : "",
+    committed: fields.has("committed") ? fields.zxid("committed") : null,
     snapshot: {
       ...fileOf(snapshot),
       ...{ zxid: snapshot.zxid("zxid"), wholeFrom: snapshot.zxid("wholeFrom") },
@@ -168,6 +185,11 @@ class Fields {
     if (value === undefined)
       throw new ProtocolError(`${name} should be ${what}, not ${JSON.stringify(this.#values[name])}`);
     return value;
+  }
+
+  /** For fields that older manifests lack. */
+  has(name: string): boolean {
+    return (this.#values[name] ?? null) !== null;
   }
 
   isNull(name: string): boolean {

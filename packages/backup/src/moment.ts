@@ -1,8 +1,10 @@
-/** Which backup holds a moment, and with which transaction it ends. */
+/** Finds the backup that holds a restore point, and the transaction at which the restore ends. */
 import { type Zxid, zxidHex } from "@vivarium/protocol";
-import { findLastBefore } from "@vivarium/storage";
+import { findLastBefore, findTransaction } from "@vivarium/storage";
 import type { Backup } from "./backup.ts";
-import { BackupError } from "./backup-error.ts";
+import { BackupError, DamageError } from "./backup-error.ts";
+import { byHistory, latestBackup } from "./histories.ts";
+import { loadBackup } from "./load-backup.ts";
 import { endOf } from "./manifest.ts";
 
 /** A transaction, or a time in milliseconds since 1970 by the clock of the leaders. */
@@ -10,48 +12,157 @@ export type Moment = { readonly zxid: Zxid } | { readonly timeMs: number };
 
 export interface PlaceInTime {
   readonly backup: Backup;
-  /** The last transaction that counts. */
+  /** The last transaction to apply. The backup has it in its log, or it is the zxid of its snapshot. */
   readonly through: Zxid;
+  /** What the operator must know before relying on the result. */
+  readonly warnings: readonly string[];
 }
+
+type Candidate = Omit<PlaceInTime, "warnings">;
 
 /**
  * @param backups newest first
- * @param moment default: the newest there is
- * @throws BackupError when none holds it
+ * @param moment default: the end of the latest backup
+ * @throws BackupError if no backup holds exactly this point, if histories disagree about it, or if it was never committed
  */
 export async function findMoment(backups: readonly Backup[], moment?: Moment): Promise<PlaceInTime> {
-  const [newest] = backups;
-  if (newest === undefined)
+  const latest = latestBackup(backups);
+  if (latest === undefined)
     throw new BackupError("There is no backup to restore from", "Take one: vivarium backup --help.");
-  if (moment === undefined) return { backup: newest, through: endOf(newest.manifest) };
-  for (const backup of backups) {
-    const through = "zxid" in moment ? moment.zxid : await lastAt(backup, moment.timeMs);
-    const { snapshot } = backup.manifest;
-    if (through !== null && through >= snapshot.wholeFrom && through <= endOf(backup.manifest)) {
-      return { backup, through };
+  const warnings: string[] = [];
+  const found =
+    moment === undefined
+      ? { backup: latest, through: endOf(latest.manifest) }
+      : await onlyCandidate(backups, moment, warnings);
+  if (moment === undefined && byHistory(backups).length > 1) {
+    warnings.push(
+      `The folder holds several histories. Using the most recent one, ${latest.path}; --backup NAME selects another.`,
+    );
+  }
+  const { committed, last, snapshot } = found.backup.manifest;
+  if (committed === null && moment !== undefined && "timeMs" in moment) {
+    const lastMs = last?.timeMs ?? snapshot.latestMs;
+    if (moment.timeMs > lastMs) {
+      warnings.push(
+        `${found.backup.path} was taken by an older Vivarium, which did not check that the server was up to date. Writes after ${timeText(lastMs)} may be missing.`,
+      );
     }
   }
-  throw new BackupError(`No backup holds ${textOf(moment)}`, `There are:\n${backups.map(rangeOf).join("\n")}`);
+  return { ...found, warnings: [...warnings, ...(await checkCommitted(backups, found))] };
 }
 
-/** The last transaction that was made at this time; null: the backup is of another time. */
+/** Each history gives at most one candidate, and all of them must be the same state. */
+async function onlyCandidate(backups: readonly Backup[], moment: Moment, warnings: string[]): Promise<Candidate> {
+  const candidates: Candidate[] = [];
+  for (const history of byHistory(backups)) {
+    const candidate = await candidateIn(history, moment, warnings);
+    if (candidate !== null) candidates.push(candidate);
+  }
+  const [first, ...others] = candidates;
+  if (first === undefined) {
+    const gaps = "zxid" in moment ? "\nA range has gaps where the epoch changes; `vivarium log dump` lists a log." : "";
+    throw new BackupError(`No backup holds ${textOf(moment)}`, `There are:\n${backups.map(rangeOf).join("\n")}${gaps}`);
+  }
+  for (const other of others) {
+    if (other.through === first.through && (await digestOf(other)) === (await digestOf(first))) continue;
+    throw new BackupError(
+      `${textOf(moment)} is ambiguous: backups of different histories hold different states for it`,
+      `Choose one with --backup NAME:\n${candidates.map(({ backup }) => rangeOf(backup)).join("\n")}`,
+    );
+  }
+  return first;
+}
+
+async function digestOf({ backup, through }: Candidate): Promise<bigint> {
+  return (await loadBackup(backup, through)).tree.digest();
+}
+
+/** The newest backup of a history that holds the point. A damaged one is skipped only if another holds it. */
+async function candidateIn(history: readonly Backup[], moment: Moment, warnings: string[]): Promise<Candidate | null> {
+  let damage: DamageError | null = null;
+  for (const backup of history) {
+    try {
+      const through = "zxid" in moment ? moment.zxid : await lastAt(backup, moment.timeMs);
+      if (through === null || through < backup.manifest.snapshot.wholeFrom || !(await has(backup, through))) continue;
+      if (damage !== null) warnings.push(`${damage.problem}. Using ${backup.path}.`);
+      return { backup, through };
+    } catch (error) {
+      if (!(error instanceof DamageError)) throw error;
+      damage ??= error;
+    }
+  }
+  if (damage !== null) throw damage;
+  return null;
+}
+
+/** A range of zxids is not enough to tell: an epoch can end at any counter. @throws DamageError */
+async function has(backup: Backup, zxid: Zxid): Promise<boolean> {
+  const { snapshot, logs } = backup.manifest;
+  if (zxid === snapshot.zxid) return true;
+  const log = logs.find(({ first, through }) => first <= zxid && zxid <= through);
+  if (log === undefined) return false;
+  await backup.check(log);
+  return zxid === log.through || (await findTransaction(backup, backup.path, zxid)) !== null;
+}
+
+/** The last transaction that was made by this time; null if the backup does not cover the time. @throws DamageError */
 async function lastAt(backup: Backup, timeMs: number): Promise<Zxid | null> {
   const { snapshot, logs, checkedMs } = backup.manifest;
   if (timeMs > checkedMs) return null;
   const log = logs.findLast(({ earliestMs }) => earliestMs <= timeMs);
   if (log === undefined) return snapshot.latestMs <= timeMs ? snapshot.zxid : null;
   if (log.latestMs <= timeMs) return log.through;
+  await backup.check(log);
   return findLastBefore(backup, `${backup.path}/${log.name}`, timeMs);
 }
 
-function textOf(moment: Moment): string {
-  return "zxid" in moment ? `transaction 0x${zxidHex(moment.zxid)}` : new Date(moment.timeMs).toISOString();
+/**
+ * A copy of a member's directory can end with proposals that a later leader truncated.
+ *
+ * @returns warnings if the transaction is not known to be committed
+ * @throws BackupError if a newer backup shows that it was truncated
+ */
+async function checkCommitted(backups: readonly Backup[], { backup, through }: Candidate): Promise<string[]> {
+  const { committed, history } = backup.manifest;
+  if (committed !== null && through <= committed) return [];
+  const transaction = `Transaction 0x${zxidHex(through)}`;
+  for (const newer of backups.slice(0, backups.indexOf(backup))) {
+    if (newer.manifest.history !== history || newer.manifest.snapshot.zxid > through) continue;
+    const isKept = await has(newer, through).catch((error: Error) => {
+      if (error instanceof DamageError) return null;
+      throw error;
+    });
+    if (isKept !== false) continue;
+    // An older manifest does not tell a truncation from a rollback by `restore`.
+    if (committed === null)
+      return [`${transaction} was later truncated or rolled back: ${newer.path} does not have it.`];
+    throw new BackupError(
+      `${transaction} was never committed: the ensemble truncated it, as the newer backup ${newer.path} shows`,
+      `Restore another point, or add --backup ${backup.name} to restore it anyway.`,
+    );
+  }
+  if (committed === null) return [];
+  return [
+    `The transactions after 0x${zxidHex(committed)} were not known to be committed when they were copied. Some may never have been acknowledged, and the ensemble may have truncated them.`,
+  ];
 }
 
-/** What a backup can restore, for people. */
+const timeText = (ms: number) => new Date(ms).toISOString();
+
+function textOf(moment: Moment): string {
+  return "zxid" in moment ? `transaction 0x${zxidHex(moment.zxid)}` : timeText(moment.timeMs);
+}
+
+/** One line that says which zxids and times a backup can restore. */
 export function rangeOf({ path, manifest }: Backup): string {
-  const { snapshot, logs, checkedMs } = manifest;
-  const from = logs.find(({ through }) => through >= snapshot.wholeFrom)?.earliestMs ?? snapshot.latestMs;
-  const times = `${new Date(Math.max(from, snapshot.latestMs)).toISOString()} to ${new Date(checkedMs).toISOString()}`;
-  return `  ${path}: 0x${zxidHex(snapshot.wholeFrom)} to 0x${zxidHex(endOf(manifest))}, ${times}`;
+  const { snapshot, logs, checkedMs, clusterId, committed } = manifest;
+  const end = endOf(manifest);
+  const firstMs = logs.find(({ through }) => through >= snapshot.wholeFrom)?.earliestMs ?? snapshot.latestMs;
+  const fromMs = Math.max(firstMs, snapshot.latestMs);
+  return [
+    `  ${path}: 0x${zxidHex(snapshot.wholeFrom)} to 0x${zxidHex(end)}`,
+    fromMs <= checkedMs ? `${timeText(fromMs)} to ${timeText(checkedMs)}` : "restorable by zxid only",
+    ...(committed === null || committed >= end ? [] : [`known to be committed up to 0x${zxidHex(committed)}`]),
+    ...(clusterId === null ? [] : [`cluster ${clusterId}`]),
+  ].join(", ");
 }

@@ -1,24 +1,63 @@
-/** Where the files lie that are backed up: a data directory, or a live server that gives its files by its admin port. */
+/** The source of a backup: a data directory, the server in this process, or a remote server's admin port. */
 import type { Zxid } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
 import { DataDirectories } from "@vivarium/storage";
 
-export interface Origin {
-  /** For people. */
-  readonly name: string;
-  readonly disk: Disk;
-  /** The directories of its snapshots and logs, `version-2`. */
-  readonly snapshots: string;
-  readonly logs: string;
-  /**
-   * The last transaction that is agreed upon and on disk: the log beyond may be half written, or be taken back.
-   * Infinity where nobody can tell: then the log counts as far as it is whole.
-   */
-  through(): Promise<Zxid>;
+/** What a running server says about its files. The files alone cannot show either of these. */
+export interface OriginStatus {
+  /** Its transactions up to this zxid are committed. */
+  readonly committed: Zxid;
+  /** A copy that reaches this zxid has every write acknowledged before the status was requested. Null if unknown. */
+  readonly latest: Zxid | null;
+  /** When it was requested, if that was before the call of `status`. */
+  readonly askedMs?: number;
 }
 
-/** Files of a server, Apache's or ours, whether it runs or not. */
-export function originOf(disk: Disk, place: { readonly dataDir: string; readonly dataLogDir?: string }): Origin {
+export interface Origin {
+  /** For messages. */
+  readonly name: string;
+  readonly disk: Disk;
+  /** The `version-2` directories of its snapshots and logs. */
+  readonly snapshots: string;
+  readonly logs: string;
+  /** The last transaction that is committed and on disk. Infinity if unknown: then every intact record is copied. */
+  through(): Promise<Zxid>;
+  /** Null, or left out, if the server is stopped or cannot be asked. */
+  status?(): Promise<OriginStatus | null>;
+}
+
+interface DataPlace {
+  readonly dataDir: string;
+  readonly dataLogDir?: string;
+}
+
+/** The files of an Apache or Vivarium server, running or not. */
+export function originOf(disk: Disk, place: DataPlace): Origin {
   const { dataDir, snapshots, logs } = new DataDirectories(place);
   return { name: dataDir, disk, snapshots, logs, through: async () => Number.POSITIVE_INFINITY };
+}
+
+/** The part of `ServerFacts` that the archive needs. */
+export interface ArchivedServer {
+  readonly server: { latestCommitted(): Promise<Zxid | null> } | null;
+  readonly serverState: string;
+  readonly lastSafe: Zxid;
+}
+
+/** The server in this process as an origin; null while it has no quorum, because its log may then be truncated. */
+export function originOfServer(disk: Disk, place: DataPlace, facts: () => ArchivedServer): Origin | null {
+  const { server, serverState, lastSafe } = facts();
+  if (server === null || serverState === "read-only") return null;
+  let committed = lastSafe;
+  const through = async () => {
+    const now = facts();
+    // Between terms, lastSafe includes the uncommitted tail of the log.
+    if (now.server === server) committed = now.lastSafe;
+    return committed;
+  };
+  const status = async () => {
+    const latest = facts().server === server ? await server.latestCommitted() : null;
+    return { committed: await through(), latest };
+  };
+  return { ...originOf(disk, place), through, status };
 }

@@ -7,11 +7,15 @@ import type { Origin } from "./origin.ts";
 
 const LANDMARKS = 16;
 const TWO_POW_32 = 0x1_0000_0000;
+/** In a persisted Stat, after czxid, mzxid and ctime. */
+const MTIME_AT = 24;
 
 export interface Survey {
   /** See `StoredSnapshot.wholeFrom`; null: the snapshot does not say how long it took to write. */
   readonly wholeFrom: Zxid | null;
   readonly znodes: number;
+  /** The latest mtime of a node. */
+  readonly lastChangeMs: number;
   /** The oldest nodes that lasted. */
   readonly oldest: readonly OldNode[];
 }
@@ -34,21 +38,30 @@ export async function surveySnapshot(
 ): Promise<Survey> {
   const oldest = new OldestNodes();
   let digestZxid = 0;
+  let lastChangeMs = 0;
   const parser = await readSnapshot(disk, file, {
     session: () => {},
     acl: () => {},
     digest: ({ zxid }: ZxidDigest) => {
       digestZxid = zxid;
     },
-    node: (node) => oldest.see(node, counts),
+    node(node) {
+      const { view, statAt } = node;
+      const mtime = view.getInt32(statAt + MTIME_AT) * TWO_POW_32 + view.getUint32(statAt + MTIME_AT + 4);
+      lastChangeMs = Math.max(lastChangeMs, mtime);
+      oldest.see(node, counts);
+    },
   });
   const wholeFrom =
     parser.lastProcessedZxid === null ? null : Math.max(parser.lastProcessedZxid, digestZxid, file.zxid);
-  return { wholeFrom, znodes: parser.nodeCount, oldest: oldest.found };
+  return { wholeFrom, znodes: parser.nodeCount, lastChangeMs, oldest: oldest.found };
 }
 
 /** The first lasting nodes that a log has made after `after`. */
-export async function firstCreated({ disk, logs: directory }: Origin, after: Zxid): Promise<OldNode[]> {
+export async function firstCreated(
+  { disk, logs: directory }: Pick<Origin, "disk" | "logs">,
+  after: Zxid,
+): Promise<OldNode[]> {
   const found: OldNode[] = [];
   try {
     await readTxnLog({

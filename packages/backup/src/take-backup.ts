@@ -1,28 +1,28 @@
 /**
- * Takes a backup. The newest one in the folder is continued by the log since, as long as the log still has the transaction
- * with which it ends. Otherwise another one is begun, with the newest snapshot there is and the log after it: nothing is
- * asked of the server but its files.
+ * Takes a backup. The newest backup of the origin's history is continued with the log since, as long as the log has its last
+ * transaction and no gap after it. Otherwise a new one starts, with the newest snapshot and the log after it.
  */
 import { basename } from "node:path";
 import { ProtocolError } from "@vivarium/jute";
-import { type Zxid, zxidHex } from "@vivarium/protocol";
+import { type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
 import {
   fileChunks,
-  findLogParts,
   findTransaction,
+  LogGapError,
   type LogMark,
   type LogPart,
   listSnapshots,
   logHeader,
   logPartChunks,
   type SnapshotFile,
-  StorageError,
 } from "@vivarium/storage";
 import { Backup, type BackupPlace } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupFolder } from "./backup-folder.ts";
+import { continuesHistory, isOtherCluster, predecessorOf, type Successor } from "./histories.ts";
 import { endOf, type Manifest, type StoredFile, type StoredLog } from "./manifest.ts";
 import type { Origin } from "./origin.ts";
+import { inspectSource, type LogSuffix, readSuffix, type Source } from "./source-log.ts";
 import { firstCreated, landmarkOf, type Survey, surveySnapshot } from "./survey-snapshot.ts";
 
 export interface TakeBackupOptions {
@@ -46,82 +46,123 @@ export interface TakenBackup {
   readonly isNew: boolean;
   /** What was written. */
   readonly bytes: number;
+  /** The server confirmed that the backup has every write acknowledged before this run. */
+  readonly isCurrent: boolean;
+}
+
+interface Run extends TakeBackupOptions {
+  readonly source: Source;
+}
+
+/** How the origin's files relate to the end of an existing backup. */
+type Link =
+  /** They have its last transaction at `mark`. With a null mark the backup has no log, and they have its snapshot. */
+  | { readonly isLinked: true; readonly mark: LogMark | null }
+  | { readonly isLinked: false; readonly reason: string; readonly isForked?: boolean };
+
+interface Predecessor {
+  readonly backup: Backup;
+  readonly link: Link;
 }
 
 /** @throws BackupError, StorageError, or what the origin's disk throws; then the folder has what it had before */
 export async function takeBackup(options: TakeBackupOptions): Promise<TakenBackup> {
-  const { folder, isFull, onNotice } = options;
-  const newest = (await folder.backups((problem) => onNotice(problem.message))).at(0);
-  if (newest === undefined) return begin(options, undefined);
-  if (newest.manifest.keyId !== null && folder.key === null) {
+  const { folder, origin, isFull, nowMs, onNotice } = options;
+  const backups = await folder.backups((problem) => onNotice(problem.message));
+  if (backups[0] !== undefined && backups[0].manifest.keyId !== null && folder.key === null) {
     throw new BackupError(
       `The backups in ${folder.path} are encrypted`,
       "Name the key file, or another folder for plain ones. Nothing was changed.",
     );
   }
-  const end = await findEnd(newest, options);
-  if (!isFull) {
-    const continued = typeof end === "string" ? end : await continueBackup(newest, end, options);
-    if (typeof continued !== "string") return continued;
-    onNotice(`${newest.path} ends here, and another backup is begun: ${continued}.`);
+  const run = { ...options, source: await inspectSource(origin, nowMs()) };
+  const backup = predecessorOf(backups, run.source.cluster);
+  if (backup === undefined) return begin(run, undefined);
+  const link = await findLink(backup, run);
+  if (isFull) {
+    const begun = await begin(run, { backup, link });
+    // So that every point between the two can be restored.
+    if (link.isLinked) await continueBackup(backup, link.mark, run, endOf(begun.backup.manifest));
+    return begun;
   }
-  // A transaction in common says more than old nodes, which may all have been deleted since.
-  const isKnown = end !== null && typeof end !== "string";
-  const begun = await begin(options, isKnown ? undefined : newest);
-  // So that every moment between the two can be restored.
-  if (isFull && typeof end !== "string") await continueBackup(newest, end, options);
+  const continued = link.isLinked ? await continueBackup(backup, link.mark, run) : link.reason;
+  if (typeof continued !== "string") return continued;
+  const begun = await begin(run, { backup, link });
+  onNotice(`${backup.path} ends here, and another backup is begun: ${continued}.`);
   return begun;
 }
 
-/**
- * The transaction with which a backup ends, in the log as it is now; null: it is that of its snapshot, and the log never had it.
- * @returns why the backup cannot be continued, if so
- */
-async function findEnd(backup: Backup, { folder, origin }: TakeBackupOptions): Promise<LogMark | null | string> {
-  const { last, keyId } = backup.manifest;
-  if (keyId !== (folder.key?.id ?? null)) return "its key is another";
-  if (last === null) return null;
+async function findLink({ manifest }: Backup, { folder, origin, source }: Run): Promise<Link> {
+  const { last, keyId, snapshot } = manifest;
+  const unlinked = (reason: string) => ({ isLinked: false, reason }) as const;
+  if (isOtherCluster(manifest, source.cluster))
+    return unlinked(`the server now belongs to cluster ${source.cluster?.id}`);
+  if (keyId !== (folder.key?.id ?? null)) return unlinked("it has a different encryption key");
+  if (last === null) {
+    const isThere = (await listSnapshots(origin.disk, origin.snapshots)).some(({ zxid }) => zxid === snapshot.zxid);
+    return isThere ? { isLinked: true, mark: null } : unlinked("the server no longer has its snapshot");
+  }
   const name = `transaction 0x${zxidHex(last.zxid)}, with which it ends`;
-  const found = await findTransaction(origin.disk, origin.logs, last.zxid, last);
-  if (found === null) return `the log no longer has ${name}`;
-  // A server without epochs that was put back gives its zxids again.
-  return found.checksum === last.checksum ? found : `the log has another ${name}`;
+  const mark = await findTransaction(origin.disk, origin.logs, last.zxid, last);
+  if (mark === null) return unlinked(`the log no longer has ${name}`);
+  // A standalone server that was rolled back uses its zxids again.
+  if (mark.checksum !== last.checksum) return { ...unlinked(`the log has another ${name}`), isForked: true };
+  return { isLinked: true, mark };
 }
 
-/** How often a log is looked at, while each time another record seems to be spoiled. */
-const MAX_LOOKS = 100;
-/** A log file that is longer is not continued: its checksum is made anew each time. */
+/** A log file that is longer is not continued, because its checksum is computed again each time. */
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
-/** @returns why it cannot be continued, if so */
+/**
+ * @param limit the last transaction to add
+ * @returns the reason if it cannot be continued
+ */
 async function continueBackup(
   backup: Backup,
   from: LogMark | null,
-  options: TakeBackupOptions,
+  run: Run,
+  limit?: Zxid,
 ): Promise<TakenBackup | string> {
   const { manifest } = backup;
-  const checkedMs = options.nowMs();
-  const end = endOf(manifest);
-  const parts = await newParts(end, from, options);
-  // Without a transaction in common only the very next one shows that none was lost between.
-  if (from === null && parts.length > 0 && parts[0]?.first !== end + 1) return "it has no log by which to continue it";
+  const { source } = run;
+  const after = endOf(manifest);
   try {
-    const logs = await storeLogs(backup, parts, options);
-    const last = parts.at(-1)?.last ?? from;
-    await backup.commit({ ...manifest, checkedMs, logs, last });
-    return { backup, isNew: false, bytes: sumOf(logs) - sumOf(manifest.logs) };
+    const suffix = await readSuffix(source, { after, from, ...(limit === undefined ? {} : { limit }) });
+    const { parts, isCurrent } = suffix;
+    // Without a transaction in common, only the very next zxid shows that none was lost in between.
+    if (from === null && parts.length > 0 && parts[0]?.first !== after + 1)
+      return "it has no log by which to continue it";
+    if (suffix.mayHideGap) return "the leader has changed, and nothing shows that the log is complete";
+    const logs = await storeLogs(backup, parts, run);
+    // Older manifests claim the time of the run, whether or not the server was up to date.
+    const coveredMs = manifest.committed === null ? (manifest.last?.timeMs ?? 0) : manifest.checkedMs;
+    await backup.commit({
+      ...manifest,
+      checkedMs: coveredUntil(coveredMs, suffix, source),
+      clusterId: manifest.clusterId ?? source.cluster?.id ?? null,
+      committed: Math.max(manifest.committed ?? 0, suffix.committed),
+      logs,
+      last: parts.at(-1)?.last ?? from,
+    });
+    return { backup, isNew: false, bytes: sumOf(logs) - sumOf(manifest.logs), isCurrent };
   } catch (error) {
-    // What it is to go on with is no more what it was: whoever waits to be told would have no backup meanwhile.
+    if (error instanceof LogGapError && error.coveredBy !== null) return error.gap.reason;
+    // The backup's own last log is damaged. A new backup is better than none until the operator reacts.
     if (error instanceof DamageError) return error.problem;
     throw error;
   }
 }
 
-async function begin(options: TakeBackupOptions, before: Backup | undefined): Promise<TakenBackup> {
-  const { folder, nowMs } = options;
+/** See `Manifest.checkedMs`. A stopped or lagging member proves nothing about the time after its last transaction. */
+function coveredUntil(coveredMs: number, { parts, isCurrent }: LogSuffix, { askedMs }: Source): number {
+  return Math.max(coveredMs, isCurrent ? askedMs : 0, ...parts.map(({ latestMs }) => latestMs));
+}
+
+async function begin(run: Run, before: Predecessor | undefined): Promise<TakenBackup> {
+  const { folder, nowMs } = run;
   const place = await folder.newPlace(nowMs());
   try {
-    const taken = await fill(place, before, options);
+    const taken = await fill(place, before, run);
     await folder.finish(place);
     return taken;
   } catch (error) {
@@ -130,58 +171,78 @@ async function begin(options: TakeBackupOptions, before: Backup | undefined): Pr
   }
 }
 
-async function fill(place: BackupPlace, before: Backup | undefined, options: TakeBackupOptions): Promise<TakenBackup> {
-  const { folder, origin, nowMs } = options;
+async function fill(place: BackupPlace, before: Predecessor | undefined, run: Run): Promise<TakenBackup> {
+  const { folder, origin, source, nowMs } = run;
   const empty: Manifest = {
-    ...{
-      origin: origin.name,
-      begunMs: 0,
-      checkedMs: 0,
-      logs: [],
-      last: null,
-      landmarks: [],
-      keyId: folder.key?.id ?? null,
-    },
+    origin: origin.name,
+    begunMs: 0,
+    checkedMs: 0,
+    clusterId: source.cluster?.id ?? null,
+    history: basename(place.path),
+    committed: 0,
     snapshot: { name: "", bytes: 0, sha256: "", zxid: 0, wholeFrom: 0, latestMs: 0, znodes: 0 },
+    logs: [],
+    last: null,
+    landmarks: [],
+    keyId: folder.key?.id ?? null,
   };
   const backup = new Backup(place, empty);
-  const { file, stored, survey } = await storeSnapshot(backup, options);
+  const { file, stored, survey } = await storeSnapshot(backup, run);
   // The only snapshot of a young ensemble is empty.
   const oldest = survey.oldest.length > 0 ? survey.oldest : await firstCreated(origin, file.zxid);
   const landmarks = oldest.map(landmarkOf);
-  if (before !== undefined && !isSameEnsemble(before.manifest.landmarks, landmarks)) {
-    throw new BackupError(
-      `${folder.path} holds backups of another ensemble than ${origin.name}: none of the oldest nodes is the same`,
-      "Name another folder. Nothing was changed.",
-    );
-  }
-  const checkedMs = nowMs();
+  const begunMs = nowMs();
   const known = await findTransaction(origin.disk, origin.logs, file.zxid);
-  const parts = await newParts(file.zxid, known, options);
-  const end = parts.at(-1)?.last.zxid ?? file.zxid;
-  const { znodes } = survey;
+  const suffix = await readSuffix(source, { after: file.zxid, from: known });
+  const { parts, end, committed, isCurrent } = suffix;
   const wholeFrom = survey.wholeFrom ?? end;
   if (end < wholeFrom) {
     throw new BackupError(
-      `${file.path} was written while clients wrote, and the log does not reach to its end yet`,
-      "Try again.",
+      `${file.path} is a fuzzy snapshot that needs the log up to 0x${zxidHex(wholeFrom)}, but the log ends at 0x${zxidHex(end)}`,
+      "If the server is running, try again. Otherwise check it with `vivarium doctor`.",
     );
   }
-  const logs = await storeLogs(backup, parts, options);
-  // Nobody wants what there was before the first transaction when he asks for a time.
-  const firstMs = file.zxid === 0 ? parts[0]?.earliestMs : undefined;
-  const latestMs = known?.timeMs ?? firstMs ?? checkedMs;
-  const snapshot = { ...stored, zxid: file.zxid, wholeFrom, latestMs, znodes };
+  const last = parts.at(-1)?.last ?? known;
+  const lastChangeMs = last?.timeMs ?? survey.lastChangeMs;
+  const facts = { landmarks, end, lastChangeMs, isCurrent };
+  const history = (before && (await inheritedHistory(before, facts, run))) ?? empty.history;
+  const logs = await storeLogs(backup, parts, run);
+  // The earliest time at which the snapshot's state is known to have been reached.
+  const latestMs = known?.timeMs ?? parts[0]?.earliestMs ?? (isCurrent ? source.askedMs : begunMs);
   await backup.commit({
     ...empty,
-    begunMs: checkedMs,
-    checkedMs,
-    snapshot,
+    begunMs,
+    checkedMs: coveredUntil(lastChangeMs, suffix, source),
+    history,
+    committed,
+    snapshot: { ...stored, zxid: file.zxid, wholeFrom, latestMs, znodes: survey.znodes },
     logs,
-    last: parts.at(-1)?.last ?? known,
+    last,
     landmarks,
   });
-  return { backup, isNew: true, bytes: stored.bytes + sumOf(logs) };
+  return { backup, isNew: true, bytes: stored.bytes + sumOf(logs), isCurrent };
+}
+
+/** The history of the predecessor if the new backup continues it, or else null. @throws BackupError, see `continuesHistory` */
+async function inheritedHistory(
+  { backup, link }: Predecessor,
+  facts: Pick<Successor, "landmarks" | "end" | "lastChangeMs" | "isCurrent">,
+  { folder, origin, source }: Run,
+): Promise<string | null> {
+  const { history, landmarks, keyId, snapshot } = backup.manifest;
+  // A transaction in common says more than the oldest nodes, which may all have been deleted since.
+  if (link.isLinked && link.mark !== null && facts.end >= link.mark.zxid) return history;
+  // A backup that started before the first node was created has its oldest nodes in its log.
+  const isInLog = landmarks.length === 0 && keyId === (folder.key?.id ?? null);
+  const logged = isInLog ? await firstCreated({ disk: backup, logs: backup.path }, snapshot.zxid) : [];
+  const isSame = continuesHistory(backup, [...landmarks, ...logged.map(landmarkOf)], {
+    ...facts,
+    originName: origin.name,
+    cluster: source.cluster,
+    syncedEpoch: Math.max(source.currentEpoch ?? 0, zxidEpoch(source.status?.committed ?? 0)),
+    isForked: !link.isLinked && link.isForked === true,
+  });
+  return isSame ? history : null;
 }
 
 /** The newest that can be read to its end. */
@@ -224,25 +285,8 @@ async function* chunksOf({ path }: SnapshotFile, { origin, onProgress, signal }:
   }
 }
 
-/** @param from where `after` lies in the log, if it does */
-async function newParts(after: Zxid, from: LogMark | null, { origin }: TakeBackupOptions): Promise<LogPart[]> {
-  const { disk, logs: directory } = origin;
-  const through = await origin.through();
-  if (through <= after) return [];
-  const options = { disk, directory, after, through, ...(from === null ? {} : { from }) };
-  for (let seen = "", tries = 0; ; tries++) {
-    try {
-      return await findLogParts(options);
-    } catch (error) {
-      // A server may be writing that record just now: then it is whole at the next look, or it is another one.
-      if (!(error instanceof StorageError) || error.message === seen || tries === MAX_LOOKS) throw error;
-      seen = error.message;
-    }
-  }
-}
-
 /** @returns all logs of the backup */
-async function storeLogs(backup: Backup, parts: LogPart[], options: TakeBackupOptions): Promise<StoredLog[]> {
+async function storeLogs(backup: Backup, parts: readonly LogPart[], options: TakeBackupOptions): Promise<StoredLog[]> {
   const { origin, signal } = options;
   const logs = [...backup.manifest.logs];
   for (const part of parts) {
@@ -274,8 +318,3 @@ function joined(before: Omit<StoredLog, keyof StoredFile>, news: Omit<StoredLog,
 }
 
 const sumOf = (files: readonly { readonly bytes: number }[]) => files.reduce((sum, { bytes }) => sum + bytes, 0);
-
-/** Whoever has no nodes yet can be anybody. */
-function isSameEnsemble(one: readonly string[], other: readonly string[]): boolean {
-  return one.length === 0 || other.length === 0 || one.some((landmark) => other.includes(landmark));
-}

@@ -74,6 +74,11 @@ export class LearnerPath implements WritePath {
     return true;
   }
 
+  catchUp(done: () => void): void {
+    // A leader answers a sync whether or not it knows the session.
+    this.#forwarding.sync(encode(ForwardedRequestHeader, { sessionId: 0n, cxid: 0, type: OpCode.sync }), [], done);
+  }
+
   /** A transaction is committed: apply it, and answer whoever of our clients has asked for it. */
   committed(txn: Txn): void {
     const { header } = txn;

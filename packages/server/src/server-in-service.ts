@@ -12,6 +12,7 @@ export type ServerInService = Pick<
   | "connectionThrottle"
   | "lastProcessedZxid"
   | "lastZxid"
+  | "latestCommitted"
   | "listener"
   | "logger"
   | "memory"

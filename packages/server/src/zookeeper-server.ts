@@ -133,6 +133,20 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     return Math.max(this.tree.lastProcessedZxid, this.#establishedZxid);
   }
 
+  /**
+   * Syncs with the leader, and resolves to a zxid that includes every write acknowledged before this call. Resolves to null
+   * if that takes longer than tickTime, as on a lagging or partitioned follower.
+   */
+  latestCommitted(): Promise<Zxid | null> {
+    return new Promise((resolve) => {
+      const timer = this.clock.setTimer(this.config.tickTimeMs, () => resolve(null));
+      this.#path.catchUp?.(() => {
+        timer.cancel();
+        resolve(this.lastProcessedZxid);
+      });
+    });
+  }
+
   // Sessions
 
   /** Proposes the end of a session on the server's own account. */

@@ -11,22 +11,32 @@ import { type Answer, type Asked, type Command, refused } from "./command.ts";
 export const fileCommands: readonly Command[] = [{ names: ["files"], isGuarded: true, answer: files }];
 
 const NAME = /^(log|snapshot)\.[0-9a-f]{1,16}(\.gz|\.snappy)?$/;
+/** The files that tell a backup which cluster the data belongs to, and whether it is complete and trusted. */
+const METADATA = ["vivarium.watermark", "clusterId", "digestAlarm", "repair"];
 /** What one answer gives of a file. */
 const MAX_PIECE_BYTES = 1 << 20;
 
-/** Without `?name=` which there are; with it a piece of that file, `?from=` that byte, of so many `?bytes=` at most. */
-async function files({ config }: ServerInService, { facts, query }: Asked): Promise<Answer> {
+/**
+ * Without `?name=`, lists the snapshots and logs. `?sync=true` first syncs with the leader and adds `latest_zxid`, which is
+ * null if the leader does not answer. With `?name=`, returns at most `?bytes=` of that file, starting `?from=` an offset.
+ */
+async function files(server: ServerInService, { facts, query }: Asked): Promise<Answer> {
+  const { config } = server;
   if (!config.adminSnapshotEnabled) return refused(503, "admin.snapshot.enabled is false");
   if (facts.serverState === "read-only") return refused(503, "without a quorum nobody knows what is agreed upon");
   const name = query.get("name");
   const directories = new Set([config.dataDir, config.dataLogDir].map((directory) => join(directory, "version-2")));
   if (name === null) {
     const names = await Promise.all([...directories].map((directory) => readdir(directory)));
-    return { data: { last_zxid: `0x${zxidHex(facts.lastSafe)}`, files: names.flat().filter((one) => NAME.test(one)) } };
+    const data = { last_zxid: `0x${zxidHex(facts.lastSafe)}`, files: names.flat().filter((one) => NAME.test(one)) };
+    if (query.get("sync") !== "true") return { data };
+    const latest = await server.latestCommitted();
+    return { data: { ...data, latest_zxid: latest === null ? null : `0x${zxidHex(latest)}` } };
   }
   const [from, bytes] = [Number(query.get("from") ?? 0), Number(query.get("bytes") ?? MAX_PIECE_BYTES)];
   const isPiece = [from, bytes].every((number) => Number.isSafeInteger(number) && number >= 0);
-  if (!NAME.test(name) || !isPiece) return refused(400, "there is no such file, or no such piece of it");
+  if (!(NAME.test(name) || METADATA.includes(name)) || !isPiece)
+    return refused(400, "there is no such file, or no such piece of it");
   for (const directory of directories) {
     const piece = await pieceOf(join(directory, name), from, Math.min(bytes, MAX_PIECE_BYTES));
     if (piece !== null) return piece;

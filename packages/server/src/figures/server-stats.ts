@@ -81,8 +81,10 @@ export class ServerStats {
   readonly restores = new Distribution();
   restoreErrors = 0;
   restoresRefused = 0;
-  /** When the archive last had all there was, in milliseconds since 1970; undefined without one. */
+  /** The archive has every write acknowledged before this time, in milliseconds since 1970; undefined before its first run. */
   archivedMs: number | undefined;
+  /** Milliseconds since `archivedMs`, or since the archive was started; undefined without an archive. */
+  archiveAgeMs: (() => number) | undefined;
   archiveErrors = 0;
   readonly dbInit = new Distribution();
   readonly startupSnapLoad = new Distribution();
@@ -141,7 +143,8 @@ export class ServerStats {
 
   /** Everything is counted anew. */
   reset(): void {
-    Object.assign(this, new ServerStats());
+    const { archivedMs, archiveAgeMs } = this;
+    Object.assign(this, new ServerStats(), { archivedMs, archiveAgeMs });
     this.#operations.fill(0);
   }
 

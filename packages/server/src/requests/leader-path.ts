@@ -182,6 +182,11 @@ export class LeaderPath implements WritePath {
     return true;
   }
 
+  catchUp(done: () => void): void {
+    if (this.#agreement.sync === undefined) done();
+    else this.#agreement.sync(done);
+  }
+
   /** All transactions up to this zxid are committed. */
   committed(zxid: Zxid): void {
     this.#committedZxid = Math.max(this.#committedZxid, zxid);

@@ -20,6 +20,8 @@ export interface WritePath {
   submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void;
   /** A `sync` that must reach the leader before it is answered; false: it may be answered like a read. */
   sync(connection: ClientConnection, request: PendingRequest): boolean;
+  /** The server's own `sync`: calls `done` once it has applied what the leader had committed. Absent without a quorum. */
+  catchUp?(done: () => void): void;
 }
 
 /** What a path of writes needs of the server whose clients it serves. */

@@ -40,6 +40,10 @@ export class LocalSessionPath implements WritePath {
     return this.#path.sync(connection, request);
   }
 
+  catchUp(done: () => void): void {
+    this.#path.catchUp?.(done);
+  }
+
   submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
     const session = this.#host.sessions.local?.get(write.sessionId);
     if (session === undefined) return this.#path.submit(write, connection, request);

@@ -36,6 +36,9 @@ test("words that make no sense are explained", async () => {
     ["backup", [apache, "here", "--to", "x"], /what is here\?/],
     ["backup", [apache, "--to", "x", "--keep", "all"], /--keep all: write a number of backups, 7, or of days, 14d/],
     ["backup", ["verify"], /which folder\?/],
+    ["backup", ["verify", "x", "--max-age", "5"], /--max-age 5: write a number and a unit/],
+    ["backup", ["list", "x", "--max-age", "5m"], /--max-age is an option of `backup verify`/],
+    ["backup", ["purge", "x"], /purge needs --keep/],
     ["restore", [], /from where\?/],
     ["restore", ["x"], /where to\?/],
     ["restore", ["x", "--subtree", "/a"], /--subtree PATH and --into HOSTS go together/],
@@ -111,4 +114,30 @@ test("a pipe that breaks is a failure, and no fault", async () => {
     write: (_chunk, _encoding, done) => done(Object.assign(new Error("EPIPE"), { code: "EPIPE" })),
   });
   assert.equal(await backupCommand({ words: [apache, "--to", "-"], terminal: new FakeTerminal(), output }), 1);
+});
+
+test("verify has three outcomes, and a fresh backup of a long-stopped server is too old", async () => {
+  await writeFile(at("verify.key"), "k".repeat(32));
+  const key = ["--key-file", at("verify.key")];
+  assert.match((await run("backup", apache, "--to", at("aged"), ...key)).err, /covers only the time up to its last/);
+  for (const [words, code, said] of [
+    [[at("aged"), ...key, "--max-age", "36500d"], 0, /^$/],
+    [[at("aged"), ...key, "--max-age", "1h"], 1, /latest backup is too old/],
+    [[at("aged")], 5, /could not check.*is encrypted/],
+    [[at("no-folder")], 5, /could not check.*cannot be read/],
+  ] as const) {
+    const verified = await run("backup", "verify", ...words);
+    assert.equal(verified.code, code, verified.err);
+    assert.match(verified.err, said);
+  }
+});
+
+test("backup purge applies --keep without a server, and restore --backup selects one backup", async () => {
+  for (let i = 0; i < 3; i++) await run("backup", apache, "--to", at("three"), "--full");
+  assert.equal((await run("backup", "purge", at("three"), "--keep", "2")).code, 0);
+  const [older = "", ...others] = (await readdir(at("three"))).sort();
+  assert.equal(others.length, 1);
+  const restore = (name: string) => run("restore", at("three"), "--to", at("chosen"), "--backup", name);
+  assert.match((await restore("other")).err, /has no backup other/);
+  assert.equal((await restore(older)).code, 0);
 });

@@ -5,18 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import {
-  BackupError,
-  BackupFolder,
-  endOf,
-  loadBackup,
-  type Retention,
-  rangeOf,
-  superfluous,
-  takeBackup,
-} from "@vivarium/backup";
+import { applyRetention, BackupError, BackupFolder, type Retention, rangeOf, takeBackup } from "@vivarium/backup";
 import { kept } from "@vivarium/config";
-import { zxidHex } from "@vivarium/protocol";
 import { NodeDisk } from "@vivarium/runtime";
 import { readAuth } from "../auth-file.ts";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
@@ -25,6 +15,7 @@ import { ProgressLine } from "../progress-line.ts";
 import { describeFailure } from "../start-failure.ts";
 import type { Terminal } from "../terminal.ts";
 import { keyOption, readKey, readOrigin } from "./places.ts";
+import { verifyBackups } from "./verify-backups.ts";
 
 const options: readonly OptionSpec[] = [
   { name: "to", value: "FOLDER", doc: "Where backups are kept; - writes one as a tar file to standard output" },
@@ -33,6 +24,11 @@ const options: readonly OptionSpec[] = [
     name: "keep",
     value: "N|Nd",
     doc: "Then deletes backups: all but the newest N, or what the last N days do not need",
+  },
+  {
+    name: "max-age",
+    value: "AGE",
+    doc: "With verify: fail unless the backups have every write older than this: 90s, 15m, 6h, 2d",
   },
   keyOption,
   {
@@ -48,12 +44,13 @@ const help = `Copies the data of a ZooKeeper server, Vivarium's or Apache's, whi
   vivarium backup FROM --to FOLDER   the first time all of it, then what came since
   vivarium backup verify FOLDER      proves each backup by loading it
   vivarium backup list FOLDER        which moments can be restored
+  vivarium backup purge FOLDER       deletes the backups that --keep does not need
 
 FROM is a data directory, a zoo.cfg, or the address of an admin server: http://zk1:8080
 
 ${optionsHelp(options)}
 
-It ends with 0 when all is well, with 1 when something is damaged or refused, and with 2 for words that make no sense.
+Exit codes: 0 success, 1 damaged, too old or refused, 2 invalid arguments, 5 verify could not check.
 vivarium restore brings the data back. docs/backup.md tells the rest.
 `;
 
@@ -74,9 +71,12 @@ interface Taking {
   readonly auth: string | undefined;
 }
 
-type Plan = (Taking | { readonly action: "verify" | "list"; readonly folder: string }) & {
-  readonly keyFile: string | undefined;
-};
+type FolderAction =
+  | { readonly action: "list" }
+  | { readonly action: "verify"; readonly maxAgeMs: number | undefined }
+  | { readonly action: "purge"; readonly retention: Retention };
+
+type Plan = (Taking | (FolderAction & { readonly folder: string })) & { readonly keyFile: string | undefined };
 
 export async function backupCommand({ words, terminal, output }: BackupCommandOptions): Promise<ExitCode> {
   const plan = await planOf({ name: "backup", words, options, help, readPlan }, terminal);
@@ -87,9 +87,14 @@ export async function backupCommand({ words, terminal, output }: BackupCommandOp
     const folderAt = (path: string) => new BackupFolder({ disk: new NodeDisk(), path, key });
     if (plan.action === "take" && plan.to === "-") return await takeToStream(plan, folderAt, progress, output);
     if (plan.action === "take") return await take(plan, folderAt(plan.to), progress);
-    return await look(folderAt(plan.folder), plan.action, terminal, progress);
+    const folder = folderAt(plan.folder);
+    if (plan.action === "purge") return await purge(folder, plan.retention, progress);
+    if (plan.action === "list") return await list(folder, terminal, progress);
+    return await verifyBackups(folder, plan.maxAgeMs, terminal, progress);
   } catch (error) {
-    return explain("backup", error, progress);
+    if (plan.action !== "verify") return explain("backup", error, progress);
+    explain("backup verify: could not check", error, progress);
+    return ExitCode.couldNotCheck;
   }
 }
 
@@ -110,15 +115,20 @@ function readPlan(line: CommandLine): Plan {
   const keyFile = line.value("key-file");
   if (first === undefined)
     throw new UsageError("which server? Write its data directory, its zoo.cfg, or http://host:8080.");
-  if (first === "verify" || first === "list") {
+  if (line.has("max-age") && first !== "verify") throw new UsageError("--max-age is an option of `backup verify`.");
+  const retention = readRetention(line.value("keep"));
+  if (first === "verify" || first === "list" || first === "purge") {
     if (second === undefined || others.length > 0)
       throw new UsageError(`which folder? vivarium backup ${first} FOLDER.`);
-    return { action: first, folder: second, keyFile };
+    const common = { folder: second, keyFile };
+    if (first === "list") return { action: first, ...common };
+    if (first === "verify") return { action: first, maxAgeMs: readAgeMs(line.value("max-age")), ...common };
+    if (retention === undefined) throw new UsageError("purge needs --keep N or --keep Nd.");
+    return { action: first, retention, ...common };
   }
   const to = line.value("to");
   if (second !== undefined) throw new UsageError(`what is ${second}? The folder is named by --to FOLDER.`);
   if (to === undefined) throw new UsageError("where to? --to FOLDER.");
-  const retention = readRetention(line.value("keep"));
   const auth = readAuth(line.value("auth-file"));
   return { action: "take", from: first, to, isFull: line.has("full"), retention, auth, keyFile };
 }
@@ -130,6 +140,17 @@ function readRetention(text: string | undefined): Retention | undefined {
   return read.value;
 }
 
+const MS_BY_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+function readAgeMs(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const [, number, unit = ""] = /^(\d+(?:\.\d+)?)([a-z]+)$/.exec(text) ?? [];
+  const unitMs = MS_BY_UNIT[unit];
+  if (typeof unitMs !== "number")
+    throw new UsageError(`--max-age ${text}: write a number and a unit: 90s, 15m, 6h or 2d.`);
+  return Number(number) * unitMs;
+}
+
 async function take(plan: Taking, folder: BackupFolder, progress: ProgressLine): Promise<ExitCode> {
   const origin = await readOrigin(plan.from, plan.auth);
   try {
@@ -137,7 +158,7 @@ async function take(plan: Taking, folder: BackupFolder, progress: ProgressLine):
     await mkdir(folder.path, { recursive: true, mode: 0o700 });
     const lock = await folder.lock("vivarium backup");
     try {
-      const { backup, isNew, bytes } = await takeBackup({
+      const { backup, isNew, bytes, isCurrent } = await takeBackup({
         ...{ folder, origin, isFull: plan.isFull || origin.isSnapshotOnly, nowMs: Date.now },
         onNotice: (message) => progress.note(message),
         onProgress: (file, done, total) => progress.watch(file, total === 0 ? 1 : done / total),
@@ -145,12 +166,12 @@ async function take(plan: Taking, folder: BackupFolder, progress: ProgressLine):
       if (origin.notice !== null) progress.note(origin.notice);
       const what = isNew ? "A new backup" : "Continued";
       progress.note(`${what}, ${amount(bytes)} written:\n${rangeOf(backup)}`);
-      const backups = await folder.backups(() => {});
-      const old = plan.retention === undefined ? [] : superfluous(backups, plan.retention, Date.now());
-      for (const one of old) {
-        await folder.remove(one);
-        progress.note(`Deleted ${one.path}.`);
+      if (!isCurrent) {
+        progress.note(
+          `No running server confirmed that ${origin.name} is up to date, so the backup covers only the time up to its last transaction. To cover the present, name the zoo.cfg or the admin server of a member that is in sync.`,
+        );
       }
+      if (plan.retention !== undefined) await deleteOld(folder, plan.retention, progress);
       return ExitCode.ok;
     } finally {
       await lock.release();
@@ -190,34 +211,29 @@ async function takeToStream(
   }
 }
 
-/** Shows each backup, and proves it when that is asked. */
-async function look(
-  folder: BackupFolder,
-  action: "verify" | "list",
-  terminal: Terminal,
-  progress: ProgressLine,
-): Promise<ExitCode> {
+async function list(folder: BackupFolder, terminal: Terminal, progress: ProgressLine): Promise<ExitCode> {
   const problems: string[] = [];
   const backups = await folder.backups(({ message }) => problems.push(message));
   if (backups.length + problems.length === 0) {
     throw new BackupError(`${folder.path} holds no backup`, "Name the folder that `vivarium backup` has written to.");
   }
-  for (const backup of backups) {
-    if (action === "list") {
-      terminal.print(`${rangeOf(backup).trimStart()}\n`);
-      continue;
-    }
-    try {
-      const loaded = await loadBackup(backup, endOf(backup.manifest), (file) => progress.watch(file, 0));
-      const { nodes, lastProcessedZxid } = loaded.tree;
-      const content = `${nodes.size} znodes at 0x${zxidHex(lastProcessedZxid)}, ${loaded.replayed} transactions replayed`;
-      progress.end();
-      terminal.print(`${rangeOf(backup).trimStart()}: whole, ${content}\n`);
-    } catch (error) {
-      if (!(error instanceof Error) || !["BackupError", "StorageError"].includes(error.name)) throw error;
-      problems.push(error.message);
-    }
-  }
+  for (const backup of backups) terminal.print(`${rangeOf(backup).trimStart()}\n`);
   for (const problem of problems) progress.note(`vivarium backup: ${problem}`);
   return problems.length === 0 ? ExitCode.ok : ExitCode.unexpected;
+}
+
+async function purge(folder: BackupFolder, retention: Retention, progress: ProgressLine): Promise<ExitCode> {
+  // Fails for a folder that does not exist, which locking would create.
+  await folder.backups(({ message }) => progress.note(message));
+  const lock = await folder.lock("vivarium backup purge");
+  try {
+    await deleteOld(folder, retention, progress);
+    return ExitCode.ok;
+  } finally {
+    await lock.release();
+  }
+}
+
+async function deleteOld(folder: BackupFolder, retention: Retention, progress: ProgressLine): Promise<void> {
+  for await (const { path } of applyRetention(folder, retention, Date.now())) progress.note(`Deleted ${path}.`);
 }

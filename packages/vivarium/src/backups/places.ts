@@ -2,11 +2,13 @@
 
 import { readFile, stat } from "node:fs/promises";
 import { BackupError, BackupKey, type LiveOrigin, liveOrigin, originOf } from "@vivarium/backup";
+import type { ServerConfig } from "@vivarium/config";
 import { loadConfig } from "@vivarium/ensemble";
 import type { VersionedMembership } from "@vivarium/protocol";
 import { NodeDisk } from "@vivarium/runtime";
 import { listLogs } from "@vivarium/storage";
 import { type OptionSpec, UsageError } from "../command-line.ts";
+import { askStatus } from "./server-status.ts";
 
 export const keyOption: OptionSpec = {
   name: "key-file",
@@ -32,16 +34,20 @@ export interface DataPlace {
 
 /** A data directory, or the two of a configuration. */
 export async function readPlace(path: string): Promise<DataPlace> {
+  return (await readConfig(path)) ?? { dataDir: path, dataLogDir: path };
+}
+
+/** Undefined if the path is not a file. */
+async function readConfig(path: string): Promise<ServerConfig | undefined> {
   const found = await stat(path).catch(() => null);
-  if (found?.isFile() !== true) return { dataDir: path, dataLogDir: path };
-  const { config } = await loadConfig({ file: path });
-  return config;
+  return found?.isFile() === true ? (await loadConfig({ file: path })).config : undefined;
 }
 
 /** @param from a data directory, a zoo.cfg, or the address of an admin server */
 export async function readOrigin(from: string, auth: string | undefined): Promise<LiveOrigin> {
   if (/^https?:\/\//.test(from)) return liveOrigin(from, auth === undefined ? null : `digest ${auth}`);
-  const place = await readPlace(from);
+  const config = await readConfig(from);
+  const place: DataPlace = config ?? { dataDir: from, dataLogDir: from };
   const origin = originOf(new NodeDisk(), place);
   if ((await stat(origin.snapshots).catch(() => null)) === null) {
     throw new BackupError(
@@ -55,5 +61,6 @@ export async function readOrigin(from: string, auth: string | undefined): Promis
       "Name the server's zoo.cfg.",
     );
   }
-  return { ...origin, isSnapshotOnly: false, notice: null, close: async () => {} };
+  const status = () => askStatus(place.dataDir, config);
+  return { ...origin, status, isSnapshotOnly: false, notice: null, close: async () => {} };
 }

@@ -1,4 +1,5 @@
 /** `vivarium restore`: brings a backup back, as it was at a moment: as a new data directory, or a part of it into a live ensemble. */
+import { basename } from "node:path";
 import {
   BackupError,
   BackupFolder,
@@ -30,6 +31,7 @@ const options: readonly OptionSpec[] = [
     value: "MOMENT",
     doc: "A time, 2026-12-19T02:00Z, or a transaction, 0x100000abc (default: the newest)",
   },
+  { name: "backup", value: "NAME", doc: "Use only this backup of the folder, as `vivarium backup list` names it" },
   keyOption,
   ...newHistoryOptions,
   { name: "subtree", value: "PATH", doc: "Only this node and what is below it, into a live ensemble" },
@@ -78,6 +80,7 @@ interface Plan {
   readonly to: string | Part;
   readonly mayBeAnother: boolean;
   readonly moment: Moment | undefined;
+  readonly backupName: string | undefined;
   readonly keyFile: string | undefined;
   readonly history: NewHistorySettings;
 }
@@ -124,18 +127,23 @@ const addressesOf = (members: readonly Member[]) =>
     .filter(({ host }) => !isEveryAddress(host))
     .map(({ host, quorumPort }) => `${host}:${quorumPort}`);
 
-async function load({ folder: path, moment, keyFile }: Plan, progress: ProgressLine) {
+async function load({ folder: path, moment, backupName, keyFile }: Plan, progress: ProgressLine) {
   const folder = new BackupFolder({ disk: new NodeDisk(), path, key: await readKey(keyFile) });
   const backups = await folder.backups(({ problem }, isNewest) => {
     // Who asks for the newest must not be given older data, and be told that all is well.
-    if (isNewest && moment === undefined)
+    if (isNewest && moment === undefined && backupName === undefined)
       throw new BackupError(
         problem,
         "That is the newest backup. `vivarium backup list` tells what to do about it, and what --at can restore of older ones.",
       );
     progress.note(`${problem}. Looking at the others.`);
   });
-  const { backup, through } = await findMoment(backups, moment);
+  const chosen = backups.filter(({ name }) => backupName === undefined || name === basename(backupName));
+  if (chosen.length === 0 && backupName !== undefined) {
+    throw new BackupError(`${path} has no backup ${backupName}`, "`vivarium backup list` shows the names.");
+  }
+  const { backup, through, warnings } = await findMoment(chosen, moment);
+  for (const warning of warnings) progress.note(`Warning: ${warning}`);
   const { tree } = await loadBackup(backup, through, (file) => progress.watch(`reading ${file}`, 0));
   progress.end();
   return { tree, lastEpoch: Math.max(...backups.map(({ manifest }) => zxidEpoch(endOf(manifest)))) };
@@ -150,6 +158,7 @@ function readPlan(line: CommandLine): Plan {
     to: readTarget(line),
     mayBeAnother: line.has("another-ensemble"),
     moment: readMoment(line.value("at")),
+    backupName: line.value("backup"),
     keyFile: line.value("key-file"),
     history: readNewHistorySettings(line),
   };
@@ -179,7 +188,7 @@ function readTarget(line: CommandLine): string | Part {
 
 function readMoment(text: string | undefined): Moment | undefined {
   if (text === undefined) return undefined;
-  if (/^0x[0-9a-fA-F]{1,13}$/.test(text)) return { zxid: Number(text) };
+  if (/^0x[0-9a-fA-F]+$/.test(text) && Number.isSafeInteger(Number(text))) return { zxid: Number(text) };
   const timeMs = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
   if (!Number.isNaN(timeMs)) return { timeMs };
   throw new UsageError(`--at ${text}: write a time, 2026-12-19T02:00Z, or a transaction, 0x100000abc.`);

@@ -1,0 +1,285 @@
+// Backups of servers whose history is not a simple line: SNAP syncs, truncations, rollbacks, lagging and emptied members.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Zxid, zxidHex } from "@vivarium/protocol";
+import type { Disk } from "@vivarium/runtime";
+import { readSmallFile, writeClusterId, writeFileAtomically } from "@vivarium/storage";
+import {
+  applyRetention,
+  BackupFolder,
+  findMoment,
+  loadBackup,
+  type Moment,
+  type Origin,
+  type OriginStatus,
+  originOf,
+  originOfServer,
+  type Retention,
+  rangeOf,
+  takeBackup,
+} from "./index.ts";
+import { newDisk, SmallServer, START_MS } from "./testing/small-server.ts";
+
+const DAY_MS = 24 * 60 * 60 * 1000;
+const NOW_MS = START_MS + DAY_MS;
+const [CLUSTER_A, CLUSTER_B] = ["a".repeat(32), "b".repeat(32)];
+
+/** A backup folder, and the servers on its disk. Servers that create the same number of nodes have the same history. */
+class Site {
+  readonly disk: Disk = newDisk();
+  readonly folder = new BackupFolder({ disk: this.disk, path: "/backups", key: null });
+
+  async server(dataDir: string, nodes: number, clusterId?: string): Promise<SmallServer> {
+    const server = await SmallServer.start(this.disk, dataDir);
+    await server.storage.epochs.setCurrentEpoch(1);
+    await server.create(nodes);
+    if (clusterId !== undefined) {
+      await writeClusterId(this.disk, `${dataDir}/version-2`, {
+        id: clusterId,
+        isConfirmed: true,
+        origin: null,
+        epoch: 1,
+      });
+    }
+    return server;
+  }
+
+  async backUp(from: string | Origin, { isFull = false, status = null as OriginStatus | null } = {}) {
+    const origin =
+      typeof from === "string" ? { ...originOf(this.disk, { dataDir: from }), status: async () => status } : from;
+    const lock = await this.folder.lock("a test");
+    const options = { folder: this.folder, origin, isFull, nowMs: () => NOW_MS, onNotice: () => {} };
+    return takeBackup(options).finally(() => lock.release());
+  }
+
+  backups() {
+    return this.folder.backups((problem) => assert.fail(problem));
+  }
+
+  async restore(moment?: Moment) {
+    const { backup, through, warnings } = await findMoment(await this.backups(), moment);
+    const { tree } = await loadBackup(backup, through);
+    return { zxid: tree.lastProcessedZxid, digest: tree.digest(), warnings: warnings.join("\n") };
+  }
+
+  /** Checks that the default restore is the current state of this server. */
+  async assertRestores({ tree }: SmallServer): Promise<void> {
+    const { zxid, digest } = await this.restore();
+    assert.deepEqual([zxidHex(zxid), digest], [zxidHex(tree.lastProcessedZxid), tree.digest()]);
+  }
+
+  async keep(retention: Retention): Promise<string[]> {
+    const deleted: string[] = [];
+    for await (const { name } of applyRetention(this.folder, retention, NOW_MS + 30 * DAY_MS)) deleted.push(name);
+    return deleted;
+  }
+}
+
+async function enterEpoch(server: SmallServer, epoch: number): Promise<void> {
+  await server.storage.epochs.setCurrentEpoch(epoch);
+  server.zxid = epoch * 2 ** 32;
+}
+
+/** The follower gets the leader's state as a snapshot, and continues from there. */
+async function snapSync(follower: SmallServer, leader: SmallServer): Promise<SmallServer> {
+  await follower.storage.replace(leader.tree.snapshotSource());
+  return Object.assign(new SmallServer(follower.storage, leader.tree), { zxid: leader.zxid, nowMs: leader.nowMs });
+}
+
+/** A running server that is in sync with its leader. */
+function running(site: Site, dataDir: string, { tree }: SmallServer): Origin {
+  const server = { latestCommitted: async () => tree.lastProcessedZxid };
+  const facts = () => ({ server, serverState: "follower", lastSafe: tree.lastProcessedZxid });
+  return originOfServer(site.disk, { dataDir }, facts) ?? assert.fail();
+}
+
+for (const isArchive of [false, true]) {
+  for (const [after, epoch, writes] of [
+    ["no write", 1, 0],
+    ["more writes", 1, 3],
+    ["a new leader's writes", 2, 3],
+  ] as const) {
+    test(`${isArchive ? "the archive" : "a backup"} has everything after a SNAP sync and ${after}`, async () => {
+      const site = new Site();
+      let follower = await site.server("/follower", 5, CLUSTER_A);
+      const backUp = () => site.backUp(isArchive ? running(site, "/follower", follower) : "/follower");
+      await backUp();
+      follower = await snapSync(follower, await site.server("/leader", 20));
+      if (epoch > 1) await enterEpoch(follower, epoch);
+      await follower.create(writes);
+      assert.equal((await backUp()).isNew, true);
+      await site.assertRestores(follower);
+      await follower.create(2);
+      assert.equal((await backUp()).isNew, false);
+      await site.assertRestores(follower);
+      assert.equal((await site.keep({ count: 1 })).length, 1, "both backups are of one history");
+    });
+  }
+}
+
+test("a backup fails if the snapshot that covers a gap is damaged", async () => {
+  for (const writes of [0, 3]) {
+    const site = new Site();
+    const follower = await snapSync(await site.server("/follower", 5), await site.server("/leader", 20));
+    await enterEpoch(follower, 2);
+    await follower.create(writes);
+    await writeFileAtomically(site.disk, "/follower/version-2/snapshot.100000014", "damaged");
+    await assert.rejects(site.backUp("/follower"), /up to 0x100000014 are missing/);
+    assert.deepEqual(await site.backups(), []);
+  }
+});
+
+test("a zxid is restored exactly, or not at all", async () => {
+  const site = new Site();
+  const server = await site.server("/data", 12);
+  await enterEpoch(server, 2);
+  await server.create(3);
+  const { backup } = await site.backUp("/data");
+  for (const zxid of [0x1, 0x100000000, 0x100000018, 0x200000000, 0x200000004]) {
+    await assert.rejects(site.restore({ zxid }), /No backup holds transaction/, zxidHex(zxid));
+  }
+  await assert.rejects(loadBackup(backup, 0x100000018), /has no transaction 0x100000018/);
+  for (const [zxid, digest] of server.digests) assert.equal((await site.restore({ zxid })).digest, digest);
+});
+
+test("after a rollback, a zxid of the old history comes from the old backup", async () => {
+  const site = new Site();
+  const old = await site.server("/old", 30, CLUSTER_A);
+  await site.backUp("/old");
+  const restored = await site.server("/new", 12, CLUSTER_B);
+  restored.nowMs = old.nowMs;
+  await enterEpoch(restored, 1001);
+  await restored.create(3);
+  await site.backUp("/new");
+  for (const zxid of [0x100000005, 0x100000018]) {
+    assert.equal((await site.restore({ zxid })).digest, old.digests.get(zxid));
+  }
+  await site.assertRestores(restored);
+  assert.match((await site.restore()).warnings, /several histories/);
+});
+
+test("clusters that share a folder are not chained, confused or displaced", async () => {
+  const site = new Site();
+  const a = await site.server("/a", 5, CLUSTER_A);
+  await site.backUp("/a");
+  const b = await site.server("/b", 5, CLUSTER_B);
+  b.nowMs += 1;
+  await b.create(3);
+  assert.equal((await site.backUp("/b")).isNew, true, "its log has the transaction with which the backup of A ends");
+  await a.create(4);
+  assert.equal((await site.backUp("/a")).isNew, false);
+  for (const moment of [{ zxid: 0x100000007 }, { timeMs: START_MS + 7500 }]) {
+    await assert.rejects(site.restore(moment), /is ambiguous.*--backup NAME.*cluster b+\n.*cluster a+/s);
+  }
+  assert.equal((await site.restore({ zxid: 0x100000004 })).digest, a.digests.get(0x100000004));
+  const [olderOfB] = await site.backups();
+  await site.backUp("/b", { isFull: true });
+  assert.deepEqual(await site.keep({ count: 1 }), [olderOfB?.name]);
+  assert.deepEqual(await site.keep({ ms: DAY_MS }), []);
+});
+
+for (const [name, nodes, clusterId, refusal] of [
+  ["an emptied server", 0, undefined, /has no znodes.*emptied/],
+  ["an emptied server with a new cluster ID", 0, CLUSTER_B, /has no znodes.*emptied/],
+  ["an emptied server that kept its cluster ID", 0, CLUSTER_A, /has no znodes.*emptied/],
+  ["a lagging member", 4, CLUSTER_A, /is behind the backup .* ends at 0x100000004, the backup at 0x100000009/],
+  ["a lagging member without a cluster ID", 4, undefined, /is behind the backup/],
+] as const) {
+  test(`${name} does not displace a good backup`, async () => {
+    const site = new Site();
+    // The backup starts before the first node exists, as an archive's does.
+    const good = await site.server("/good", 0, CLUSTER_A);
+    await site.backUp("/good");
+    await good.create(9);
+    await site.backUp("/good");
+    await site.server("/other", nodes, clusterId);
+    for (const isFull of [false, true]) await assert.rejects(site.backUp("/other", { isFull }), refusal);
+    await site.keep({ count: 1 });
+    await site.assertRestores(good);
+  });
+}
+
+test("an emptied server is also refused if the backup has its first nodes only in its log", async () => {
+  const site = new Site();
+  await site.server("/good", 5);
+  const { backup } = await site.backUp("/good");
+  await backup.commit({ ...backup.manifest, landmarks: [] });
+  const emptied = await SmallServer.start(site.disk, "/emptied");
+  emptied.nowMs += DAY_MS;
+  await emptied.create(9);
+  await assert.rejects(site.backUp("/emptied"), /another ensemble/);
+});
+
+test("older backups are not deleted in favour of a damaged one", async () => {
+  const site = new Site();
+  await site.server("/data", 5);
+  await site.backUp("/data");
+  const { backup } = await site.backUp("/data", { isFull: true });
+  await writeFileAtomically(site.disk, `${backup.path}/snapshot.0`, "damaged");
+  await assert.rejects(site.keep({ count: 1 }), /snapshot.0 is damaged.*older backups were kept/);
+  assert.equal((await site.backups()).length, 2);
+});
+
+for (const [name, status, coveredMs] of [
+  ["a stopped member", null, START_MS + 10_000],
+  ["a member that cannot reach its leader", { committed: 0x10000000a, latest: null }, START_MS + 10_000],
+  ["a lagging member", { committed: 0x10000000a, latest: 0x10000006e }, START_MS + 10_000],
+  ["a member that is in sync", { committed: 0x10000000a, latest: 0x10000000a }, NOW_MS],
+] as const) {
+  test(`the time that a backup covers: ${name}`, async () => {
+    const site = new Site();
+    await site.server("/data", 10);
+    for (const isNew of [true, false]) {
+      const taken = await site.backUp("/data", { status });
+      assert.deepEqual([taken.isNew, taken.isCurrent], [isNew, coveredMs === NOW_MS]);
+      assert.ok(rangeOf(taken.backup).includes(` to ${new Date(coveredMs).toISOString()}`), rangeOf(taken.backup));
+      assert.equal((await site.restore({ timeMs: coveredMs })).zxid, 0x10000000a);
+      await assert.rejects(site.restore({ timeMs: coveredMs + 1 }), /No backup holds/);
+    }
+  });
+}
+
+for (const writes of [0, 2]) {
+  test(`an uncommitted tail is restored with a warning, and not after its truncation: ${writes} later writes`, async () => {
+    const site = new Site();
+    const committed: Zxid = 0x100000005;
+    await site.server("/before", 8, CLUSTER_A);
+    await site.backUp("/before", { status: { committed, latest: null } });
+    assert.match((await site.restore()).warnings, /after 0x100000005 were not known to be committed/);
+    assert.equal((await site.restore({ zxid: committed })).warnings, "");
+
+    const truncated = await site.server("/after", 5, CLUSTER_A);
+    truncated.nowMs += 60_000;
+    await enterEpoch(truncated, 2);
+    await truncated.create(writes);
+    await site.backUp("/after", { status: { committed: truncated.tree.lastProcessedZxid, latest: 0 } });
+    await site.assertRestores(truncated);
+    await assert.rejects(site.restore({ zxid: 0x100000007 }), /0x100000007 was never committed.*--backup/);
+    assert.equal((await site.restore({ timeMs: START_MS + 7500 })).zxid, committed);
+  });
+}
+
+test("a manifest without a cluster ID is restored, continued and aged out with its successors", async () => {
+  const site = new Site();
+  const server = await site.server("/data", 5, CLUSTER_A);
+  const { backup } = await site.backUp("/data", { status: { committed: server.zxid, latest: server.zxid } });
+  const path = `${backup.path}/backup.json`;
+  const { clusterId, history, committed, ...older } = JSON.parse((await readSmallFile(site.disk, path)) ?? "");
+  assert.deepEqual([clusterId, history, committed], [CLUSTER_A, backup.name, "0x100000005"]);
+  await writeFileAtomically(site.disk, path, JSON.stringify(older));
+  await site.assertRestores(server);
+  assert.match((await site.restore({ timeMs: NOW_MS })).warnings, /older Vivarium.*may be missing/);
+  await server.create(2);
+  const continued = await site.backUp("/data");
+  assert.deepEqual([continued.isNew, continued.backup.manifest.checkedMs], [false, server.nowMs]);
+  await site.backUp("/data", { isFull: true });
+  assert.deepEqual(await site.keep({ count: 1 }), [backup.name]);
+});
+
+test("the archive fails if the log ends before a committed transaction", async () => {
+  const site = new Site();
+  await site.server("/short", 5);
+  const origin = running(site, "/short", await site.server("/complete", 9));
+  await assert.rejects(site.backUp(origin), /log ends at 0x100000005, but the server had reached 0x100000009/);
+});

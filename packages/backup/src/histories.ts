@@ -1,0 +1,98 @@
+/**
+ * A folder can hold backups of several histories: `restore` and `recover` start a new one, in which a zxid or a time can
+ * mean a different state. Backups of different histories are never chained, and never displace each other.
+ */
+import { type ClusterId, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import type { Backup } from "./backup.ts";
+import { BackupError } from "./backup-error.ts";
+import { endOf, type Manifest } from "./manifest.ts";
+
+/** Groups backups by history, keeping their order. */
+export function byHistory(backups: readonly Backup[]): Backup[][] {
+  const groups = new Map<string, Backup[]>();
+  for (const backup of backups) {
+    const { history } = backup.manifest;
+    groups.set(history, [...(groups.get(history) ?? []), backup]);
+  }
+  return [...groups.values()];
+}
+
+/**
+ * The backup that `restore` uses by default: the newest one of the history that reaches the latest time.
+ * @param backups newest first
+ */
+export function latestBackup(backups: readonly Backup[]): Backup | undefined {
+  const newest = byHistory(backups).flatMap((history) => history.slice(0, 1));
+  return newest.sort((a, b) => b.manifest.checkedMs - a.manifest.checkedMs).at(0);
+}
+
+/**
+ * The backup that a new run continues or is compared with: the newest of the same cluster, or else the newest.
+ * @param backups newest first
+ */
+export function predecessorOf(backups: readonly Backup[], cluster: ClusterId | null): Backup | undefined {
+  return backups.find(({ manifest }) => manifest.clusterId === cluster?.id) ?? backups.at(0);
+}
+
+/** Whether the cluster ID shows that an origin has another history than a backup. A missing ID shows nothing. */
+export function isOtherCluster(manifest: Manifest, cluster: ClusterId | null): boolean {
+  if (cluster === null) return false;
+  if (manifest.clusterId !== null) return manifest.clusterId !== cluster.id;
+  // The backup has no ID, but a restore or a recovery started the origin's history after it.
+  const { origin } = cluster;
+  return origin !== null && origin.baseZxid > 0 && origin.epoch > zxidEpoch(endOf(manifest));
+}
+
+/** A new backup that has no transaction in common with its predecessor. */
+export interface Successor {
+  readonly originName: string;
+  readonly cluster: ClusterId | null;
+  readonly landmarks: readonly string[];
+  readonly end: Zxid;
+  /** The time of its last change, by the leader's clock. */
+  readonly lastChangeMs: number;
+  /** The epoch of the last leader that the origin is known to have synced with. */
+  readonly syncedEpoch: number;
+  /** The origin confirmed that it has every acknowledged write. */
+  readonly isCurrent: boolean;
+  /** The origin has a different transaction under the predecessor's last zxid. */
+  readonly isForked: boolean;
+}
+
+/**
+ * Decides whether a new backup belongs to the history of the one before it.
+ *
+ * @param landmarks those of `before`
+ * @throws BackupError if the origin was emptied, belongs to an unrelated ensemble, or has less than `before`
+ */
+export function continuesHistory(before: Backup, landmarks: readonly string[], next: Successor): boolean {
+  const { manifest, path } = before;
+  const { originName } = next;
+  const end = endOf(manifest);
+  const sharesNodes = landmarks.length === 0 || landmarks.some((one) => next.landmarks.includes(one));
+  if (!sharesNodes) {
+    // The same cluster can delete all its old nodes, but only with further transactions.
+    if (manifest.clusterId === next.cluster?.id && next.end > end) return false;
+    if (next.landmarks.length === 0) {
+      throw new BackupError(
+        `${originName} has no znodes, unlike the backup ${path}: the server may have been emptied`,
+        "Nothing was changed. Restore the server or let it sync with its leader. If it is meant to be empty, back it up to another folder.",
+      );
+    }
+    throw new BackupError(
+      `${path} is a backup of another ensemble than ${originName}: none of the oldest nodes is the same`,
+      "Nothing was changed. Back up each ensemble to its own folder.",
+    );
+  }
+  if (isOtherCluster(manifest, next.cluster) || next.isForked) return false;
+  if (next.end >= end) return true;
+  const isTailTruncated =
+    next.end >= (manifest.committed ?? manifest.snapshot.zxid) && next.syncedEpoch > zxidEpoch(end);
+  if (isTailTruncated) return true;
+  const isRolledBack = next.isCurrent || next.lastChangeMs > (manifest.last?.timeMs ?? manifest.snapshot.latestMs);
+  if (isRolledBack) return false;
+  throw new BackupError(
+    `${originName} is behind the backup ${path}: its data ends at 0x${zxidHex(next.end)}, the backup at 0x${zxidHex(end)}`,
+    "Nothing was changed. Back up a member that is in sync with the leader, or use another folder.",
+  );
+}

@@ -1,0 +1,147 @@
+/** Reads what a backup needs from its origin, and refuses an origin whose data is incomplete or suspect. */
+import { join } from "node:path";
+import { type ClusterId, makeZxid, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import {
+  Damage,
+  DamagedDataError,
+  findLogParts,
+  LogContinuity,
+  type LogMark,
+  type LogPart,
+  listLogs,
+  listSnapshots,
+  readClusterId,
+  readSmallFile,
+  scanLogFile,
+} from "@vivarium/storage";
+import type { Origin, OriginStatus } from "./origin.ts";
+
+/** The state of an origin at the start of a run. */
+export interface Source {
+  readonly origin: Origin;
+  /** When `status` was requested. */
+  readonly askedMs: number;
+  readonly status: OriginStatus | null;
+  /** Null if the origin has no confirmed cluster ID. */
+  readonly cluster: ClusterId | null;
+  /** The epoch of the last leader that it synced with; null for a standalone server and for a remote one. */
+  readonly currentEpoch: number | null;
+}
+
+/** @throws BackupError if the origin must not be backed up; StorageError */
+export async function inspectSource(origin: Origin, nowMs: number): Promise<Source> {
+  const { disk, snapshots } = origin;
+  const status = (await origin.status?.()) ?? null;
+  const cluster = await readClusterId(disk, snapshots);
+  const epochText = await readSmallFile(disk, join(snapshots, "currentEpoch"));
+  return {
+    origin,
+    askedMs: status?.askedMs ?? nowMs,
+    status,
+    cluster: cluster?.isConfirmed === true ? cluster : null,
+    currentEpoch: epochText === null ? null : Number(epochText) || 0,
+  };
+}
+
+/** The transactions that follow a zxid in the origin's log. */
+export interface LogSuffix {
+  readonly parts: readonly LogPart[];
+  /** The last zxid of the parts, or the zxid that they were to follow. */
+  readonly end: Zxid;
+  /** Up to this zxid they are known to be committed. */
+  readonly committed: Zxid;
+  /** They include every write that was acknowledged before `Source.askedMs`. */
+  readonly isCurrent: boolean;
+  /** They cross into a new epoch, and the snapshot that would reveal a SNAP sync there may have been purged. */
+  readonly mayHideGap: boolean;
+}
+
+export interface SuffixRange {
+  readonly after: Zxid;
+  /** Where `after` is in the log, if the log has it. */
+  readonly from: LogMark | null;
+  /** Later transactions are left out. */
+  readonly limit?: Zxid;
+}
+
+/** A running server can be in the middle of writing a record. The log is read again while the apparent damage moves. */
+const MAX_ATTEMPTS = 100;
+
+/** @throws LogGapError at a gap, DamagedDataError if the log ends before data that was durable, StorageError */
+export async function readSuffix(source: Source, range: SuffixRange): Promise<LogSuffix> {
+  for (let seen = "", attempt = 1; ; attempt++) {
+    try {
+      return await readOnce(source, range);
+    } catch (error) {
+      if (!(error instanceof DamagedDataError) || error.message === seen || attempt === MAX_ATTEMPTS) throw error;
+      seen = error.message;
+    }
+  }
+}
+
+async function readOnce(source: Source, { after, from, limit }: SuffixRange): Promise<LogSuffix> {
+  const { origin, status } = source;
+  const { disk, logs: directory } = origin;
+  const safe = await origin.through();
+  const through = Math.min(safe, limit ?? safe);
+  const continuity = await LogContinuity.read(disk, origin);
+  let unprovenAfter = Number.POSITIVE_INFINITY;
+  const onUnproven = ({ last }: { last: Zxid }) => {
+    unprovenAfter = Math.min(unprovenAfter, last);
+  };
+  const range = { disk, directory, after, through, continuity, onUnproven, ...(from === null ? {} : { from }) };
+  const parts = through <= after ? [] : await findLogParts(range);
+  const last = parts.at(-1)?.last ?? from;
+  const end = last?.zxid ?? after;
+  const expected = Number.isFinite(through) ? through : await durableZxid(origin, continuity, end, last?.timeMs ?? 0);
+  if (!reaches(end, expected)) {
+    const problem = `the readable log ends at 0x${zxidHex(end)}, but the server had reached 0x${zxidHex(expected)}`;
+    throw new DamagedDataError(Damage.missing, directory, problem);
+  }
+  const latest = status?.latest ?? null;
+  // Purging deletes the oldest snapshots first.
+  const mayHideGap =
+    Number.isFinite(unprovenAfter) &&
+    (await listSnapshots(disk, origin.snapshots)).every(({ zxid }) => zxid > unprovenAfter);
+  return {
+    parts,
+    end,
+    committed: Math.min(end, Number.isFinite(safe) ? safe : await committedZxid(source, end)),
+    isCurrent: latest !== null && reaches(end, latest),
+    mayHideGap,
+  };
+}
+
+/** A zxid with counter 0 names the start of an epoch, not a transaction that a log could have. */
+function reaches(end: Zxid, zxid: Zxid): boolean {
+  return end >= zxid || zxidCounter(zxid) === 0;
+}
+
+/** The zxid that the log must reach according to the watermark. */
+async function durableZxid(origin: Origin, continuity: LogContinuity, zxid: Zxid, timeMs: number): Promise<Zxid> {
+  if (continuity.durableBeyond({ zxid, timeMs, isIntact: false }) === null) return zxid;
+  return continuity.durableBeyond({ zxid, timeMs, isIntact: await endsIntact(origin) }) ?? zxid;
+}
+
+async function endsIntact({ disk, logs }: Origin): Promise<boolean> {
+  const last = (await listLogs(disk, logs)).at(-1);
+  if (last === undefined) return true;
+  const file = await disk.open(last.path, "read");
+  try {
+    return (await scanLogFile(file, () => true)).kind === "whole";
+  } finally {
+    await file.close();
+  }
+}
+
+/** How far a log that was read to its end at `end` is known to be committed. */
+async function committedZxid({ origin, status, currentEpoch }: Source, end: Zxid): Promise<Zxid> {
+  // A standalone server commits whatever it logs.
+  if (currentEpoch === null) return end;
+  // A leader proposes only after a quorum has the history of the earlier epochs.
+  const known = Math.max(makeZxid(zxidEpoch(end), 0), status?.committed ?? 0);
+  if (known >= end || status === null) return known;
+  const now = (await origin.status?.())?.committed ?? 0;
+  // A later epoch may have truncated what was read.
+  return zxidEpoch(now) === zxidEpoch(end) ? Math.max(known, now) : known;
+}

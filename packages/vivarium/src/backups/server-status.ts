@@ -1,0 +1,67 @@
+/** Finds out whether a local data directory is up to date. It opens no session, so it causes no transaction. */
+import { stat } from "node:fs/promises";
+import { join } from "node:path";
+import type { OriginStatus } from "@vivarium/backup";
+import { fourLetterWord } from "@vivarium/client";
+import type { ServerConfig } from "@vivarium/config";
+import { formatHostAndPort, type Member, type Zxid, zxidCounter } from "@vivarium/protocol";
+import { isEveryAddress } from "@vivarium/runtime";
+import { DataDirectories } from "@vivarium/storage";
+import { reachableAt } from "../reachable-at.ts";
+import { serverIn } from "../service/server-process.ts";
+
+/** What a serving server answers to `srvr`. */
+export interface ServerAnswer {
+  readonly mode: string;
+  readonly zxid: Zxid;
+}
+
+/** Null if the server is stopped, has no quorum, or cannot be asked without its configuration. */
+export async function askStatus(dataDir: string, config: ServerConfig | undefined): Promise<OriginStatus | null> {
+  const epochFile = join(new DataDirectories({ dataDir }).snapshots, "currentEpoch");
+  const isMember = (await stat(epochFile).catch(() => null)) !== null;
+  // A standalone server logs every write before it acknowledges it, so it is enough that it runs.
+  if (!isMember && (await serverIn(dataDir)) !== undefined) return { committed: 0, latest: 0 };
+  if (config?.clientPort === undefined) return null;
+  const { clientPort, clientPortAddress = "", membership, tickTimeMs } = config;
+  const others = membership.members.filter(({ id, role }) => id !== config.id && role === "participant");
+  const addresses = [
+    reachableAt({ host: clientPortAddress, port: clientPort }),
+    ...others.map((member) => clientAddressOf(member, clientPort)),
+  ];
+  const [own = null, ...answers] = await Promise.all(addresses.map((address) => ask(address, tickTimeMs)));
+  return statusFrom(own, answers);
+}
+
+/**
+ * A member cannot see that it lags, and a leader can be deposed without knowing it. So the latest zxid is known only if a
+ * leader and a majority of the voters answer.
+ *
+ * @param others the answers of the other voters; null for one that does not serve
+ */
+export function statusFrom(own: ServerAnswer | null, others: readonly (ServerAnswer | null)[]): OriginStatus | null {
+  if (own === null) return null;
+  if (own.mode === "standalone") return { committed: own.zxid, latest: own.zxid };
+  const voters = own.mode === "observer" ? others : [own, ...others];
+  const serving = voters.filter((answer) => answer !== null);
+  const isKnown = serving.some(({ mode }) => mode === "leader") && 2 * serving.length > voters.length;
+  // A leader reports counter 0 until the first transaction of its epoch.
+  const transactions = serving.map(({ zxid }) => zxid).filter((zxid) => zxidCounter(zxid) !== 0);
+  return { committed: own.zxid, latest: isKnown ? Math.max(0, ...transactions) : null };
+}
+
+/** A member whose server line has no client port is assumed to use the same port as this one. */
+function clientAddressOf({ addresses, client }: Member, ownPort: number): string {
+  const isSpecific = client !== undefined && client.host !== "" && !isEveryAddress(client.host);
+  return formatHostAndPort({
+    host: isSpecific ? client.host : (addresses[0]?.host ?? ""),
+    port: client?.port ?? ownPort,
+  });
+}
+
+async function ask(address: string, timeoutMs: number): Promise<ServerAnswer | null> {
+  const text = await fourLetterWord(address, "srvr", { timeoutMs }).catch(() => "");
+  const mode = /^Mode: (standalone|leader|follower|observer)$/m.exec(text)?.[1];
+  const zxid = /^Zxid: (0x[0-9a-f]+)$/m.exec(text)?.[1];
+  return mode === undefined || zxid === undefined ? null : { mode, zxid: Number(zxid) };
+}
