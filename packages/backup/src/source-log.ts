@@ -94,7 +94,7 @@ async function readOnce(source: Source, { after, from, limit }: SuffixRange): Pr
   const last = parts.at(-1)?.last ?? from;
   const end = last?.zxid ?? after;
   const expected = Number.isFinite(through) ? through : await durableZxid(origin, continuity, end, last?.timeMs ?? 0);
-  if (!reaches(end, expected)) {
+  if (Number.isFinite(through) ? !reaches(end, expected) : end < expected) {
     const problem = `the readable log ends at 0x${zxidHex(end)}, but the server had reached 0x${zxidHex(expected)}`;
     throw new DamagedDataError(Damage.missing, directory, problem);
   }
