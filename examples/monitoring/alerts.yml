@@ -90,6 +90,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has stopped serving because its data is wrong; run vivarium repair on it"
 
+      - alert: ZooKeeperMemberRepaired
+        expr: repair_attempts > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} found damaged files and moved them to quarantine; check its disk"
+
+      - alert: ZooKeeperRepairStalled
+        expr: repair_in_progress + join_in_progress > 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has not copied the data from a leader and cannot vote; see docs/repair.md"
+
       - alert: ZooKeeperArchiveFails
         expr: increase(archive_error_count[5m]) > 0
         for: 15m

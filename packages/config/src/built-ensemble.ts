@@ -141,6 +141,30 @@ export const ensembleSettings = {
     default: "false",
     doc: "A member that finds no leader serves clients that are content to read. Also allows the word `isro`.",
   }),
+  joinExistingCluster: built("joinExistingCluster", {
+    form: "both",
+    kind: strictFlag,
+    default: "false",
+    doc: "A member that starts without data never votes or starts a new cluster until it has copied the data from a leader. No effect once it has data.",
+  }),
+  autoRepair: built("repair.automatic", {
+    form: "both",
+    kind: strictFlag,
+    default: "true",
+    doc: "A member with damaged files moves them to dataDir/quarantine and copies the data from the leader. false: it refuses to start.",
+  }),
+  repairMaxAttempts: built("repair.maxAttempts", {
+    form: "both",
+    kind: integer({ min: 1 }),
+    default: "3",
+    doc: "Automatic repairs allowed within repair.attemptWindowMs. After that, a member with damaged files refuses to start.",
+  }),
+  repairAttemptWindowMs: built("repair.attemptWindowMs", {
+    form: "both",
+    kind: integer({ min: 1, unit: "ms" }),
+    default: "86400000",
+    doc: "How long an automatic repair counts towards repair.maxAttempts.",
+  }),
   cnxTimeoutMs: built("cnxTimeout", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),

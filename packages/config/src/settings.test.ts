@@ -169,6 +169,8 @@ const ours = [
     (part) => `token.${part}`,
   ),
   ...["digest.onMismatch", "digest.compareIntervalMs", "digest.compareTimeoutMs"],
+  "joinExistingCluster",
+  ...["automatic", "maxAttempts", "attemptWindowMs"].map((part) => `repair.${part}`),
   ...["session.secretFile", "session.passwords", "multiReadMaxBytes"],
   ...["globalOutstandingBytes", "watchMemoryLimit", "treeHeapLimit", "maxUnflushedBytes", "getChildrenMaxBytes"],
   ...["Type", "SanMatchType", "SanMatchRegex", "SanExtractRegex", "SanExtractMatcherGroupIndex"].map(

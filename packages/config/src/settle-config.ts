@@ -27,6 +27,7 @@ export function settleConfig(readings: Readings): ServerConfig {
   const distributed = membership !== undefined && isDistributed(membership, values.standaloneEnabled);
   const joiner = distributed ? readJoiner(membership, readings) : undefined;
   const id = distributed ? checkOwnId(joiner === undefined ? membership.members : [joiner], readings) : undefined;
+  if (membership !== undefined && !distributed) checkStandaloneDoesNotJoin(readings);
   const sections = readJaasFile(readings);
   const clientLogin = settleClientLogin(sections, readings);
   const hasSaslScheme = clientLogin !== undefined || namesProvider(readings, "SASL");
@@ -73,6 +74,14 @@ const NOBODY: VersionedMembership = { members: [], groups: new Map(), weights: n
 /** Some settings write -1 for "derive it". */
 function orElse(value: number, derived: number): number {
   return value === -1 ? derived : value;
+}
+
+/** A standalone server would start a new, empty cluster, which is what the setting is meant to prevent. */
+function checkStandaloneDoesNotJoin({ values, given, errors }: Readings): void {
+  const value = given.get("joinExistingCluster");
+  if (!values.joinExistingCluster || value === undefined) return;
+  const hint = "Add a server.N line for each member of the cluster and for this server, or remove the setting.";
+  errors.push({ ...place(value), message: "is set, but this server is standalone and has no cluster to join", hint });
 }
 
 function missing(readings: Readings, options: { readonly key: string; readonly example: string }): void {

@@ -24,7 +24,8 @@ export function assertDurableBeforeSent({ type, zxid }: QuorumPacket, peer: Peer
         const isFlushed = zxid <= storage.lastFlushed;
         return invariant(isFlushed || !rules.ackAfterFlush, "a proposal is durable before it is acknowledged");
       }
-      if (!rules.newLeaderAckAfterFlush) return;
+      // A member under repair acknowledges under an alias, which promises nothing.
+      if (!rules.newLeaderAckAfterFlush || peer.repair !== null) return;
       return invariant(
         storage.epochs.currentEpoch === epoch,
         "currentEpoch is durable before NEWLEADER is acknowledged",

@@ -91,6 +91,11 @@ export class ElectionDriver {
     return this.#machine.historyOf(serverId);
   }
 
+  /** Whether every other voter has reported this leader while this server abstains. */
+  isUnanimous(leader: number): boolean {
+    return this.#machine.isUnanimous(leader);
+  }
+
   /** Opens the election port. @throws the error of listening */
   async listen(): Promise<void> {
     await this.#transport.listen();
@@ -98,7 +103,7 @@ export class ElectionDriver {
   }
 
   /** Begins an election; `zxid` is the last on this server's disk. */
-  look(basis: { zxid: number; peerEpoch: number }): void {
+  look(basis: { zxid: number; peerEpoch: number; abstains?: boolean }): void {
     this.#driver.input({ type: "look", ...basis });
   }
 

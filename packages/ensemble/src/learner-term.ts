@@ -19,6 +19,7 @@ import {
   zxidHex,
 } from "@vivarium/protocol";
 import { SessionExpiry, type ZooKeeperServer } from "@vivarium/server";
+import { DamagedDataError } from "@vivarium/storage";
 import { EntryMemory } from "@vivarium/tree";
 import type { PacketStream } from "@vivarium/wire";
 import {
@@ -28,6 +29,7 @@ import {
   type LearnerInput,
   type LearnerOutput,
   type LogEntry,
+  RepairSync,
   type Vote,
 } from "@vivarium/zab";
 import { assertDurableBeforeSent } from "./durable-before-sent.ts";
@@ -75,6 +77,8 @@ export class LearnerTerm implements Term {
   #isBetweenHistories = false;
   #isOver = false;
   readonly #lifeSigns: LifeSigns;
+  /** Set from UPTODATE on if this term only copies the data for a repair or a join. */
+  #repairSync: RepairSync | null = null;
   #epoch = 0;
   #connectedMs = 0;
 
@@ -272,7 +276,10 @@ export class LearnerTerm implements Term {
     const { database } = this.#peer;
     this.#work.do(database.truncate(zxid), {
       done: () => this.#driver.input({ type: "truncated", zxid: database.tree.lastProcessedZxid }),
-      failed: (error) => this.#peer.fail("the log cannot be truncated", error),
+      failed: (error) => {
+        if (!(error instanceof DamagedDataError)) return this.#peer.fail("the log cannot be truncated", error);
+        this.#peer.lookAgain({ reason: "this server's files are damaged", reload: true, damage: error });
+      },
     });
   }
 
@@ -334,6 +341,7 @@ export class LearnerTerm implements Term {
     const { version } = membership;
     const isLed = membership.keepsLeader(this.leaderId);
     membership.established({ epoch, delivered: database.tree.lastProcessedZxid });
+    if (this.#peer.repair !== null) return this.#awaitRepair(this.#peer.repair);
     if ((membership.version !== version && !isLed) || membership.role !== role) {
       return this.#peer.lookAgain({ reason: "the membership has changed", reload: false });
     }
@@ -376,6 +384,15 @@ export class LearnerTerm implements Term {
     if (this.name === "follower") this.#serveObservers({ epoch, forwarding, sessions });
   }
 
+  #awaitRepair(repair: NonNullable<PeerContext["repair"]>): void {
+    const { config, ports, initLimit, syncLimit } = this.#peer;
+    this.#repairSync = new RepairSync({
+      nowMs: ports.clock.monotonicMs(),
+      probationMs: (initLimit + syncLimit) * config.tickTimeMs,
+      isLeaderCurrent: () => repair.isLeaderCurrent(this.leaderId, this.#epoch),
+    });
+  }
+
   #serveObservers(given: { epoch: number; forwarding: Forwarding; sessions: LearnerSessions }): void {
     const { listenForObservers: listen, fault } = this.#peer;
     if (listen === undefined) return;
@@ -398,6 +415,10 @@ export class LearnerTerm implements Term {
     const touches = this.#sessions?.takeTouches() ?? [];
     const writer = encode(vector(SessionTouch), touches).subarray(4);
     this.#stream?.send(quorumPacket(QuorumPacketType.PING, zxid, writer));
+    const { committedLog, ports } = this.#peer;
+    if (this.#repairSync?.pinged(zxid, committedLog.last, ports.clock.monotonicMs())) {
+      this.#peer.lookAgain({ reason: "the data has been copied", reload: false, repairedInEpoch: this.#epoch });
+    }
   }
 
   /** @throws ProtocolError when it is not the transaction that it is said to be */

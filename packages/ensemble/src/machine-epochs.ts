@@ -1,12 +1,17 @@
 /** What both machines, the leader's and the learner's, begin with, and the epochs that both have stored. */
+import { aliasOf } from "@vivarium/zab";
 import type { PeerContext } from "./peer-context.ts";
 import type { TermWork } from "./term-work.ts";
 
 /** Where this server stands when a term begins, and how patient it is. */
 export function machineOptions({ membership, config, database, committedLog, ...peer }: PeerContext) {
-  const { acceptedEpoch, currentEpoch } = database.storage.epochs;
+  const { repair } = peer;
+  const { acceptedEpoch, currentEpoch } =
+    repair === null
+      ? database.storage.epochs
+      : { acceptedEpoch: repair.minLeaderEpoch, currentEpoch: repair.minLeaderEpoch };
   return {
-    id: membership.id,
+    id: repair === null ? membership.id : aliasOf(membership.id),
     tickTimeMs: config.tickTimeMs,
     initLimit: peer.initLimit,
     syncLimit: peer.syncLimit,
@@ -40,9 +45,11 @@ export function storeEpoch(
 ): void {
   const { epochs } = peer.database.storage;
   const isAccepted = type === "storeAcceptedEpoch";
+  // A repair may copy from a leader below acceptedEpoch, and changes currentEpoch only when it finishes.
+  const isRepair = peer.repair !== null;
   const stored = isAccepted
-    ? epochs.setAcceptedEpoch(epoch)
-    : peer.membershipStored().then(() => epochs.setCurrentEpoch(epoch));
+    ? epochs.setAcceptedEpoch(isRepair ? Math.max(epoch, epochs.acceptedEpoch) : epoch)
+    : peer.membershipStored().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch)));
   work.do(stored, {
     done: () => done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch }),
     failed: (error) => peer.fail("an epoch file cannot be written", error),

@@ -12,12 +12,16 @@ import type {
   SessionPolicy,
   ZooKeeperServer,
 } from "@vivarium/server";
+import type { DamagedDataError } from "@vivarium/storage";
 import type { PacketStream, QuorumListener } from "@vivarium/wire";
 import type { CommittedLog, History, LogEntry, Membership, Rules } from "@vivarium/zab";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
+import type { MemberRepair } from "./member-repair.ts";
 
 export interface PeerContext {
   readonly role: Role;
+  /** Set if this term only copies the data for a repair or a join. The role is then observer, and no client is served. */
+  readonly repair: Pick<MemberRepair, "minLeaderEpoch" | "isLeaderCurrent"> | null;
   readonly config: ServerConfig;
   readonly initLimit: number;
   readonly syncLimit: number;
@@ -87,6 +91,10 @@ export interface EndOfTerm {
   readonly reload: boolean;
   /** Who leads now, if that is known without an election. */
   readonly successor?: number;
+  /** The term found this server's files damaged. */
+  readonly damage?: DamagedDataError;
+  /** The term has copied everything that a repair needs from the leader of this epoch. */
+  readonly repairedInEpoch?: number;
 }
 
 /** One role for as long as it lasts. */

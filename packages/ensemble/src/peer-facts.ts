@@ -3,6 +3,7 @@ import type { ServerConfig } from "@vivarium/config";
 import type { Database, ServerFacts, ServerStats, ZooKeeperServer } from "@vivarium/server";
 import type { Membership } from "@vivarium/zab";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
+import type { MemberRepair } from "./member-repair.ts";
 import type { Term } from "./peer-context.ts";
 
 export interface PeerState {
@@ -18,6 +19,8 @@ export interface PeerState {
   readonly term: Term | null;
   /** Null before it is open. */
   readonly database: Database | null;
+  /** Null before the database is open. */
+  readonly repair: MemberRepair | null;
 }
 
 export function peerFacts(state: PeerState): ServerFacts {
@@ -27,7 +30,7 @@ export function peerFacts(state: PeerState): ServerFacts {
     serverState: term?.name ?? (server === null ? "follower" : "read-only"),
     serverId: membership.id,
     digestAlarm: database?.digestAlarm.state ?? "closed",
-    outOfService: database?.digestAlarm.quarantineReason,
+    outOfService: database?.digestAlarm.quarantineReason ?? state.repair?.explanation,
     lastSnapshot: database?.lastSnapshot ?? null,
     lastSafe: database?.lastSafe ?? 0,
     directorySizes: async () => (await database?.storage.sizes()) ?? { dataDirBytes: 0, dataLogDirBytes: 0 },
@@ -40,6 +43,7 @@ export function peerFacts(state: PeerState): ServerFacts {
       lagMs: term?.lagMs ?? 0,
       observers: term?.observers,
       leader: term?.figures,
+      repair: state.repair?.facts ?? { state: "none", recentAttempts: 0 },
     },
   };
 }

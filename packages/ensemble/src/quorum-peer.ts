@@ -10,8 +10,8 @@
  */
 import { buildAuth, NO_AUDIT, openAudit } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
-import { broken, isFault } from "@vivarium/foundation";
-import { ServerState } from "@vivarium/protocol";
+import { broken, invariant, isFault } from "@vivarium/foundation";
+import { Role, ServerState } from "@vivarium/protocol";
 import { type Logger, LogThrottle } from "@vivarium/runtime";
 import type { Address, RunningServer, ServerFacts, ServerPorts, ZooKeeperServer } from "@vivarium/server";
 import { ClientPort, Database, Outcome, ServerStats, supervised, supervisedPorts } from "@vivarium/server";
@@ -25,6 +25,7 @@ import { LeaderTerm } from "./leader-term.ts";
 import { LearnerConnections } from "./learner-connections.ts";
 import { LearnerTerm } from "./learner-term.ts";
 import { readLogForLearner, recallCommitted } from "./log-window.ts";
+import { MemberRepair } from "./member-repair.ts";
 import { membershipFiles } from "./membership-files.ts";
 import { MembershipKeeper } from "./membership-keeper.ts";
 import { ObserverMasters } from "./observer-masters.ts";
@@ -60,12 +61,16 @@ export class QuorumPeer implements RunningServer {
   readonly #pauses: TermPauses;
   #servers: ServerFactory | null = null;
   #database: Database | null = null;
+  #memberRepair: MemberRepair | null = null;
   #audit = NO_AUDIT;
   /** What the log ends with, and where: what votes and terms go by. */
   #committedLog = new CommittedLog(NO_HISTORY);
   readonly #tail = new UnappliedTail();
   readonly #cxids: ForwardedCxids;
-  /** There are no files, and an empty tree may not be trusted to be the ensemble's: nobody heeds its vote. */
+  /**
+   * The tree may not be trusted to be the ensemble's: there are no files, or a repair is unfinished. The server then claims
+   * no history, so its vote is ignored and a leader sends it a snapshot.
+   */
   #isBlank = false;
   #term: Term | null = null;
   /** While it looks for a leader, if it is to serve those who only read. */
@@ -118,6 +123,7 @@ export class QuorumPeer implements RunningServer {
     return peerFacts({
       ...{ config: this.#options.config, settings: this.#settings, membership: this.#membership, stats: this.#stats },
       ...{ ...this.#port.numbers, term: this.#term, database: this.#database },
+      repair: this.#memberRepair,
       server: this.#port.listener.service === null ? null : this.server,
     });
   }
@@ -149,6 +155,10 @@ export class QuorumPeer implements RunningServer {
     return this.#database ?? broken("the database is open before anybody asks for it");
   }
 
+  get #repair(): MemberRepair {
+    return this.#memberRepair ?? broken("the database is open before it is repaired");
+  }
+
   async start(): Promise<void> {
     const { config, ports, logger } = this.#options;
     await this.#options.handshakes.open();
@@ -166,11 +176,16 @@ export class QuorumPeer implements RunningServer {
     const { listener } = this.#port;
     const audit = this.#audit.trail;
     this.#servers = new ServerFactory({ ...this.#options, stats: this.#stats, listener, auth, audit, database });
-    const { lastProcessedZxid, needsSnapshot } = await database.load();
+    this.#memberRepair = new MemberRepair({
+      ...this.#options,
+      database,
+      hasLeader: () => this.#term !== null,
+      isUnanimous: (leader) => this.#election.isUnanimous(leader),
+    });
+    const { lastProcessedZxid, needsSnapshot } = await this.#repair.open();
     checkAgainstData(config, database.tree);
     this.#isBlank = lastProcessedZxid < 0;
     if (needsSnapshot && !this.#isBlank) await database.takeSnapshot();
-    await database.storage.epochs.load(lastProcessedZxid);
     await this.#recall();
     // Clients' port first: while the other is waited for, four-letter words tell how the server is.
     await this.#listenForClients();
@@ -225,6 +240,7 @@ export class QuorumPeer implements RunningServer {
     this.#unavailableSinceMs ??= this.#lookingSinceMs;
     const { tree, storage } = this.database;
     const basis = { zxid: this.#committedLog.last, peerEpoch: storage.epochs.currentEpoch };
+    if (this.#repair.isActive) return this.#election.look({ ...basis, abstains: true });
     if (leader !== undefined) return this.#election.appoint(leader, basis);
     // Who has no data yet would say that there is none.
     if (this.#options.config.readOnlyModeEnabled && tree.lastProcessedZxid > 0) this.#readOnly = this.#serveReaders();
@@ -260,7 +276,8 @@ export class QuorumPeer implements RunningServer {
       config,
       ports,
       stats: this.#stats,
-      role: membership.role,
+      role: this.#repair.isActive ? Role.observer : membership.role,
+      repair: this.#repair.isActive ? this.#repair : null,
       log: this.#log,
       alarms: this.#alarms,
       historyOf: (serverId) => this.#election.historyOf(serverId),
@@ -312,6 +329,7 @@ export class QuorumPeer implements RunningServer {
   #serve(role: Term["name"], server: ZooKeeperServer, epoch: number): void {
     // The replay after a truncation can quarantine a member in the middle of a term.
     if (this.#isQuarantined) return this.#lookAgain({ reason: "it is quarantined", reload: false });
+    invariant(!this.#repair.isActive, "a member under repair serves no clients");
     this.#isBlank = false;
     this.#pauses.served();
     const { clock } = this.#options.ports;
@@ -327,7 +345,8 @@ export class QuorumPeer implements RunningServer {
     this.#port.listener.service = server;
   }
 
-  #lookAgain({ reason, reload, successor }: EndOfTerm): void {
+  #lookAgain(end: EndOfTerm): void {
+    const { reason, successor } = end;
     const { logger } = this.#options;
     const term = this.#term;
     logger.warn("looking for a leader again", { server: this.#membership.id, reason });
@@ -336,7 +355,7 @@ export class QuorumPeer implements RunningServer {
     this.#unavailableSinceMs ??= this.#options.ports.clock.monotonicMs();
     this.#port.listener.endService("this server has lost its quorum");
     if (successor !== undefined) this.#port.listener.awaitSuccessor();
-    this.#settling = this.#settle(term, reload)
+    this.#settling = this.#settle(term, end)
       .then(() => {
         if (this.#stopping === null) this.#look(successor);
       })
@@ -344,16 +363,18 @@ export class QuorumPeer implements RunningServer {
   }
 
   /** Ends the term, and brings memory and disk to the same point. */
-  async #settle(term: Term | null, reload: boolean): Promise<void> {
+  async #settle(term: Term | null, { reload, damage, repairedInEpoch }: EndOfTerm): Promise<void> {
     const { database } = this;
     await term?.end();
     await this.#keeper.logged();
     await database.atRest();
-    if (reload) await database.load();
+    if (reload) this.#isBlank = (await this.#repair.reload(damage)).lastProcessedZxid < 0;
     else await this.#tail.applyTo(database.tree, this.#committedLog, this.#options.ports.clock);
     this.#tail.clear();
-    if (database.tree.lastProcessedZxid > 0) this.#isBlank = false;
-    if (this.#committedLog.last !== database.tree.lastProcessedZxid) await this.#recall();
+    if (repairedInEpoch !== undefined) await this.#repair.finish(repairedInEpoch);
+    if (this.#repair.isActive) this.#isBlank = true;
+    else if (database.tree.lastProcessedZxid > 0 || repairedInEpoch !== undefined) this.#isBlank = false;
+    if (this.#isBlank || this.#committedLog.last !== database.tree.lastProcessedZxid) await this.#recall();
     if (this.#stopping === null) await this.#pauses.next();
   }
 
@@ -371,6 +392,7 @@ export class QuorumPeer implements RunningServer {
   }
 
   async #shutDown(): Promise<void> {
+    this.#memberRepair?.close();
     this.#readOnly?.end();
     await this.#election.close();
     await this.#port.close(async () => {

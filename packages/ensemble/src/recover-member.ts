@@ -8,6 +8,7 @@ import {
   type NewHistory,
   type NewHistorySettings,
   readSmallFile,
+  refuseUnfinishedRepair,
   startNewHistory,
   writeFileAtomically,
 } from "@vivarium/storage";
@@ -46,6 +47,7 @@ export async function recoverMember(options: RecoverMemberOptions): Promise<Reco
   });
   const { storage } = database;
   try {
+    await refuseUnfinishedRepair(disk, storage.directories);
     const { lastProcessedZxid } = await database.load();
     await storage.epochs.load(lastProcessedZxid);
     const history = await startNewHistory({

@@ -1,8 +1,10 @@
 /** The door to being a member of an ensemble, behind which lies all that a standalone server does without. */
+import type { ServerConfig } from "@vivarium/config";
 import type { StandaloneServerOptions } from "@vivarium/server";
 import { allRules, type Rules } from "@vivarium/zab";
 import { configuredMembership } from "./configured-membership.ts";
 import { ensembleSettings } from "./ensemble-settings.ts";
+import { canPeersRepair } from "./member-repair.ts";
 import { QuorumPeer } from "./quorum-peer.ts";
 
 /** @throws ConfigError */
@@ -10,4 +12,9 @@ export function newPeer(options: StandaloneServerOptions, rules: Partial<Rules> 
   const { config } = options;
   const settings = ensembleSettings(config, { ...allRules, ...rules });
   return new QuorumPeer({ ...options, settings, membership: configuredMembership(config) });
+}
+
+/** Whether the other voters of a configured ensemble can form a quorum without this server. */
+export function hasPeersToRepairFrom(config: ServerConfig): boolean {
+  return canPeersRepair(configuredMembership(config));
 }

@@ -7,7 +7,7 @@ export type { PendingRequest } from "./clients/intake.ts";
 export { Reason } from "./clients/reading.ts";
 export { crc32, Database } from "./database.ts";
 export { figureRows, figuresOf } from "./figures/all-figures.ts";
-export type { LeaderFigures, ObserverLink } from "./figures/ensemble-facts.ts";
+export type { LeaderFigures, ObserverLink, RepairFacts } from "./figures/ensemble-facts.ts";
 export type { Figure, Sample } from "./figures/figure.ts";
 export { Recent } from "./figures/recent.ts";
 export { ServerStats } from "./figures/server-stats.ts";

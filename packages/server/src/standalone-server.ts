@@ -8,7 +8,7 @@ import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "@vivarium/acces
 import type { ServerConfig } from "@vivarium/config";
 import { firstSessionId, type Zxid } from "@vivarium/protocol";
 import type { Logger } from "@vivarium/runtime";
-import { DIGEST_ALARM_FILE, StorageError } from "@vivarium/storage";
+import { DIGEST_ALARM_FILE, refuseUnfinishedRepair, StorageError } from "@vivarium/storage";
 import { type Address, ClientPort } from "./clients/client-port.ts";
 import { crc32, Database } from "./database.ts";
 import { ServerStats } from "./figures/server-stats.ts";
@@ -105,6 +105,7 @@ export class StandaloneServer implements RunningServer {
       onFatal: (message, error) => this.#outcome.fail(message, error),
     });
     this.#database = database;
+    await refuseUnfinishedRepair(ports.disk, database.storage.directories);
     const { needsSnapshot } = await database.load();
     const { quarantineReason } = database.digestAlarm;
     if (quarantineReason !== undefined) {

@@ -10,6 +10,7 @@ export {
   readDigestAlarm,
   writeDigestAlarm,
 } from "./digest-alarm-file.ts";
+export { areEpochsLost, checkForMissingFiles, hasNoData } from "./epoch-damage.ts";
 export { EpochFiles, readEpochs } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
@@ -44,7 +45,24 @@ export {
   newHistoryEpoch,
   startNewHistory,
 } from "./new-history.ts";
+export {
+  listQuarantines,
+  QUARANTINE_DIRECTORY,
+  type Quarantine,
+  quarantineDirectories,
+  quarantineFiles,
+  requestRepair,
+  undoRepair,
+} from "./quarantine.ts";
 export type { Recovered, StateBuilder } from "./recovery.ts";
+export {
+  type RepairMarker,
+  readRepairMarker,
+  refuseUnfinishedRepair,
+  removeRepairMarker,
+  repairMarkerPath,
+  writeRepairMarker,
+} from "./repair-marker.ts";
 export { SnapshotContentParser } from "./snapshot-content-parser.ts";
 export { writeContent } from "./snapshot-content-writer.ts";
 export { SnapshotParser } from "./snapshot-parser.ts";

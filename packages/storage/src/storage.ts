@@ -264,6 +264,18 @@ export class Storage {
     });
   }
 
+  /**
+   * Runs `moveFiles` while no log is open and no snapshot is being written. Call `recover` afterwards.
+   * @throws StorageError, or what `moveFiles` throws
+   */
+  async withFilesClosed<T>(moveFiles: () => Promise<T>): Promise<T> {
+    await this.#withoutSnapshots();
+    await this.#log.close();
+    const result = await moveFiles();
+    this.#log = this.#newLog();
+    return result;
+  }
+
   /** Deletes old snapshots and logs now. @returns the deleted files. */
   purge(): Promise<string[]> {
     return purge(this.#options.disk, this.directories, this.#config.snapRetainCount);

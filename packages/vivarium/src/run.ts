@@ -22,6 +22,7 @@ type Command = (options: RunOptions, words: readonly string[]) => Promise<number
 const commands = new Map<string, Command>(
   Object.entries({
     ...{ server, ensemble, shell, member, recover, migrate, backup, restore, log, snapshot, doctor, gateway, bench },
+    repair,
     acl,
     top,
     status,
@@ -39,6 +40,7 @@ const help = `Vivarium: ZooKeeper on Node.js.
   vivarium shell [HOSTS] [command]      look into any ZooKeeper and change it: a prompt, a script or one command
   vivarium member list|add|remove|...   the members of an ensemble: how they are, who comes, goes and leads
   vivarium recover zoo.cfg              begin anew with one server when an ensemble has lost its quorum for good
+  vivarium repair zoo.cfg               replace one member's data with a copy from the leader, and keep its old files
   vivarium backup FROM --to FOLDER      copy the data of a server while it serves
   vivarium restore FOLDER --to DIR      bring it back, as it was at any moment
   vivarium migrate zoo.cfg              a server of Apache's becomes one of ours while its ensemble serves, and back
@@ -131,6 +133,11 @@ async function gateway({ terminal }: RunOptions, words: readonly string[]): Prom
 async function recover({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
   const { recoverCommand } = await import("./members/recover-command.ts");
   return recoverCommand({ words, terminal });
+}
+
+async function repair({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
+  const { repairCommand } = await import("./members/repair-command.ts");
+  return repairCommand({ words, terminal });
 }
 
 async function backup({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {

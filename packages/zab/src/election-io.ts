@@ -32,8 +32,11 @@ export interface ElectionOptions {
 }
 
 export type ElectionInput =
-  /** Begin a round; `zxid` is the last on this server's disk, `peerEpoch` its currentEpoch. */
-  | { readonly type: "look"; readonly zxid: number; readonly peerEpoch: number }
+  /**
+   * Begins a round. `zxid` is the last on this server's disk and `peerEpoch` its currentEpoch. With `abstains`, the server
+   * casts no vote and only looks for a leader that the other voters have chosen.
+   */
+  | { readonly type: "look"; readonly zxid: number; readonly peerEpoch: number; readonly abstains?: boolean }
   | { readonly type: "notification"; readonly from: number; readonly notification: Notification }
   /** A server is reachable no longer: there may be nobody left to wait for. */
   | { readonly type: "disconnected" }

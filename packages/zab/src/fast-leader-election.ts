@@ -13,6 +13,9 @@
  * us begin anew. Votes of servers that have a leader are kept apart, because they may be of any round. When the
  * election is over, this machine goes on telling latecomers who leads.
  *
+ * A member that is being repaired, or is joining, abstains: it only asks who leads. Its notifications name no candidate and
+ * never say FOLLOWING, so no server counts them, Apache's included.
+ *
  * Nothing of it is needed for safety, which discovery sees to; a wrong winner only costs time.
  * @see fact sheet "quorum-protocol", section 4; FastLeaderElection
  */
@@ -26,6 +29,9 @@ import { isNewer, supports, type ToldVote, toldVote } from "./vote.ts";
 const FINALIZE_WAIT_MS = 200;
 const MIN_NOTIFICATION_INTERVAL_MS = 200;
 const MAX_NOTIFICATION_INTERVAL_MS = 60_000;
+
+/** No server announces the end of an election, so an abstaining member keeps asking, at most this many times more slowly. */
+const MAX_ABSTAINING_BACKOFF = 4;
 
 const never = Number.POSITIVE_INFINITY;
 
@@ -51,6 +57,9 @@ export class FastLeaderElection {
   readonly #histories = new Map<number, History>();
   /** Who was told our vote once more. */
   readonly #repeatedTo = new Set<number>();
+  #abstains = false;
+  /** While abstaining: the leader that each voter has reported since this election began. */
+  readonly #reportedLeaders = new Map<number, number>();
   #intervalMs = 0;
   #resendAtMs = never;
   #finalAtMs = never;
@@ -81,13 +90,15 @@ export class FastLeaderElection {
   /** Observers, and servers of another membership, only listen: nobody counts what they say. */
   get #stands(): boolean {
     const { id, membership } = this.#options;
-    return membership.isVoter(id);
+    return !this.#abstains && membership.isVoter(id);
   }
 
   step(input: ElectionInput, nowMs: number): ElectionOutput[] {
     this.#outputs = [];
     switch (input.type) {
       case "look":
+        this.#abstains = input.abstains ?? false;
+        this.#reportedLeaders.clear();
         this.#look(input, nowMs);
         break;
       case "notification":
@@ -143,12 +154,17 @@ export class FastLeaderElection {
     } else if (nowMs >= this.#resendAtMs) {
       this.#outputs.push({ type: "reconnect" });
       this.#tellAll();
-      this.#intervalMs = Math.min(
-        this.#intervalMs * 2,
-        this.#options.maxNotificationIntervalMs ?? MAX_NOTIFICATION_INTERVAL_MS,
-      );
+      this.#intervalMs = Math.min(this.#intervalMs * 2, this.#maxIntervalMs);
       this.#resendAtMs = nowMs + this.#intervalMs;
     }
+  }
+
+  get #maxIntervalMs(): number {
+    const {
+      minNotificationIntervalMs: minMs = MIN_NOTIFICATION_INTERVAL_MS,
+      maxNotificationIntervalMs: maxMs = MAX_NOTIFICATION_INTERVAL_MS,
+    } = this.#options;
+    return this.#abstains ? Math.min(maxMs, minMs * MAX_ABSTAINING_BACKOFF) : maxMs;
   }
 
   #hear(from: number, notification: Notification, nowMs: number): void {
@@ -158,12 +174,34 @@ export class FastLeaderElection {
     this.#remember(from, notification);
     this.#learn(from, notification, nowMs);
     const voter = membership.isVoter(from);
+    if (this.#abstains) return voter ? this.#hearWhileAbstaining(from, notification) : undefined;
     if (this.#needsAnswer(voter, notification)) this.#tell(from);
     if (!this.#looking || !voter || !membership.electorate.includes(notification.leader)) return;
     // Who tells a worse vote may not have heard ours: it must not keep us from telling it again.
     if (!this.#isNewer(this.#vote, notification)) this.#resendAtMs = nowMs + this.#intervalMs;
     if (notification.state === ServerState.LOOKING) this.#hearLooking(from, notification, nowMs);
     else if (notification.state !== ServerState.OBSERVING) this.#hearSettled(from, notification);
+  }
+
+  /** Accepts only a leader that a quorum of the other voters reports. It never answers and never adopts a vote. */
+  #hearWhileAbstaining(from: number, notification: Notification): void {
+    const { state, leader } = notification;
+    const hasLeader = state === ServerState.FOLLOWING || state === ServerState.LEADING;
+    // The others may still follow this server's previous process.
+    if (!hasLeader || leader === this.#options.id) {
+      this.#reportedLeaders.delete(from);
+      this.#received.delete(from);
+      this.#settled.delete(from);
+      return;
+    }
+    this.#reportedLeaders.set(from, leader);
+    if (this.#looking) this.#hearSettled(from, notification);
+  }
+
+  /** Whether every other voter has reported this leader to an abstaining member since its election began. */
+  isUnanimous(leader: number): boolean {
+    const { id, membership } = this.#options;
+    return membership.voters.every((voter) => voter === id || this.#reportedLeaders.get(voter) === leader);
   }
 
   /** Who was away while the members changed could wait for the votes of servers that are there no longer. */
@@ -300,7 +338,8 @@ export class FastLeaderElection {
 
   #conclude({ leader, zxid, peerEpoch }: Vote): void {
     const { id, participant } = this.#options;
-    const state = leader === id ? ServerState.LEADING : participant ? ServerState.FOLLOWING : ServerState.OBSERVING;
+    const follows = participant && !this.#abstains;
+    const state = leader === id ? ServerState.LEADING : follows ? ServerState.FOLLOWING : ServerState.OBSERVING;
     this.#vote = { leader, zxid, peerEpoch, electionEpoch: this.#round };
     this.#state = state;
     this.#looking = false;

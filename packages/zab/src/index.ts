@@ -27,4 +27,5 @@ export { Membership } from "./membership.ts";
 export { ObserverMaster, type ObserverMasterInput } from "./observer-master.ts";
 export type { Oracle } from "./oracle.ts";
 export { type AskedMembership, type ReconfigurationContext, reconfigured } from "./reconfiguration.ts";
+export { aliasOf, RepairSync } from "./repair-sync.ts";
 export { allRules, type Rules } from "./rules.ts";

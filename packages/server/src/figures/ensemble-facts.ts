@@ -21,6 +21,14 @@ export interface EnsembleFacts {
   readonly observers: readonly ObserverLink[] | undefined;
   /** Only where this is the leader. */
   readonly leader: LeaderFigures | undefined;
+  readonly repair: RepairFacts;
+}
+
+/** Whether a member is still copying its data from its peers. Until it has finished, it neither votes nor serves. */
+export interface RepairFacts {
+  readonly state: "none" | "repairing" | "joining";
+  /** Automatic repairs that count towards `repair.maxAttempts`, including those before a restart. */
+  readonly recentAttempts: number;
 }
 
 /** The connection of an observer that is in step. */

@@ -13,6 +13,25 @@ export const ensembleFigures: readonly FigureRow[] = [
   summary("election_time", "ms", "How long elections took.", "electionTime"),
   summary("unavailable_time", "ms", "How long this server served nobody between two terms.", "unavailable"),
   summary("leader_unavailable_time", "ms", "The same, where it came back as the leader.", "leaderUnavailable"),
+  gauge(
+    "repair_in_progress",
+    "",
+    "1 while this member is being repaired from its peers, otherwise 0.",
+    ({ ensemble }) => {
+      return ensemble && Number(ensemble.repair.state === "repairing");
+    },
+  ),
+  gauge(
+    "repair_attempts",
+    "repairs",
+    "Automatic repairs of this member within `repair.attemptWindowMs`.",
+    ({ ensemble }) => {
+      return ensemble?.repair.recentAttempts;
+    },
+  ),
+  gauge("join_in_progress", "", "1 while this member is joining an existing cluster, otherwise 0.", ({ ensemble }) => {
+    return ensemble && Number(ensemble.repair.state === "joining");
+  }),
 ];
 
 export const leaderFigures: readonly FigureRow[] = [

@@ -1,0 +1,408 @@
+/** Repair from peers: what happens to the files, and that a member under repair is counted in no quorum. */
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { create } from "@vivarium/probe";
+import { DataDirectories, readRepairMarker, requestRepair, undoRepair } from "@vivarium/storage";
+import {
+  assertServes,
+  corrupt,
+  dataFiles,
+  ensembleWithData,
+  MARKER,
+  PATHS,
+  quarantinedFiles,
+  remove,
+  repairState,
+  restartDamaged,
+  VERSION_2,
+  write,
+} from "./testing/damaged-files.ts";
+import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
+import type { Member } from "./testing/member.ts";
+
+/** Longer than initLimit and syncLimit of the test ensemble together. */
+const LONG_MS = 10_000;
+const directories = new DataDirectories({ dataDir: "/data" });
+
+const roles = (ensemble: Ensemble) => [ensemble.leader, ...ensemble.followers] as [Member, Member, Member];
+const setFile = (member: Member, name: string, text: string) =>
+  member.disk.setContent(`${VERSION_2}/${name}`, Buffer.from(text));
+
+function requestByOperator(ensemble: Ensemble, member: Member) {
+  const request = { cause: "operator", reason: "a test", epochsLost: false, wallMs: ensemble.clock.wallMs() } as const;
+  return ensemble.clock.runUntil(requestRepair(member.disk, directories, request));
+}
+
+describe("a damaged member keeps its files, copies the data and votes again", () => {
+  const cases: { name: string; damage(member: Member): void; options?: EnsembleOptions; id?: number }[] = [
+    { name: "a flipped bit in the log", damage: (member) => corrupt(member, /^log\./) },
+    { name: "no readable snapshot", damage: (member) => corrupt(member, /^snapshot\./) },
+    { name: "nothing but the epoch files", damage: (member) => remove(member, /^(?!.*Epoch$)/) },
+    { name: "no currentEpoch", damage: (member) => remove(member, /^currentEpoch$/) },
+    { name: "no acceptedEpoch", damage: (member) => remove(member, /^acceptedEpoch$/) },
+    { name: "an invalid acceptedEpoch", damage: (member) => setFile(member, "acceptedEpoch", "\0") },
+    { name: "a currentEpoch that is too high", damage: (member) => setFile(member, "currentEpoch", "9") },
+    { name: "the former leader", damage: (member) => corrupt(member, /^log\./), id: 3 },
+    { name: "an observer", damage: (member) => corrupt(member, /^log\./), options: { observers: 1 }, id: 4 },
+    {
+      name: "an observer that learns from a follower",
+      damage: (member) => corrupt(member, /^log\./),
+      options: { observers: 1, settings: { observerMasterPort: 2191 } },
+      id: 4,
+    },
+    {
+      name: "a separate dataLogDir",
+      damage: (member) => corrupt(member, /^log\./),
+      options: { settings: { dataLogDir: "/logs" } },
+    },
+  ];
+  for (const { name, damage, options, id = 1 } of cases) {
+    test(name, async () => {
+      const ensemble = await ensembleWithData(options);
+      const member = ensemble.member(id);
+      await member.stop();
+      damage(member);
+      const damaged = dataFiles(member);
+      await member.start();
+      assert.equal(repairState(member), "repairing");
+      assert.deepEqual(quarantinedFiles(member), damaged);
+      await ensemble.agree({ excused: member });
+      assert.deepEqual(member.peer.facts().ensemble?.repair, { state: "none", recentAttempts: 1 });
+      assert.equal(await member.read(MARKER), null);
+
+      await ensemble.leader.kill();
+      await ensemble.restart(member);
+      await ensemble.serving();
+      await assertServes(ensemble, member, PATHS);
+      await ensemble.end();
+    });
+  }
+});
+
+test("a write that only the leader and the damaged member had survives the leader's absence", async () => {
+  const ensemble = await ensembleWithData({ settings: { "readonlymode.enabled": true } });
+  const [leader, damaged, behind] = roles(ensemble);
+  await behind.kill();
+  await write(ensemble, ["/acknowledged"]);
+  await leader.kill();
+  await restartDamaged(damaged);
+  await behind.start();
+  for (const life of ["first", "second"]) {
+    await ensemble.run(LONG_MS);
+    assert.deepEqual([damaged.role, behind.role], [null, null], `in its ${life} life`);
+    assert.equal(behind.peer.facts().ensemble?.leaderId, null, "no election has ended");
+    assert.equal(await ensemble.word(damaged, "isro"), "null", "the emptied tree is not served read-only");
+    assert.deepEqual(
+      [await damaged.read(`${VERSION_2}/currentEpoch`), await damaged.read(`${VERSION_2}/acceptedEpoch`)],
+      ["1", "1"],
+    );
+    await damaged.powerFailure();
+    await damaged.start();
+  }
+  assert.match(damaged.said("error").join("\n"), /cannot repair yet.*vivarium recover.*vivarium repair --undo/);
+  await leader.start();
+  await ensemble.agree({ excused: damaged });
+  await assertServes(ensemble, damaged, ["/acknowledged"]);
+  await ensemble.end();
+});
+
+test("a member under repair does not help an elected leader to establish its epoch", async () => {
+  const ensemble = await ensembleWithData();
+  const [leader, slow, damaged] = roles(ensemble);
+  for (const member of ensemble.members) await member.stop();
+  await slow.start();
+  slow.disk.syncDelayMs = LONG_MS;
+  await leader.start();
+  await restartDamaged(damaged);
+  await ensemble.until("it has found the leader", () => damaged.peer.facts().ensemble?.masterId === leader.id);
+  await ensemble.run(1000);
+  assert.equal(leader.role, null);
+  assert.equal(await leader.read(`${VERSION_2}/currentEpoch`), "1");
+  assert.equal(repairState(damaged), "repairing");
+  await ensemble.end();
+});
+
+test("the repair lasts until the proposals that the member may have acknowledged are committed without it", async () => {
+  const ensemble = await ensembleWithData({ settings: { syncLimit: 50 } });
+  const [leader, damaged, slow] = roles(ensemble);
+  const client = await ensemble.client(leader);
+  leader.disk.syncDelayMs = slow.disk.syncDelayMs = 3000;
+  const xid = client.send(create("/outstanding"));
+  await ensemble.settle();
+  await restartDamaged(damaged);
+  await ensemble.run(2000);
+  assert.equal(leader.peer.facts().ensemble?.leader?.syncedObservers, 1, "it has synced");
+  assert.equal(client.replyTo(xid), undefined);
+  assert.equal(repairState(damaged), "repairing");
+  leader.disk.syncDelayMs = slow.disk.syncDelayMs = 0;
+  await ensemble.until("it is repaired", () => repairState(damaged) === "none");
+  assert.ok(damaged.tree.nodes.findPath("/outstanding") >= 0);
+  await ensemble.end();
+});
+
+describe("epochs", () => {
+  test("a member does not copy from a leader of an earlier epoch than its data was of", async () => {
+    const ensemble = await ensembleWithData();
+    const member = ensemble.member(1);
+    await member.stop();
+    for (const name of ["acceptedEpoch", "currentEpoch"]) setFile(member, name, "5");
+    await restartDamaged(member);
+    await ensemble.run(LONG_MS);
+    assert.equal(repairState(member), "repairing");
+    assert.equal(member.tree.lastProcessedZxid, 0);
+    await ensemble.end();
+  });
+
+  test("a promise to a later epoch is kept: the member follows only after a new election", async () => {
+    const ensemble = await ensembleWithData();
+    const member = ensemble.member(1);
+    await member.stop();
+    setFile(member, "acceptedEpoch", "5");
+    await restartDamaged(member);
+    await ensemble.agree({ excused: member });
+    assert.equal(await member.read(`${VERSION_2}/currentEpoch`), "6");
+    await ensemble.end();
+  });
+
+  test("a member that lost an epoch file outwaits a deposed leader if not all voters confirm the leader", async () => {
+    const ensemble = await ensembleWithData({ servers: 5 });
+    const [, member, absent] = roles(ensemble);
+    await absent.kill();
+    await member.stop();
+    remove(member, /^currentEpoch$/);
+    await member.start();
+    await ensemble.run(2500);
+    assert.deepEqual([repairState(member), member.tree.nodes.size], ["repairing", ensemble.leader.tree.nodes.size]);
+    await ensemble.agree({ excused: member });
+    await ensemble.end();
+  });
+});
+
+test("the operator's repair replaces a fork whose epoch is higher than the ensemble's", async () => {
+  const fork = await Ensemble.start();
+  for (let term = 0; term < 3; term++) {
+    await fork.restart(fork.leader);
+    await fork.serving();
+  }
+  await write(fork, ["/forked"]);
+  await fork.member(1).stop();
+  const forked = dataFiles(fork.member(1));
+  await fork.end();
+
+  const ensemble = await ensembleWithData();
+  const member = ensemble.member(1);
+  await member.kill();
+  member.wipe();
+  for (const [path, content] of forked) member.disk.setContent(path, content);
+  await member.start();
+  await ensemble.run(LONG_MS);
+  assert.deepEqual([member.role, repairState(member)], [null, "none"], "a fork is not repaired automatically");
+  await member.stop();
+  const refused = dataFiles(member);
+
+  await requestByOperator(ensemble, member);
+  await member.start();
+  await ensemble.serving();
+  await assertServes(ensemble, member, PATHS);
+  assert.deepEqual(quarantinedFiles(member), refused);
+  assert.equal(member.tree.nodes.findPath("/forked"), -1);
+  assert.equal(await member.read(`${VERSION_2}/acceptedEpoch`), "1", "the ensemble keeps its epoch");
+  await ensemble.restart(member);
+  await ensemble.serving();
+  await ensemble.end();
+});
+
+describe("a crash at any change to the disk is resumed", () => {
+  const CHANGES = new Set(["write", "datasync", "rename", "unlink", "makeDirectory", "syncDirectory"]);
+  for (const crash of ["kill", "powerFailure"] as const) {
+    test(crash, async () => {
+      const ensemble = await ensembleWithData({ settings: { dataLogDir: "/logs" } });
+      const member = ensemble.member(1);
+      await member.stop();
+      corrupt(member, /^log\./);
+      const damaged = dataFiles(member);
+      let crashes = 0;
+      for (let isComplete = false; !isComplete; crashes++) {
+        member.wipe();
+        for (const [path, content] of damaged) member.disk.setContent(path, content);
+        // A disk that fails from some change on is left as a crash at that change leaves it.
+        let changes = 0;
+        member.disk.fault = (operation) => (CHANGES.has(operation) && changes++ >= crashes ? "EIO" : null);
+        await member.start().catch((error: Error) => assert.match(error.message, /EIO/));
+        const hasEnded = () => !member.isUp || changes > crashes || repairState(member) === "none";
+        await ensemble.until("it has failed or is repaired", hasEnded);
+        isComplete = changes <= crashes;
+        await member[crash]();
+        member.disk.kill();
+        member.disk.fault = () => null;
+
+        await member.start();
+        assert.ok(repairState(member) === "repairing" || member.tree.nodes.findPath("/n9") >= 0, `crash ${crashes}`);
+        await ensemble.agree({ excused: member });
+        assert.equal(member.peer.facts().ensemble?.repair.recentAttempts, 1);
+        // MemoryDisk, unlike a journaling file system, can lose both names of a file that moves between directories.
+        if (crash === "kill") assert.deepEqual(quarantinedFiles(member), damaged, `crash ${crashes}`);
+        await member.kill();
+      }
+      assert.ok(crashes > 30, `only ${crashes} changes`);
+      await ensemble.end();
+    });
+  }
+});
+
+describe("a damaged member refuses to start and changes no file", () => {
+  const cases: { name: string; options: EnsembleOptions; says: RegExp }[] = [
+    {
+      name: "when automatic repair is off",
+      options: { settings: { "repair.automatic": false } },
+      says: /repair\.automatic=false.*vivarium repair/,
+    },
+    {
+      name: "as the only voter",
+      options: { servers: 1, settings: { standaloneEnabled: false } },
+      says: /no quorum exists without it/,
+    },
+    { name: "as one of two voters", options: { servers: 2 }, says: /no quorum exists without it/ },
+    {
+      name: "as one of two voters with an oracle",
+      options: { servers: 2, settings: { oraclePath: "/oracle" } },
+      says: /no quorum exists without it/,
+    },
+  ];
+  for (const { name, options, says } of cases) {
+    test(name, async () => {
+      const ensemble = await ensembleWithData(options);
+      const member = ensemble.member(1);
+      await member.stop();
+      corrupt(member, /^log\./);
+      const before = member.disk.contents();
+      await assert.rejects(member.start(), says);
+      assert.deepEqual(member.disk.contents(), before);
+      await ensemble.end();
+    });
+  }
+
+  test("after repair.maxAttempts repairs, until the window has passed or the operator has intervened", async () => {
+    const ensemble = await ensembleWithData({
+      settings: { "repair.maxAttempts": 2, "repair.attemptWindowMs": 20_000 },
+    });
+    const member = ensemble.member(1);
+    const exhaustAttempts = async () => {
+      while (member.peer.facts().ensemble?.repair.recentAttempts !== 2) {
+        await restartDamaged(member);
+        await ensemble.serving();
+      }
+      await assert.rejects(restartDamaged(member), /2 in the last 20000 ms, repair\.maxAttempts=2/);
+    };
+    await exhaustAttempts();
+    await ensemble.run(20_000);
+    await member.start();
+    await ensemble.serving();
+    await exhaustAttempts();
+    await requestByOperator(ensemble, member);
+    await member.start();
+    await ensemble.serving();
+    assert.equal(member.peer.facts().ensemble?.repair.recentAttempts, 0);
+    await ensemble.end();
+  });
+});
+
+test("an I/O error is not damage", async () => {
+  const ensemble = await ensembleWithData();
+  const member = ensemble.member(1);
+  await member.stop();
+  member.disk.fault = (operation, path) => (operation === "read" && path.includes("/log.") ? "EIO" : null);
+  await assert.rejects(member.start(), /EIO/);
+  assert.equal(quarantinedFiles(member).size, 0);
+  await ensemble.end();
+});
+
+test("when all members are damaged they wait, and undoing the repair brings every file back", async () => {
+  const ensemble = await ensembleWithData();
+  for (const member of ensemble.members) await member.stop();
+  const intact = ensemble.members.map(dataFiles);
+  for (const member of ensemble.members) await restartDamaged(member);
+  await ensemble.run(LONG_MS);
+  assert.deepEqual(ensemble.members.map(repairState), ["repairing", "repairing", "repairing"]);
+  for (const [index, member] of ensemble.members.entries()) {
+    await member.stop();
+    const marker = await ensemble.clock.runUntil(readRepairMarker(member.disk, directories));
+    assert.ok(marker !== null);
+    await ensemble.clock.runUntil(undoRepair(member.disk, directories, marker, 0));
+    corrupt(member, /^snapshot\./); // Flips the same bits back.
+    assert.deepEqual(dataFiles(member), intact[index]);
+  }
+  for (const member of ensemble.members) await member.start();
+  await ensemble.serving();
+  await assertServes(ensemble, ensemble.leader, PATHS);
+  await ensemble.end();
+});
+
+test("a damaged marker still keeps the member from voting", async () => {
+  const ensemble = await ensembleWithData();
+  const [leader, damaged, other] = roles(ensemble);
+  await leader.kill();
+  await restartDamaged(damaged);
+  await damaged.kill();
+  corrupt(damaged, /^repair$/);
+  await damaged.start();
+  await ensemble.run(LONG_MS);
+  assert.deepEqual([repairState(damaged), other.role], ["repairing", null]);
+  await leader.start();
+  await ensemble.agree({ excused: damaged });
+  await ensemble.end();
+});
+
+describe("joinExistingCluster", () => {
+  test("empty servers neither elect a leader among themselves nor help one that lacks writes", async () => {
+    const ensemble = await ensembleWithData();
+    const [leader, first, second] = roles(ensemble);
+    await ensemble.end();
+    for (const member of [first, second]) {
+      member.wipe();
+      member.settings = { joinExistingCluster: true };
+      await member.start();
+    }
+    await ensemble.run(LONG_MS);
+    await ensemble.restart(first);
+    await leader.start();
+    await ensemble.run(LONG_MS);
+    assert.deepEqual(
+      ensemble.members.map(({ role }) => role),
+      [null, null, null],
+    );
+    assert.deepEqual([repairState(first), repairState(second)], ["joining", "joining"]);
+    assert.match(second.said("warn").join("\n"), /cannot join yet/);
+    await ensemble.end();
+  });
+
+  test("a wiped member copies the data, votes, and is an ordinary member after a restart", async () => {
+    const ensemble = await ensembleWithData();
+    const [leader, member] = roles(ensemble);
+    await member.kill();
+    member.wipe();
+    member.settings = { joinExistingCluster: true };
+    await member.start();
+    assert.equal(repairState(member), "joining");
+    await ensemble.agree();
+    await leader.kill();
+    await ensemble.restart(member);
+    await ensemble.serving();
+    await assertServes(ensemble, member, PATHS);
+    await ensemble.end();
+  });
+
+  test("servers that had it set by mistake start a new cluster once it is turned off", async () => {
+    const ensemble = new Ensemble();
+    for (const joinExistingCluster of [true, false]) {
+      await ensemble.end();
+      for (const member of ensemble.members) {
+        member.settings = { joinExistingCluster };
+        await member.start();
+      }
+      await ensemble.run(LONG_MS);
+      assert.equal(ensemble.followers.length, joinExistingCluster ? 0 : 2);
+    }
+    await ensemble.end();
+  });
+});

@@ -1,0 +1,333 @@
+/**
+ * Repair from peers, and joining an existing cluster: the life cycle of a member that has no complete data.
+ *
+ *   damage found ─► marker ─► files quarantined ─┐
+ *   vivarium repair ─► marker ─► quarantined ────┼─► abstain ─► sync under an alias ─► epochs stored ─► marker removed
+ *   empty, joinExistingCluster ─► marker ────────┘
+ *
+ * Invariant: while the marker exists, this member casts no vote, connects to no leader under its own ID, and serves no
+ * client. `RepairSync` in zab decides when the copy is complete.
+ */
+import { basename, join } from "node:path";
+import type { ServerConfig } from "@vivarium/config";
+import { broken } from "@vivarium/foundation";
+import { type Zxid, zxidCounter, zxidHex } from "@vivarium/protocol";
+import type { Logger, Timer } from "@vivarium/runtime";
+import type { Database, RepairFacts, ServerPorts } from "@vivarium/server";
+import {
+  areEpochsLost,
+  checkForMissingFiles,
+  Damage,
+  DamagedDataError,
+  hasNoData,
+  listLogs,
+  listQuarantines,
+  listSnapshots,
+  type Quarantine,
+  quarantineDirectories,
+  quarantineFiles,
+  type RepairMarker,
+  readRefusal,
+  readRepairMarker,
+  readWatermark,
+  removeRepairMarker,
+  repairMarkerPath,
+  requestRepair,
+  StorageError,
+  writeRepairMarker,
+} from "@vivarium/storage";
+import type { Membership } from "@vivarium/zab";
+
+export interface MemberRepairOptions {
+  readonly config: ServerConfig;
+  readonly ports: ServerPorts;
+  readonly logger: Logger;
+  readonly membership: Membership;
+  readonly database: Database;
+  /** Whether this member has found a leader to copy from. */
+  hasLeader(): boolean;
+  /** Whether every other voter has reported that leader. */
+  isUnanimous(leader: number): boolean;
+}
+
+export interface LoadedData {
+  /** -1 if there is no data that can be trusted. */
+  readonly lastProcessedZxid: Zxid;
+  readonly needsSnapshot: boolean;
+}
+
+/** How often a member that finds no leader to copy from tells the operator. */
+const REMINDER_INTERVAL_MS = 60_000;
+
+/** Whether the other voters can form a quorum without this member, which a repair depends on. */
+export function canPeersRepair(membership: Membership): boolean {
+  return membership.committed.hasQuorum((id) => id !== membership.id);
+}
+
+export class MemberRepair {
+  readonly #options: MemberRepairOptions;
+  #marker: RepairMarker | null = null;
+  #quarantines: readonly Quarantine[] = [];
+  #reminder: Timer | null = null;
+  #isClosed = false;
+
+  constructor(options: MemberRepairOptions) {
+    this.#options = options;
+  }
+
+  /** Whether this member must not be counted. */
+  get isActive(): boolean {
+    return this.#marker !== null;
+  }
+
+  get facts(): RepairFacts {
+    const marker = this.#marker;
+    const state = marker === null ? "none" : marker.cause === "join" ? "joining" : "repairing";
+    return { state, recentAttempts: this.#recentAttempts };
+  }
+
+  /** Why this member does not serve, as a sentence without a full stop; undefined if nothing is being repaired. */
+  get explanation(): string | undefined {
+    const marker = this.#marker;
+    if (marker === null) return undefined;
+    const progress = this.#options.hasLeader()
+      ? "is copying the data from the leader"
+      : "is waiting for a leader that a quorum of the other members follows";
+    return marker.cause === "join"
+      ? `it is joining an existing cluster and ${progress}`
+      : `it is under repair (${marker.reason}) and ${progress}`;
+  }
+
+  /**
+   * Loads the data at startup. Resumes an unfinished repair, and starts one if the files are damaged.
+   * @throws DamagedDataError if they are damaged and must not be repaired automatically
+   * @throws StorageError
+   */
+  async open(): Promise<LoadedData> {
+    const { config, ports, database } = this.#options;
+    const { directories } = database.storage;
+    this.#quarantines = await listQuarantines(ports.disk, directories);
+    await this.#resume(await readRepairMarker(ports.disk, directories));
+    const loaded = await this.#repairingDamage(async () => {
+      await checkForMissingFiles(ports.disk, directories, { mayBeEmpty: await this.#mayBeEmpty() });
+      if (!this.isActive && config.joinExistingCluster && (await hasNoData(ports.disk, directories)))
+        await this.#join();
+      return this.#load();
+    });
+    this.#remindLater();
+    return loaded;
+  }
+
+  /**
+   * Loads the data again while the server runs, and starts a repair if the files are damaged.
+   * @param damage what the term that has just ended found, if anything
+   * @throws the same as {@link open}
+   */
+  async reload(damage?: DamagedDataError): Promise<LoadedData> {
+    const loaded = await this.#repairingDamage(() => (damage === undefined ? this.#load() : Promise.reject(damage)));
+    this.#remindLater();
+    return loaded;
+  }
+
+  /**
+   * The lowest epoch that a leader may have for this member to copy from it. Everything that the member ever acknowledged
+   * belongs to currentEpoch or an earlier one, so an established leader of that epoch or a later one has it. acceptedEpoch
+   * does not matter until the member connects under its own ID, and is kept for then.
+   */
+  get minLeaderEpoch(): number {
+    return this.#trustsEpochs ? this.#options.database.storage.epochs.currentEpoch : 0;
+  }
+
+  /** Whether no leader or candidate of a later epoch can be counting on this member. See `RepairSyncOptions`. */
+  isLeaderCurrent(leader: number, epoch: number): boolean {
+    const { membership, database } = this.#options;
+    if (this.#trustsEpochs || !membership.isVoter(membership.id) || this.#options.isUnanimous(leader)) return true;
+    return this.#marker?.epochsLost === false && database.storage.epochs.acceptedEpoch <= epoch;
+  }
+
+  /**
+   * Ends the repair. Everything received from the leader of `epoch` must be durable.
+   * @throws StorageError
+   */
+  async finish(epoch: number): Promise<void> {
+    const { ports, logger, database } = this.#options;
+    const { epochs, directories } = database.storage;
+    const { cause } = this.#marker ?? broken("only a repair that has begun can finish");
+    await epochs.setCurrentEpoch(epoch);
+    // The epochs of a fork, or damaged ones, are not promises to this ensemble.
+    if (!this.#trustsEpochs && epochs.acceptedEpoch > epoch) await epochs.setAcceptedEpoch(epoch);
+    await removeRepairMarker(ports.disk, directories);
+    this.#marker = null;
+    this.#cancelReminder();
+    const fields = { epoch, zxid: `0x${zxidHex(database.tree.lastProcessedZxid)}` };
+    logger.info(cause === "join" ? "joined the existing cluster" : "repair finished", fields);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelReminder();
+  }
+
+  get #trustsEpochs(): boolean {
+    return this.#marker?.cause === "damage" && !this.#marker.epochsLost;
+  }
+
+  async #resume(marker: RepairMarker | null): Promise<void> {
+    if (marker === null) return;
+    const { config, ports, logger, database } = this.#options;
+    const { directories } = database.storage;
+    if (marker.step === "undo") {
+      const problem = "`vivarium repair --undo` was interrupted, and some files are still in quarantine";
+      throw new StorageError(repairMarkerPath(directories), problem, "Run that command again.");
+    }
+    if (marker.cause === "join" && marker.step === "sync" && !config.joinExistingCluster) {
+      logger.warn(
+        "joinExistingCluster was turned off before this server had joined; it votes with the data that it has",
+      );
+      return removeRepairMarker(ports.disk, directories);
+    }
+    this.#marker = marker;
+    const epochsLost = marker.epochsLost || (await areEpochsLost(ports.disk, directories));
+    if (marker.step === "quarantine" || epochsLost !== marker.epochsLost) {
+      await this.#quarantine({ cause: "damage", reason: marker.reason, epochsLost });
+    }
+    if (marker.cause === "join") return;
+    logger.warn("this member is under repair, and neither votes nor serves until it has copied the data", {
+      reason: marker.reason,
+      ...this.#whereFilesAre,
+    });
+  }
+
+  async #join(): Promise<void> {
+    const { ports, logger, database } = this.#options;
+    const marker: RepairMarker = {
+      cause: "join",
+      reason: "the server started without data and with joinExistingCluster=true",
+      step: "sync",
+      quarantine: null,
+      original: null,
+      // The server may be an old member whose disk was replaced.
+      epochsLost: true,
+    };
+    await writeRepairMarker(ports.disk, database.storage.directories, marker);
+    this.#marker = marker;
+    logger.info("joining an existing cluster: this server does not vote until it has copied the data from a leader");
+  }
+
+  async #mayBeEmpty(): Promise<boolean> {
+    const { config, ports } = this.#options;
+    if (this.isActive || config.snapshotTrustEmpty) return true;
+    return (await ports.disk.stat(join(config.dataLogDir, "initialize"))) !== null;
+  }
+
+  async #load(): Promise<LoadedData> {
+    const { database } = this.#options;
+    const loaded = await database.load();
+    await database.storage.epochs.load(loaded.lastProcessedZxid);
+    // An interrupted copy may come from a leader that was never established, so each attempt starts with a snapshot.
+    return this.isActive ? { lastProcessedZxid: -1, needsSnapshot: false } : loaded;
+  }
+
+  async #repairingDamage(load: () => Promise<LoadedData>): Promise<LoadedData> {
+    const { ports, logger, database } = this.#options;
+    try {
+      return await load();
+    } catch (error) {
+      if (!(error instanceof DamagedDataError) || (await this.#predatesSnapshots())) throw error;
+      const refusal = await this.#refusal();
+      if (refusal !== null) throw new DamagedDataError(error.damage, error.file, error.problem, refusal);
+      const epochsLost =
+        error.damage === Damage.epoch || (await areEpochsLost(ports.disk, database.storage.directories));
+      await this.#quarantine({ cause: "damage", reason: `${basename(error.file)}: ${error.problem}`, epochsLost });
+      logger.error(
+        "damaged files were moved to quarantine; this member neither votes nor serves until it has copied the data from the leader. Check its disk",
+        { file: error.file, problem: error.problem, ...this.#whereFilesAre },
+      );
+      return this.#load();
+    }
+  }
+
+  /** ZooKeeper before 3.5 could have a whole history and no snapshot. That needs a setting, on every member, not a repair. */
+  async #predatesSnapshots(): Promise<boolean> {
+    const { disk } = this.#options.ports;
+    const { directories } = this.#options.database.storage;
+    const [firstLog] = await listLogs(disk, directories.logs);
+    if (firstLog === undefined || zxidCounter(firstLog.zxid) !== 1) return false;
+    const { watermark } = await readWatermark(disk, directories);
+    return watermark === null && (await listSnapshots(disk, directories.snapshots)).length === 0;
+  }
+
+  /** Why damaged files must stay where they are, and what to do; null if they may be repaired automatically. */
+  async #refusal(): Promise<string | null> {
+    const { config, ports, membership, database } = this.#options;
+    const { autoRepair, repairMaxAttempts, repairAttemptWindowMs } = config;
+    const unchanged = "No file was changed; keep them, because they may hold the only copy of some writes.";
+    const manually = "If a quorum of the other members is healthy, run `vivarium repair` on this one.";
+    if (!canPeersRepair(membership)) {
+      return `This member cannot be repaired from peers, because no quorum exists without it. ${unchanged} Run \`vivarium recover\` on a member with intact files if there is one, or restore a backup into a new directory. See docs/repair.md.`;
+    }
+    const isRefused = (await readRefusal(ports.disk, database.storage.directories.snapshots)) !== null;
+    if (isRefused || database.digestAlarm.state === "quarantined") {
+      return `This member's data also differs from the ensemble's, so it is not repaired automatically. ${unchanged} ${manually}`;
+    }
+    if (!autoRepair) return `Automatic repair is off (repair.automatic=false). ${unchanged} ${manually}`;
+    const attempts = this.#recentAttempts;
+    if (attempts < repairMaxAttempts) return null;
+    return `The limit of automatic repairs is reached (${attempts} in the last ${repairAttemptWindowMs} ms, repair.maxAttempts=${repairMaxAttempts}), so the disk may be failing. ${unchanged} Check or replace the disk. ${manually}`;
+  }
+
+  /** Automatic repairs within the window and since the operator last intervened. */
+  get #recentAttempts(): number {
+    const { config, ports } = this.#options;
+    const sinceMs = ports.clock.wallMs() - config.repairAttemptWindowMs;
+    const automatic = this.#quarantines.slice(this.#quarantines.findLastIndex(({ kind }) => kind !== "damage") + 1);
+    return automatic.filter(({ wallMs }) => wallMs >= sinceMs).length;
+  }
+
+  async #quarantine(request: { cause: "damage"; reason: string; epochsLost: boolean }): Promise<void> {
+    const { disk, clock } = this.#options.ports;
+    const { storage, digestAlarm } = this.#options.database;
+    const { directories } = storage;
+    await digestAlarm.saved();
+    const marker = await requestRepair(disk, directories, { ...request, wallMs: clock.wallMs() });
+    this.#marker = marker;
+    this.#marker = await storage.withFilesClosed(() => quarantineFiles(disk, directories, marker));
+    this.#quarantines = await listQuarantines(disk, directories);
+  }
+
+  get #whereFilesAre(): { quarantine?: string } {
+    const name = this.#marker?.original ?? this.#marker?.quarantine ?? null;
+    if (name === null) return {};
+    const { dataDir, dataLogDir } = quarantineDirectories(this.#options.database.storage.directories, name);
+    return { quarantine: [...new Set([dataDir, dataLogDir])].join(" and ") };
+  }
+
+  #remindLater(delayMs = (this.#options.config.initLimit ?? 1) * this.#options.config.tickTimeMs): void {
+    if (!this.isActive || this.#isClosed || this.#reminder !== null) return;
+    const remind = (): void => {
+      this.#reminder = null;
+      if (this.#options.hasLeader()) return this.#remindLater();
+      this.#remind();
+      this.#remindLater(REMINDER_INTERVAL_MS);
+    };
+    this.#reminder = this.#options.ports.clock.setTimer(delayMs, remind, { background: true });
+  }
+
+  #remind(): void {
+    const { logger } = this.#options;
+    if (this.#marker?.cause === "join") {
+      return logger.warn(
+        "cannot join yet: no quorum of the other members has a leader. Start them, and check the server.N lines. Only the first servers of a new cluster may run without joinExistingCluster",
+      );
+    }
+    logger.error(
+      "cannot repair yet: no quorum of the other members has a leader. Start the other members. If too few have intact files, run `vivarium recover` on the one with the latest data, or restore a backup. `vivarium repair --undo` moves this member's files back from quarantine. See docs/repair.md",
+      this.#whereFilesAre,
+    );
+  }
+
+  #cancelReminder(): void {
+    this.#reminder?.cancel();
+    this.#reminder = null;
+  }
+}

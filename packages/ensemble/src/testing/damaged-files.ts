@@ -1,0 +1,73 @@
+/** For tests of repair: ensembles with some data, and ways to damage a member's files. */
+import assert from "node:assert/strict";
+import { basename } from "node:path";
+import { create, exists } from "@vivarium/probe";
+import { Ensemble, type EnsembleOptions } from "./ensemble.ts";
+import type { Member } from "./member.ts";
+
+export const VERSION_2 = "/data/version-2";
+export const MARKER = `${VERSION_2}/repair`;
+
+/** Creates the znodes through the leader, and asserts that each write is acknowledged. */
+export async function write(ensemble: Ensemble, paths: readonly string[], via = ensemble.leader): Promise<void> {
+  const client = await ensemble.client(via);
+  for (const path of paths) assert.equal(await client.outcome(create(path, { data: path.repeat(8) })), "OK");
+}
+
+export async function assertServes(ensemble: Ensemble, member: Member, paths: readonly string[]): Promise<void> {
+  const client = await ensemble.client(member);
+  for (const path of paths) assert.equal(await client.outcome(exists(path)), "OK", `${path} on server ${member.id}`);
+}
+
+export const PATHS = Array.from({ length: 10 }, (_, index) => `/n${index}`);
+
+/** A running ensemble in which every member has logged {@link PATHS}. */
+export async function ensembleWithData(options: EnsembleOptions = {}): Promise<Ensemble> {
+  const ensemble = await Ensemble.start(options);
+  await write(ensemble, PATHS);
+  await ensemble.agree();
+  return ensemble;
+}
+
+/** The content of the member's files in `version-2` directories outside quarantine, by path. */
+export function dataFiles(member: Member): Map<string, Uint8Array> {
+  return new Map([...member.disk.contents()].filter(([path]) => /^\/\w+\/version-2\//.test(path)));
+}
+
+/** The content of the files in the member's first quarantine, by the path that each had before. */
+export function quarantinedFiles(member: Member): Map<string, Uint8Array> {
+  const first = /\/quarantine\/1-[^/]+/;
+  const files = [...member.disk.contents()].filter(([path]) => first.test(path));
+  return new Map(files.map(([path, content]) => [path.replace(first, ""), content]));
+}
+
+export function pathsOf(member: Member, name: RegExp): string[] {
+  const paths = [...dataFiles(member).keys()].filter((path) => name.test(basename(path)));
+  assert.notEqual(paths.length, 0, `server ${member.id} has no file like ${name}`);
+  return paths;
+}
+
+/** Flips a bit in the middle of every file with such a name. */
+export function corrupt(member: Member, name: RegExp): void {
+  for (const path of pathsOf(member, name)) {
+    const content = dataFiles(member).get(path) as Uint8Array;
+    const middle = content.length >> 1;
+    content[middle] = (content[middle] as number) ^ 0x40;
+    member.disk.setContent(path, content);
+  }
+}
+
+export function remove(member: Member, name: RegExp): void {
+  for (const path of pathsOf(member, name)) member.disk.setContent(path, null);
+}
+
+/** Stops the member, makes its snapshots unreadable, and starts it again. */
+export async function restartDamaged(member: Member): Promise<void> {
+  if (member.isUp) await member.stop();
+  corrupt(member, /^snapshot\./);
+  await member.start();
+}
+
+export function repairState(member: Member): string | undefined {
+  return member.peer.facts().ensemble?.repair.state;
+}

@@ -1,0 +1,78 @@
+/** Damage that only the epoch files of an ensemble member reveal, and how a repair replaces unusable epoch files. */
+import { join } from "node:path";
+import type { Disk } from "@vivarium/runtime";
+import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+import { Damage, DamagedDataError } from "./damaged-data-error.ts";
+import type { DataDirectories } from "./data-directories.ts";
+import { listLogs, listSnapshots } from "./file-names.ts";
+
+export const CURRENT_EPOCH_FILE = "currentEpoch";
+export const ACCEPTED_EPOCH_FILE = "acceptedEpoch";
+
+type StoredEpoch = number | "missing" | "invalid";
+
+async function readStoredEpochs(
+  disk: Disk,
+  directory: string,
+): Promise<{ current: StoredEpoch; accepted: StoredEpoch }> {
+  const read = async (name: string): Promise<StoredEpoch> => {
+    const text = await readSmallFile(disk, join(directory, name));
+    if (text === null) return "missing";
+    return /^\d{1,10}(\r?\n|$)/.test(text) ? Number.parseInt(text, 10) : "invalid";
+  };
+  return { current: await read(CURRENT_EPOCH_FILE), accepted: await read(ACCEPTED_EPOCH_FILE) };
+}
+
+const orZero = (epoch: StoredEpoch): number => (typeof epoch === "number" ? epoch : 0);
+
+/** Whether the directories hold neither a snapshot nor a log. @throws StorageError */
+export async function hasNoData(disk: Disk, { snapshots, logs }: DataDirectories): Promise<boolean> {
+  return (await listSnapshots(disk, snapshots)).length === 0 && (await listLogs(disk, logs)).length === 0;
+}
+
+/** Whether either epoch file is missing or invalid, or the two contradict each other. @throws StorageError */
+export async function areEpochsLost(disk: Disk, { snapshots }: DataDirectories): Promise<boolean> {
+  const { current, accepted } = await readStoredEpochs(disk, snapshots);
+  return typeof current !== "number" || typeof accepted !== "number" || accepted < current;
+}
+
+/**
+ * Checks that a member that has been part of an epoch still has both epoch files and some data. A directory without
+ * either epoch file passes: it is new, or comes from a standalone server.
+ * @param mayBeEmpty the operator has declared that having no data is intended
+ * @throws DamagedDataError
+ */
+export async function checkForMissingFiles(
+  disk: Disk,
+  directories: DataDirectories,
+  { mayBeEmpty }: { mayBeEmpty: boolean },
+): Promise<void> {
+  const { snapshots } = directories;
+  const { current, accepted } = await readStoredEpochs(disk, snapshots);
+  const pairs = [
+    [CURRENT_EPOCH_FILE, current, ACCEPTED_EPOCH_FILE, accepted],
+    [ACCEPTED_EPOCH_FILE, accepted, CURRENT_EPOCH_FILE, current],
+  ] as const;
+  for (const [name, epoch, otherName, other] of pairs) {
+    if (epoch !== "missing" || orZero(other) === 0) continue;
+    throw new DamagedDataError(
+      Damage.epoch,
+      join(snapshots, name),
+      `the file is missing, although ${otherName} says ${other}`,
+    );
+  }
+  if (orZero(current) === 0 || mayBeEmpty || !(await hasNoData(disk, directories))) return;
+  throw new DamagedDataError(
+    Damage.missing,
+    join(snapshots, "snapshot.*"),
+    `there is no snapshot and no log, although ${CURRENT_EPOCH_FILE} says that this member had the data of epoch ${current} (to start empty on purpose, remove both epoch files as well)`,
+  );
+}
+
+/** Makes both epoch files readable and consistent. No readable value is lowered. @throws StorageError */
+export async function resetDamagedEpochFiles(disk: Disk, directory: string): Promise<void> {
+  const { current, accepted } = await readStoredEpochs(disk, directory);
+  const highest = Math.max(orZero(current), orZero(accepted));
+  if (accepted !== highest) await writeFileAtomically(disk, join(directory, ACCEPTED_EPOCH_FILE), String(highest));
+  if (typeof current !== "number") await writeFileAtomically(disk, join(directory, CURRENT_EPOCH_FILE), "0");
+}

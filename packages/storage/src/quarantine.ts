@@ -1,0 +1,204 @@
+/**
+ * Moves the files of a member that is being repaired out of `version-2`, and back again. Nothing is ever deleted.
+ *
+ *   marker (step "quarantine") ─► files move to quarantine/NAME/version-2 ─► marker (step "sync")
+ *
+ * A quarantine directory has the layout of a data directory, so the file tools can read it. Logs stay on their own disk,
+ * in `dataLogDir/quarantine/NAME`. Every step can be repeated, so a crash at any point is resumed from the marker.
+ * The caller must hold the locks of the directories and must have no log open.
+ */
+import { join } from "node:path";
+import { broken } from "@vivarium/foundation";
+import type { Disk } from "@vivarium/runtime";
+import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+import { DataDirectories } from "./data-directories.ts";
+import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, resetDamagedEpochFiles } from "./epoch-damage.ts";
+import { namesIn } from "./file-names.ts";
+import {
+  REPAIR_MARKER_FILE,
+  type RepairMarker,
+  readRepairMarker,
+  removeRepairMarker,
+  writeRepairMarker,
+} from "./repair-marker.ts";
+import { storageErrorFrom } from "./storage-error.ts";
+
+export const QUARANTINE_DIRECTORY = "quarantine";
+
+const EPOCH_FILES = [CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE];
+
+/** What led to a quarantine: damaged files, `vivarium repair`, or `vivarium repair --undo`. */
+export type QuarantineKind = "damage" | "operator" | "undo";
+
+export interface Quarantine {
+  /** For example `2-20260131T120000Z-damage`. */
+  readonly name: string;
+  /** Counts up from 1, whatever the clock says. */
+  readonly sequence: number;
+  /** When it was created, in milliseconds since 1970, rounded down to a second. */
+  readonly wallMs: number;
+  readonly kind: QuarantineKind;
+}
+
+const QUARANTINE_NAME = /^(\d+)-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(damage|operator|undo)$/;
+
+/** The quarantine directories of a member, oldest first. @throws StorageError */
+export async function listQuarantines(disk: Disk, { dataDir }: DataDirectories): Promise<Quarantine[]> {
+  const root = join(dataDir, QUARANTINE_DIRECTORY);
+  const found: Quarantine[] = [];
+  for (const name of (await exists(disk, root)) ? await namesIn(disk, root) : []) {
+    const [, sequence, year, month, day, hour, minute, second, kind] = QUARANTINE_NAME.exec(name) ?? [];
+    if (kind === undefined) continue;
+    const wallMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
+    found.push({ name, sequence: Number(sequence), wallMs, kind: kind as QuarantineKind });
+  }
+  return found.sort((a, b) => a.sequence - b.sequence);
+}
+
+/** Where the quarantine of that name keeps its files. */
+export function quarantineDirectories({ dataDir, dataLogDir }: DataDirectories, name: string): DataDirectories {
+  return new DataDirectories({
+    dataDir: join(dataDir, QUARANTINE_DIRECTORY, name),
+    dataLogDir: join(dataLogDir, QUARANTINE_DIRECTORY, name),
+  });
+}
+
+export interface RepairRequest {
+  readonly cause: "damage" | "operator";
+  readonly reason: string;
+  /** The epoch files are missing or damaged. */
+  readonly epochsLost: boolean;
+  readonly wallMs: number;
+}
+
+/**
+ * Persists the marker that starts a repair, or that restarts an unfinished one. It moves no file: see
+ * {@link quarantineFiles}.
+ * @throws StorageError
+ */
+export async function requestRepair(
+  disk: Disk,
+  directories: DataDirectories,
+  request: RepairRequest,
+): Promise<RepairMarker> {
+  const before = await readRepairMarker(disk, directories);
+  // Files that belong together must not end up in two quarantine directories.
+  const unfinished = before?.step === "quarantine" ? before.quarantine : null;
+  const quarantine = unfinished ?? (await nextName(disk, directories, request.cause, request.wallMs));
+  const marker: RepairMarker = {
+    cause: request.cause === "operator" ? "operator" : (before?.cause ?? "damage"),
+    reason: request.reason,
+    step: "quarantine",
+    quarantine,
+    original: before === null ? quarantine : before.original,
+    epochsLost: request.epochsLost || (before?.epochsLost ?? false),
+  };
+  await writeRepairMarker(disk, directories, marker);
+  return marker;
+}
+
+/**
+ * Carries out the step "quarantine": moves logs, snapshots and the files that describe them, such as the watermark and the
+ * cluster ID. The epoch files stay, and the quarantine gets a copy of them.
+ * @returns the marker of the next step, "sync"
+ * @throws StorageError
+ */
+export async function quarantineFiles(
+  disk: Disk,
+  directories: DataDirectories,
+  marker: RepairMarker,
+): Promise<RepairMarker> {
+  const target = quarantineDirectories(directories, marker.quarantine ?? broken("a quarantine is named first"));
+  await makeQuarantine(disk, target);
+  await moveFiles(disk, directories, target, EPOCH_FILES);
+  for (const name of EPOCH_FILES) {
+    const original = join(directories.snapshots, name);
+    const copy = join(target.snapshots, name);
+    const bytes = await readSmallFile(disk, original);
+    if (bytes !== null && !(await exists(disk, copy))) await writeFileAtomically(disk, copy, bytes, original);
+  }
+  if (marker.epochsLost) await resetDamagedEpochFiles(disk, directories.snapshots);
+  const next: RepairMarker = { ...marker, step: "sync" };
+  await writeRepairMarker(disk, directories, next);
+  return next;
+}
+
+/**
+ * Cancels an unfinished repair: the files from before it return to `version-2`, and the marker goes. What was copied from a
+ * leader in the meantime moves to a quarantine of its own. Running it again finishes an interrupted run.
+ * @param marker must name an `original`
+ * @throws StorageError
+ */
+export async function undoRepair(
+  disk: Disk,
+  directories: DataDirectories,
+  marker: RepairMarker,
+  wallMs: number,
+): Promise<void> {
+  const original = quarantineDirectories(directories, marker.original ?? broken("there are files to move back"));
+  if (marker.step === "quarantine") await quarantineFiles(disk, directories, marker);
+  if (marker.step !== "undo") {
+    const partial = quarantineDirectories(directories, await nextName(disk, directories, "undo", wallMs));
+    await makeQuarantine(disk, partial);
+    // The epoch files stay until their copies replace them: a crash must not leave the directory without them.
+    await moveFiles(disk, directories, partial, EPOCH_FILES);
+    await writeRepairMarker(disk, directories, { ...marker, step: "undo" });
+  }
+  await moveFiles(disk, original, directories, []);
+  await removeRepairMarker(disk, directories);
+}
+
+async function nextName(
+  disk: Disk,
+  directories: DataDirectories,
+  kind: QuarantineKind,
+  wallMs: number,
+): Promise<string> {
+  const sequence = ((await listQuarantines(disk, directories)).at(-1)?.sequence ?? 0) + 1;
+  const time = new Date(wallMs).toISOString().replace(/[-:]|\.\d+/g, "");
+  return `${sequence}-${time}-${kind}`;
+}
+
+async function makeQuarantine(disk: Disk, { snapshots, logs }: DataDirectories): Promise<void> {
+  for (const directory of new Set([snapshots, logs])) {
+    try {
+      await disk.makeDirectory(directory);
+      // Up to three names are new (quarantine, NAME and version-2), and each must be durable in its parent.
+      for (const parent of ["..", "../..", "../../.."]) await disk.syncDirectory(join(directory, parent));
+    } catch (error) {
+      throw storageErrorFrom(error, directory, "making the quarantine directory");
+    }
+  }
+}
+
+async function moveFiles(
+  disk: Disk,
+  from: DataDirectories,
+  to: DataDirectories,
+  except: readonly string[],
+): Promise<void> {
+  const staying = [...except, REPAIR_MARKER_FILE, `${REPAIR_MARKER_FILE}.tmp`];
+  await moveDirectoryContent(disk, from.snapshots, to.snapshots, staying);
+  if (from.logs !== from.snapshots) await moveDirectoryContent(disk, from.logs, to.logs, []);
+}
+
+async function moveDirectoryContent(disk: Disk, from: string, to: string, except: readonly string[]): Promise<void> {
+  try {
+    for (const name of (await disk.readDirectory(from)).sort()) {
+      if (except.includes(name) || (await disk.stat(join(from, name)))?.kind !== "file") continue;
+      await disk.rename(join(from, name), join(to, name));
+    }
+    await disk.syncDirectory(to);
+    await disk.syncDirectory(from);
+  } catch (error) {
+    throw storageErrorFrom(error, from, `moving its files to ${to}`);
+  }
+}
+
+async function exists(disk: Disk, path: string): Promise<boolean> {
+  try {
+    return (await disk.stat(path)) !== null;
+  } catch (error) {
+    throw storageErrorFrom(error, path, "checking whether it exists");
+  }
+}

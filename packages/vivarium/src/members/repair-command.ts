@@ -1,0 +1,141 @@
+/**
+ * `vivarium repair zoo.cfg`: tells a stopped member to set its files aside and copy the data from the leader.
+ *
+ * The command only writes the repair marker. The server moves the files at its next start, so the quarantine belongs to
+ * the server's user even if root runs the command.
+ */
+import { join } from "node:path";
+import type { ServerConfig } from "@vivarium/config";
+import { loadConfig, loadMembership } from "@vivarium/ensemble";
+import { type Disk, NodeDisk } from "@vivarium/runtime";
+import {
+  areEpochsLost,
+  DataDirectories,
+  QUARANTINE_DIRECTORY,
+  readRepairMarker,
+  requestRepair,
+  undoRepair,
+} from "@vivarium/storage";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
+import { ExitCode } from "../exit-code.ts";
+import { describeFailure } from "../start-failure.ts";
+import type { Terminal } from "../terminal.ts";
+
+const options: readonly OptionSpec[] = [
+  { name: "yes", doc: "Make the change; without this, only describe it" },
+  { name: "undo", doc: "Cancel an unfinished repair and move the member's files back from quarantine" },
+  { name: "help", short: "h", doc: "This text" },
+];
+
+const help = `Replace the data of one ensemble member with a copy from the leader, and keep its old files.
+
+  vivarium repair zoo.cfg [options]   with the configuration of that member, which must be stopped
+
+${optionsHelp(options)}
+
+Use it after a digest mismatch, for a member that the ensemble refuses, or when automatic repair is off or has reached its
+limit. Exit codes: 0 done, 1 nothing changed, 2 invalid arguments, 3 data directory missing or in use. See docs/repair.md.
+`;
+
+export interface RepairCommandOptions {
+  readonly words: readonly string[];
+  readonly terminal: Terminal;
+}
+
+interface Plan {
+  readonly file: string;
+  readonly isConfirmed: boolean;
+  readonly isUndo: boolean;
+}
+
+interface Work extends Plan {
+  readonly config: ServerConfig;
+  readonly disk: Disk;
+  readonly directories: DataDirectories;
+  readonly terminal: Terminal;
+}
+
+export async function repairCommand({ words, terminal }: RepairCommandOptions): Promise<ExitCode> {
+  const plan = await planOf({ name: "repair", words, options, help, readPlan }, terminal);
+  if (typeof plan === "number") return plan;
+  try {
+    const { config } = await loadConfig({ file: plan.file });
+    const disk = new NodeDisk();
+    const directories = await DataDirectories.open({ ...config, disk, autoCreate: false, holder: "vivarium repair" });
+    try {
+      const work = { ...plan, config, disk, directories, terminal };
+      return await (plan.isUndo ? undo(work) : request(work));
+    } finally {
+      await directories.release();
+    }
+  } catch (error) {
+    const { exitCode, lines, expected } = describeFailure(error);
+    if (!expected) throw error;
+    for (const line of lines) terminal.complain(`vivarium repair: ${line}\n`);
+    return exitCode;
+  }
+}
+
+function readPlan(line: CommandLine): Plan {
+  const [file, ...others] = line.operands;
+  if (file === undefined) throw new UsageError("expected the zoo.cfg of the member to repair.");
+  if (others.length > 0) throw new UsageError(`expected one configuration file, but also got ${others.join(" ")}.`);
+  return { file, isConfirmed: line.has("yes"), isUndo: line.has("undo") };
+}
+
+async function request(work: Work): Promise<ExitCode> {
+  const { config, disk, directories, file, terminal } = work;
+  if (!config.isDistributed || !(await loadMembership()).hasPeersToRepairFrom(config)) {
+    return refuse(
+      work,
+      "this server cannot be repaired from peers, because no quorum exists without it. Run `vivarium recover` on a member with intact files if there is one, or restore a backup into a new directory.",
+    );
+  }
+  if ((await readRepairMarker(disk, directories))?.step === "undo") {
+    return refuse(work, `an earlier --undo was interrupted. Finish it first: vivarium repair ${file} --undo --yes.`);
+  }
+  const places = [...new Set([directories.dataDir, directories.dataLogDir])];
+  const quarantine = places.map((place) => join(place, QUARANTINE_DIRECTORY)).join(" and ");
+  terminal.print(`At its next start, server ${config.id} moves its files to ${quarantine} and copies the data from the leader.
+
+- It neither votes nor serves until then, so a quorum of the other members must be running.
+- Writes that only this member has are no longer served. They remain in the quarantine, which is never deleted.
+`);
+  if (!work.isConfirmed) return askForConfirmation(work);
+  await requestRepair(disk, directories, {
+    cause: "operator",
+    reason: "requested with `vivarium repair`",
+    epochsLost: await areEpochsLost(disk, directories),
+    wallMs: Date.now(),
+  });
+  terminal.print(`\nDone. Start it: vivarium server ${file}\n`);
+  return ExitCode.ok;
+}
+
+async function undo(work: Work): Promise<ExitCode> {
+  const { config, disk, directories, terminal } = work;
+  const marker = await readRepairMarker(disk, directories);
+  if (marker === null) return refuse(work, `server ${config.id} has no unfinished repair.`);
+  if (marker.original === null) {
+    return refuse(work, `the marker names no files to move back, because ${marker.reason}.`);
+  }
+  terminal.print(`Server ${config.id} gets back the files that it had before the repair (${marker.reason}).
+
+- Damaged files are still damaged, and the next start moves them to quarantine again unless repair.automatic=false.
+- Do not let this member vote with files from which you have cut transactions: it may have acknowledged them.
+`);
+  if (!work.isConfirmed) return askForConfirmation(work);
+  await undoRepair(disk, directories, marker, Date.now());
+  terminal.print("\nDone. The files are back in version-2.\n");
+  return ExitCode.ok;
+}
+
+function askForConfirmation({ file, isUndo, terminal }: Work): ExitCode {
+  terminal.print(`\nNothing was changed. To go ahead: vivarium repair ${file}${isUndo ? " --undo" : ""} --yes\n`);
+  return ExitCode.unexpected;
+}
+
+function refuse({ terminal }: Work, reason: string): ExitCode {
+  terminal.complain(`vivarium repair: ${reason} Nothing was changed.\n`);
+  return ExitCode.unexpected;
+}

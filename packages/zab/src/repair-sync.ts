@@ -1,0 +1,61 @@
+/**
+ * The rules by which a member that has lost its data copies it from a leader and regains its vote.
+ *
+ * Such a member has forgotten writes that it acknowledged, so no quorum may count it. Leaders count by server ID, and
+ * Apache's do so whether a learner calls itself a follower or an observer. The member therefore connects as an observer
+ * under an alias that is in no membership. UPTODATE then proves that the leader is established without this connection.
+ *
+ * @see Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018
+ */
+import { type Zxid, zxidCounter } from "@vivarium/protocol";
+
+const ALIAS_OFFSET = 2 ** 40;
+
+/** The server ID under which a member syncs while it must not be counted. */
+export function aliasOf(serverId: number): number {
+  return ALIAS_OFFSET + serverId;
+}
+
+export interface RepairSyncOptions {
+  /** When UPTODATE arrived, in monotonic milliseconds. */
+  readonly nowMs: number;
+  /** initLimit plus syncLimit, in milliseconds: the longest that any leader or candidate lasts without a quorum. */
+  readonly probationMs: number;
+  /**
+   * Whether the member can rule out a later leader that counts on it. It can if its epoch files are intact and not ahead of
+   * this leader, if it is not a voter, or if every other voter follows this leader.
+   */
+  isLeaderCurrent(): boolean;
+}
+
+/**
+ * Decides when the copy is complete. UPTODATE is not enough, for two reasons:
+ *
+ * - The leader may hold proposals that the member acknowledged before it lost them. Apache keeps such acknowledgements
+ *   after a disconnect and may yet commit with them. A PING carries the leader's last proposed zxid, so the member waits
+ *   until it has everything up to the zxid of the first PING.
+ * - Without its epoch files the member cannot tell a deposed leader from the current one, and may break a promise made to a
+ *   candidate. Both give up within the probation time, so the member waits that long unless it can rule them out.
+ */
+export class RepairSync {
+  readonly #options: RepairSyncOptions;
+  #target: Zxid | null = null;
+
+  constructor(options: RepairSyncOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Takes a PING from the leader.
+   * @param lastProposed the zxid in the PING
+   * @param lastCommitted the last transaction that this member has received as committed
+   * @returns true if the member may vote again once what it has received is durable
+   */
+  pinged(lastProposed: Zxid, lastCommitted: Zxid, nowMs: number): boolean {
+    this.#target ??= lastProposed;
+    // (epoch, 0) is not a transaction: the leader has proposed nothing yet.
+    if (zxidCounter(this.#target) > 0 && lastCommitted < this.#target) return false;
+    const options = this.#options;
+    return options.isLeaderCurrent() || nowMs - options.nowMs >= options.probationMs;
+  }
+}
