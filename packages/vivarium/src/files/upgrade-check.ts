@@ -1,11 +1,10 @@
 /** `vivarium upgrade-check`: whether a server of Vivarium can go on with the data of another one, and what it needs for that. */
 import { basename, dirname } from "node:path";
-import { type DataFiles, PastTree, zxidText } from "@vivarium/files";
+import { zxidText } from "@vivarium/files";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
-import { cannotStart } from "../doctor/examine-files.ts";
 import { type Finding, findingText, plural } from "../doctor/finding.ts";
 import { ExitCode } from "../exit-code.ts";
-import { proveData } from "../migration/proven-data.ts";
+import { checkData } from "../migration/check-data.ts";
 import type { Terminal } from "../terminal.ts";
 import { dataFiles } from "./past-tools.ts";
 import { jsonLine, refusing, type ToolCommandOptions } from "./tool.ts";
@@ -37,11 +36,10 @@ async function check(line: CommandLine, terminal: Terminal): Promise<ExitCode> {
   const files = await dataFiles(place, line.value("log-dir"));
   const [dataDir, dataLogDir] = [homeOf(files.snapshots), homeOf(files.logs)];
   const config = { dataDir, dataLogDir, extendedTypesEnabled: true, emulate353TtlNodes: false };
-  const proven = await proveData(config, Number.POSITIVE_INFINITY).catch(cannotStart);
-  if ("length" in proven) return refuse(proven, line, terminal);
-  const { znodes, zxid, differsAt } = proven;
-  if (differsAt !== null) return refuse([unequal(dataDir, zxidText(differsAt))], line, terminal);
-  const needs = await needsOf(files, zxid);
+  const { data, findings, requirements } = await checkData(config, Number.POSITIVE_INFINITY);
+  if (data === null || findings.length > 0) return refuse(findings, line, terminal);
+  const { znodes, zxid } = data;
+  const needs = requirements.map(({ text }) => text);
   if (line.has("json"))
     terminal.print(jsonLine({ canUpgrade: true, znodes, zxid: zxidText(zxid), needs, findings: [] }));
   else {
@@ -63,27 +61,4 @@ function refuse(findings: readonly Finding[], line: CommandLine, terminal: Termi
   if (line.has("json")) terminal.print(jsonLine({ canUpgrade: false, findings }));
   else terminal.print(`${findings.map(findingText).join("\n")}\nVivarium cannot go on with this data as it is.\n`);
   return ExitCode.unexpected;
-}
-
-const unequal = (where: string, zxid: string): Finding => ({
-  ...{ kind: "unequal-data", severity: "error", where },
-  cause: "What these files hold is not what the server's leader had.",
-  evidence: [`The digest differs after transaction ${zxid}.`],
-  remedy: "In an ensemble, empty this server's data directories but for myid, and let it copy from the leader.",
-});
-
-/** Schemes that every server knows. */
-const SCHEMES = new Set(["world", "auth", "digest", "ip", "x509", "super"]);
-
-/** Settings without which some of the nodes would not be what they are; sentences behind "It needs". */
-async function needsOf(files: DataFiles, zxid: number): Promise<string[]> {
-  const needs = new Set<string>();
-  for (const { kind, acl } of (await PastTree.load(files, zxid)).subtree("/").values()) {
-    if (kind === "ttl") needs.add("zookeeper.extendedTypesEnabled=true, for there are nodes with a time to live.");
-    for (const { id } of acl) {
-      if (id.scheme !== null && !SCHEMES.has(id.scheme))
-        needs.add(`the authentication scheme ${id.scheme}, for ACLs name it: docs/security.md.`);
-    }
-  }
-  return [...needs].sort();
 }

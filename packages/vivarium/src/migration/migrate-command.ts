@@ -1,6 +1,7 @@
 /** `vivarium migrate`: a member of an ensemble of Apache's goes on as one of ours, on the same directory, or the other way. */
 import { resolve } from "node:path";
 import type { ClientOptions, ServerView } from "@vivarium/client";
+import type { ServerConfig } from "@vivarium/config";
 import { loadConfig } from "@vivarium/ensemble";
 import { zxidHex } from "@vivarium/protocol";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
@@ -9,6 +10,9 @@ import { identityOptions, readIdentity } from "../identity-options.ts";
 import { readSettings } from "../server-command.ts";
 import { describeFailure } from "../start-failure.ts";
 import type { Terminal } from "../terminal.ts";
+import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
+import type { ProvenData } from "./proven-data.ts";
+import { runCommand } from "./run-command.ts";
 import { commandService, ownService, type Service, ServiceError } from "./service.ts";
 import { type Survey, survey } from "./survey.ts";
 import { takeOver, WentBack } from "./take-over.ts";
@@ -36,7 +40,7 @@ ${optionsHelp(options)}
 
 First it looks at the configuration, the data and the other members, and changes nothing when something is amiss. Then it
 stops the old server and starts the new one on the same files. If that is not in step in time, or its data is not what the
-leader has, the old one is started again.
+leader has, the old one is started again. Ctrl-C and SIGTERM go back to the old server too; after a hangup it carries on.
 
 It ends with 0 when the new server serves, or --check found nothing; with 1 when all is as before, with 2 for words that
 make no sense. docs/migrate.md tells the rest.
@@ -115,15 +119,24 @@ async function migrate(
   const { file, isBack, settings } = plan;
   const { config, warnings } = await loadConfig({ file, overrides: readSettings(settings) });
   const before = await survey({ config, warnings, ...plan });
-  terminal.print(`${describe(before)}\n`);
+  const { data } = before.files;
+  if (data === null) {
+    for (const doubt of before.doubts) complain(doubt);
+    complain("The data cannot be loaded. Nothing was changed.");
+    return ExitCode.unexpected;
+  }
+  terminal.print(`${describe(before, data)}\n`);
   const [old, next] = isBack
     ? (["Vivarium", "Apache ZooKeeper"] as const)
     : (["Apache ZooKeeper", "Vivarium"] as const);
-  const { self, doubts } = before;
+  const { self } = before;
   if (self.version !== null && kindOf(self) === next) {
     complain(`Server ${self.id} runs ${next} already.${isBack ? "" : " --back takes it to Apache ZooKeeper."}`);
     return ExitCode.unexpected;
   }
+  const owner = await ownerToRunAs(config);
+  const startsOwnProcess = !isBack && plan.vivarium === undefined;
+  const doubts = [...before.doubts, ...(startsOwnProcess ? await doubtsAboutOwner(program, owner) : [])];
   for (const doubt of doubts) complain(doubt);
   if (doubts.length > 0 && !plan.mayRisk) complain("Nothing was changed; add --yes if it is to be done all the same.");
   if (doubts.length > 0 && !plan.mayRisk) return ExitCode.unexpected;
@@ -132,26 +145,89 @@ async function migrate(
     return ExitCode.ok;
   }
 
-  const apache = commandService(plan.apache, `${config.dataDir}/zookeeper_server.pid`);
-  const own = { program, configFile: file, settings, dataDir: config.dataDir };
-  const vivarium = plan.vivarium === undefined ? ownService(own) : commandService(plan.vivarium, "");
-  const [from, to] = isBack ? [vivarium, apache] : [apache, vivarium];
-  let isInterrupted = false;
-  const forget = terminal.onStopSignal(() => (isInterrupted = true));
+  const { dataDir } = config;
+  const byCommand = (template: string, pidFile: string) =>
+    commandService({ template, pidFile, owner, show: (output) => terminal.complain(output) });
+  const apache = byCommand(plan.apache, `${dataDir}/zookeeper_server.pid`);
+  const own = { program, configFile: file, settings, dataDir, owner };
+  const vivarium = plan.vivarium === undefined ? ownService(own) : byCommand(plan.vivarium, "");
+  const services = isBack ? { from: vivarium, to: apache } : { from: apache, to: vivarium };
+  const rootOwnedBefore = owner === undefined ? [] : await rootOwnedFiles(config);
   try {
     const tell = (progress: string) => terminal.complain(`${progress}\n`);
-    const { withinMs } = plan;
-    await takeOver({ config, survey: before, from, to, withinMs, tell, isInterrupted: () => isInterrupted });
+    await survivingSignals(terminal, (isInterrupted) =>
+      takeOver({ config, survey: before, ...services, withinMs: plan.withinMs, tell, isInterrupted }),
+    );
+  } finally {
+    if (owner !== undefined) await warnOfRootOwnedFiles({ config, owner, known: rootOwnedBefore }, complain);
+  }
+  terminal.print(`${whatComesNext(before, old, next, services)}\n`);
+  return ExitCode.ok;
+}
+
+interface Services {
+  readonly from: Service;
+  readonly to: Service;
+}
+
+/**
+ * If this process ended between stopping one server and starting the other, none would be running. SIGINT, SIGTERM and
+ * SIGQUIT therefore only ask `work` to go back. SIGHUP is ignored: losing the terminal is no request to stop.
+ */
+async function survivingSignals<T>(terminal: Terminal, work: (isInterrupted: () => boolean) => Promise<T>): Promise<T> {
+  let isInterrupted = false;
+  const interrupt = (): void => {
+    isInterrupted = true;
+  };
+  const ignore = (): void => {};
+  const forget = terminal.onStopSignal(interrupt);
+  process.on("SIGQUIT", interrupt).on("SIGHUP", ignore);
+  try {
+    return await work(() => isInterrupted);
   } finally {
     forget();
+    process.off("SIGQUIT", interrupt).off("SIGHUP", ignore);
   }
-  terminal.print(`${whatComesNext(before, old, next, to)}\n`);
-  return ExitCode.ok;
+}
+
+/** An installation in root's home directory is out of reach of other users. That must show before a server is stopped. */
+async function doubtsAboutOwner(program: string, owner: Owner | undefined): Promise<string[]> {
+  if (owner === undefined) return [];
+  const { failure } = await runCommand(process.execPath, [program, "--version"], owner);
+  if (failure === null) return [];
+  return [
+    `The server must run as user ${owner.uid}, which owns its data, but "${process.execPath} ${program} --version" ${failure} as that user. Install Node.js and Vivarium where that user can read them.`,
+  ];
+}
+
+/** A command of the operator's may start the server as root, which only shows afterwards. */
+async function warnOfRootOwnedFiles(
+  { config, owner, known }: { config: ServerConfig; owner: Owner; known: readonly string[] },
+  complain: (line: string) => void,
+): Promise<void> {
+  const created = (await rootOwnedFiles(config)).filter((path) => !known.includes(path));
+  if (created.length === 0) return;
+  const directories = [...new Set([config.dataDir, config.dataLogDir])].join(" ");
+  complain(
+    `The data belongs to user ${owner.uid}, but the start command has created files as root: ${created.join(", ")}. If the server runs as root, stop it, run "chown -R ${owner.uid}:${owner.gid} ${directories}", and start it as that user.`,
+  );
+}
+
+/** At the next boot the old server would start again, and compete with the new one for the ports and the files. */
+function bootAdvice(old: string, { from, to }: Services): string[] {
+  const disable = from.systemctl("disable");
+  const enable = to.systemctl("enable");
+  return [
+    disable === undefined
+      ? `If a systemd unit or an init script starts ${old} at boot, disable it now (systemctl disable UNIT).`
+      : `Disable the old systemd unit now, or it starts ${old} at the next boot: ${disable}`,
+    ...(enable === undefined ? [] : [`Enable the new unit: ${enable}`]),
+  ];
 }
 
 const kindOf = ({ version }: ServerView) => (/vivarium/.test(version ?? "") ? "Vivarium" : "Apache ZooKeeper");
 
-function describe({ self, others, data }: Survey): string {
+function describe({ self, others }: Survey, data: ProvenData): string {
   const { id, client, state, version } = self;
   const what = version === null ? `does not serve (${state})` : `runs ${kindOf(self)} ${version} (${state})`;
   const serving = others.filter(({ isServing }) => isServing).length;
@@ -162,7 +238,7 @@ function describe({ self, others, data }: Survey): string {
   ].join("\n");
 }
 
-function whatComesNext({ self, others }: Survey, old: string, next: string, service: Service): string {
+function whatComesNext({ self, others }: Survey, old: string, next: string, { from, to }: Services): string {
   // Whoever leads comes last, so that leadership moves once.
   const left = others
     .filter((server) => server.version !== null && kindOf(server) === old)
@@ -170,7 +246,8 @@ function whatComesNext({ self, others }: Survey, old: string, next: string, serv
     .map(({ id, client, state }) => `${id} at ${client}${state === "leader" ? ", which leads" : ""}`);
   return [
     `Server ${self.id} runs ${next} now. It is in step, and has what the leader has.`,
-    `From now on start it by: ${service.command}`,
+    `From now on start it by: ${to.command}`,
+    ...bootAdvice(old, { from, to }),
     left.length === 0
       ? `No other member runs ${old}.`
       : `Next, with the same command there: server ${left.join("; then server ")}.`,

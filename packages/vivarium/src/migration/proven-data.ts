@@ -3,12 +3,12 @@
  * transactions without a gap, and after each of them the digest that the leader had then.
  */
 import type { ServerConfig } from "@vivarium/config";
-import { readTxn, type Zxid } from "@vivarium/protocol";
+import { nodeKind, readTxn, type Zxid } from "@vivarium/protocol";
 import { NodeDisk } from "@vivarium/runtime";
 import { DataDirectories, loadNewestSnapshot, readTxnLog, StorageError } from "@vivarium/storage";
-import { SnapshotLoader } from "@vivarium/tree";
+import { type DataTree, NONE, SnapshotLoader } from "@vivarium/tree";
 
-type ProvenConfig = Pick<ServerConfig, "dataDir" | "dataLogDir" | "extendedTypesEnabled" | "emulate353TtlNodes">;
+export type ProvenConfig = Pick<ServerConfig, "dataDir" | "dataLogDir" | "extendedTypesEnabled" | "emulate353TtlNodes">;
 
 export interface ProvenData {
   readonly znodes: number;
@@ -16,6 +16,9 @@ export interface ProvenData {
   readonly zxid: Zxid;
   /** The first transaction after which the tree is not what the leader had; null when there is none. */
   readonly differsAt: Zxid | null;
+  readonly hasTtlNodes: boolean;
+  /** The schemes that the nodes' ACLs name, sorted. */
+  readonly aclSchemes: readonly string[];
 }
 
 /**
@@ -53,5 +56,21 @@ export async function proveData(config: ProvenConfig, through: Zxid): Promise<Pr
       },
     });
   }
-  return { znodes: tree.nodes.size, zxid: tree.lastProcessedZxid, differsAt };
+  return { znodes: tree.nodes.size, zxid: tree.lastProcessedZxid, differsAt, ...featuresOf(tree, config) };
+}
+
+function featuresOf(tree: DataTree, config: ProvenConfig): Pick<ProvenData, "hasTtlNodes" | "aclSchemes"> {
+  const { nodes, acls, sessions } = tree;
+  // TTL nodes must be found whatever the configuration says. The session ids of server 255 look like their mark.
+  const rules = { extendedTypes: true, emulate353Ttl: config.emulate353TtlNodes };
+  const aclIds = new Set<number>();
+  let hasTtlNodes = false;
+  const root = nodes.findPath("/");
+  for (let id = root; id !== NONE; id = nodes.nextInSubtree(id, root)) {
+    const owner = nodes.owner(id);
+    hasTtlNodes ||= nodeKind(owner, rules) === "ttl" && !sessions.has(owner);
+    aclIds.add(nodes.aclId(id));
+  }
+  const schemes = [...aclIds].flatMap((aclId) => acls.get(aclId).flatMap(({ id }) => id.scheme ?? []));
+  return { hasTtlNodes, aclSchemes: [...new Set(schemes)].sort() };
 }

@@ -9,9 +9,9 @@ import {
   ZooKeeper,
 } from "@vivarium/client";
 import { formatProblem, type ParsedConfig, type ServerConfig } from "@vivarium/config";
-import { formatHostAndPort, Role, zxidHex } from "@vivarium/protocol";
+import { formatHostAndPort, Role } from "@vivarium/protocol";
 import { isEveryAddress } from "@vivarium/runtime";
-import { type ProvenData, proveData } from "./proven-data.ts";
+import { type CheckedData, checkData } from "./check-data.ts";
 
 export interface Survey {
   readonly members: readonly EnsembleMember[];
@@ -20,7 +20,7 @@ export interface Survey {
   readonly self: ServerView;
   /** All members but this one. */
   readonly others: readonly ServerView[];
-  readonly data: ProvenData;
+  readonly files: CheckedData;
   /** Sentences; none when all is well. */
   readonly doubts: readonly string[];
 }
@@ -33,7 +33,6 @@ export interface SurveyOptions extends ParsedConfig {
 /** Where clients are served if neither the file nor a server line says so. */
 const CLIENT_PORT = 2181;
 
-/** @throws StorageError when the server's data is damaged */
 export async function survey({ config, warnings, identity, timeoutMs }: SurveyOptions): Promise<Survey> {
   const own = ownMember(config);
   const hosts = [own, ...config.membership.members.filter(({ id }) => id !== own.id)].map((member) => {
@@ -52,13 +51,15 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
   const self = views.find(({ id }) => id === own.id) as ServerView;
   const others = views.filter((server) => server !== self);
   doubts.push(...doubtsAboutQuorum(self, others));
-  const data = await proveData(config, self.zxid ?? Number.POSITIVE_INFINITY);
-  if (data.differsAt !== null) {
-    doubts.push(
-      `${config.dataDir} does not hold what the others have: it differs after transaction 0x${zxidHex(data.differsAt)}. Empty it, and the server copies from the leader.`,
-    );
+  const files = await checkData(config, self.zxid ?? Number.POSITIVE_INFINITY);
+  for (const { where, cause, evidence, remedy } of files.findings) {
+    doubts.push(`${where}: ${[cause, ...evidence, remedy].join(" ")}`);
   }
-  return { members, asking: { ...asking, before: views }, self, others, data, doubts };
+  for (const { text, isMetBy } of files.requirements) {
+    if (!isMetBy(config))
+      doubts.push(`The data needs ${text} Add the setting to ${config.file}, or give it with --set.`);
+  }
+  return { members, asking: { ...asking, before: views }, self, others, files, doubts };
 }
 
 /** Its own configuration knows best where its clients reach it. */

@@ -2,12 +2,13 @@
  * One server changes over on its own data directory: the old one stops, the new one starts, and stays when it is in step and
  * has the leader's digests. Whatever goes wrong on the way, the old one is started again.
  */
+import { setTimeout as wait } from "node:timers/promises";
 import { fourLetterWord, viewMembers } from "@vivarium/client";
 import type { ServerConfig } from "@vivarium/config";
 import { zxidHex } from "@vivarium/protocol";
 import { hasCaughtUp } from "../members/catching-up.ts";
 import { type ProvenData, proveData } from "./proven-data.ts";
-import type { Service } from "./service.ts";
+import { type Service, ServiceError, StillRunningError } from "./service.ts";
 import type { Survey } from "./survey.ts";
 
 export interface TakeOver {
@@ -27,30 +28,72 @@ export class WentBack extends Error {
   override readonly name = "WentBack";
 }
 
+/** How long a server may go on answering after its stop command has returned. */
+const SILENT_WITHIN_MS = 10_000;
+const LOOK_AGAIN_MS = 250;
+const INTERRUPTED = "it was interrupted";
+
 /**
  * @returns what the new server has on disk
- * @throws WentBack; ServiceError when neither could be started
+ * @throws WentBack; ServiceError when the old server could not be brought back
  */
 export async function takeOver(options: TakeOver): Promise<ProvenData> {
-  const { from, to, tell } = options;
+  const { from, to, tell, isInterrupted } = options;
   tell("Stopping the old server.");
-  await from.stop();
-  if (await answers(options)) throw new WentBack("it still answers after it was stopped");
+  const failure = await stop(from);
+  if (!(await fallsSilent(options))) throw new WentBack(failure?.message ?? "it still answers after it was stopped");
+  if (failure !== null) return goBack(options, failure);
+  if (isInterrupted()) return goBack(options, new Error(INTERRUPTED));
   try {
     tell("Starting the new one.");
     await to.start();
     return await untilInStep(options, to);
   } catch (error) {
-    const reason = error as Error;
-    tell(`Going back: ${reason.message}.`);
-    // What could not be started may refuse to be stopped. But never two servers on one directory.
-    await to.stop().catch(async (refusal) => {
-      if (await answers(options)) throw refusal;
-    });
+    // A server that did not start may refuse to be stopped. But two servers must never run on one directory.
+    const refusal = await stop(to);
+    if (!(await fallsSilent(options))) {
+      const problem = refusal?.message ?? "it still answers";
+      throw new ServiceError(`${(error as Error).message}, and the new server could not be stopped: ${problem}`);
+    }
+    return goBack(options, error as Error);
+  }
+}
+
+/**
+ * A stop command that fails may have stopped the server all the same, so its error is returned for the caller to judge.
+ * @throws StillRunningError
+ */
+async function stop(service: Service): Promise<Error | null> {
+  try {
+    await service.stop();
+    return null;
+  } catch (error) {
+    if (error instanceof StillRunningError) throw error;
+    return error as Error;
+  }
+}
+
+/** Starts the old server again. No server may be running. @throws WentBack; ServiceError if that fails */
+async function goBack(options: TakeOver, reason: Error): Promise<never> {
+  const { from, tell } = options;
+  tell(`Going back: ${reason.message}.`);
+  try {
     await from.start();
     await untilInStep({ ...options, isInterrupted: () => false }, from);
-    throw new WentBack(reason.message, { cause: reason });
+  } catch (error) {
+    throw new ServiceError(`the old server did not come back: ${(error as Error).message}`, { cause: error });
   }
+  throw new WentBack(reason.message, { cause: reason });
+}
+
+/** Waits until the server's client port stops answering: a stop command may return before the server has ended. */
+async function fallsSilent(options: TakeOver): Promise<boolean> {
+  const untilMs = performance.now() + Math.min(SILENT_WITHIN_MS, options.withinMs);
+  while (await answers(options)) {
+    if (performance.now() > untilMs) return false;
+    await wait(LOOK_AGAIN_MS);
+  }
+  return true;
 }
 
 async function answers({ survey }: TakeOver): Promise<boolean> {
@@ -68,7 +111,7 @@ async function untilInStep(options: TakeOver, service: Service): Promise<ProvenD
   const { members, asking, self } = survey;
   const id = self.id as number;
   const look = async () => {
-    if (isInterrupted()) throw new Error("it was interrupted");
+    if (isInterrupted()) throw new Error(INTERRUPTED);
     await service.check();
     return viewMembers(members, asking);
   };

@@ -1,0 +1,42 @@
+/** Keeps a migration that runs as root from leaving files that the server's own user cannot write. */
+import { lstat, readdir, stat } from "node:fs/promises";
+import { join } from "node:path";
+import type { ServerConfig } from "@vivarium/config";
+import { NodeDisk } from "@vivarium/runtime";
+import { DataDirectories, listLogs } from "@vivarium/storage";
+
+type Directories = Pick<ServerConfig, "dataDir" | "dataLogDir">;
+
+export interface Owner {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+const ROOT = 0;
+
+/**
+ * The user that a server must run as: the owner of the newest transaction log, which the present server writes.
+ * @returns undefined if there is no user to switch to, because this process is not root or the server is
+ */
+export async function ownerToRunAs(config: Directories): Promise<Owner | undefined> {
+  if (process.getuid?.() !== ROOT) return undefined;
+  const { logs } = new DataDirectories(config);
+  const newest = (await listLogs(new NodeDisk(), logs)).at(-1);
+  const { uid, gid } = await stat(newest?.path ?? logs);
+  return uid === ROOT ? undefined : { uid, gid };
+}
+
+/** The files in the data directories and their version-2 directories that belong to root. */
+export async function rootOwnedFiles(config: Directories): Promise<string[]> {
+  const { snapshots, logs } = new DataDirectories(config);
+  const found: string[] = [];
+  for (const directory of new Set([config.dataDir, config.dataLogDir, snapshots, logs])) {
+    for (const name of await readdir(directory)) {
+      const path = join(directory, name);
+      // A running server renames and deletes files.
+      const file = await lstat(path).catch(() => null);
+      if (file?.uid === ROOT) found.push(path);
+    }
+  }
+  return found;
+}

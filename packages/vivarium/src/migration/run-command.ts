@@ -1,0 +1,38 @@
+import { type SpawnOptions, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, open, readFile, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+export interface CommandResult {
+  /** How it failed, such as "ended with 1"; null if it succeeded. */
+  readonly failure: string | null;
+  /** Its standard output and standard error. */
+  readonly output: string;
+}
+
+/**
+ * Runs a command to its end, out of reach of the operator's terminal. It gets a session of its own, so that Ctrl-C or a
+ * hangup kills neither it nor a server that it starts. Its output goes to a file, because writing to a closed terminal
+ * or pipe would kill it too.
+ */
+export async function runCommand(file: string, args: readonly string[], options: SpawnOptions): Promise<CommandResult> {
+  let directory: string | undefined;
+  try {
+    directory = await mkdtemp(join(tmpdir(), "vivarium-migrate-"));
+    const path = join(directory, "output");
+    const output = await open(path, "a");
+    try {
+      const child = spawn(file, args, { ...options, detached: true, stdio: ["ignore", output.fd, output.fd] });
+      const [code, signal] = await once(child, "exit");
+      return { failure: code === 0 ? null : `ended with ${code ?? signal}`, output: await readFile(path, "utf8") };
+    } finally {
+      await output.close();
+    }
+  } catch (error) {
+    if (!(error instanceof Error && "syscall" in error)) throw error;
+    return { failure: `could not be run (${error.message})`, output: "" };
+  } finally {
+    if (directory !== undefined) await rm(directory, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,133 @@
+// `vivarium migrate --back` on one real server, with a script in the place of both service managers.
+import assert from "node:assert/strict";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { chmod, readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { CreateMode, fourLetterWord, ZooKeeper } from "@vivarium/client";
+import { serverIn } from "../service/server-process.ts";
+import { MemberProcesses, vivarium } from "../testing/member-processes.ts";
+
+const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
+const OPTIONS = { timeout: 120_000, skip: process.platform === "win32" };
+const NOBODY = { uid: 65534, gid: 65534 };
+
+/** A standalone server. Whichever process serves its directory in the end is killed with the test. */
+async function oneServer(t: TestContext, settings: readonly string[] = []) {
+  let dataDir = "";
+  t.after(async () => {
+    const pid = await serverIn(dataDir);
+    if (pid !== undefined) process.kill(pid, "SIGKILL");
+  });
+  const servers = await MemberProcesses.prepare(t, [1], settings);
+  dataDir = servers.dataDirectory(1);
+  await servers.configure(1, {}, false);
+  const config = servers.configFile(1);
+  const pidFile = join(servers.directory, "server.pid");
+  const start = `"${process.execPath}" "${bin}" server "${config}" </dev/null >/dev/null 2>&1 & echo $! >"${pidFile}"`;
+  /** Writes a command that starts and stops the server, and runs `after` at the end of each action. */
+  const script = async (name: string, after: { start?: string; stop?: string } = {}): Promise<string> => {
+    const path = join(servers.directory, name);
+    const cases = `start) ${start}; ${after.start ?? ":"};; stop) kill $(cat "${pidFile}"); ${after.stop ?? ":"};;`;
+    await writeFile(path, `#!/bin/sh\ncase $1 in ${cases} esac\n`, { mode: 0o755 });
+    return path;
+  };
+  const connect = async (): Promise<ZooKeeper> => {
+    const zk = new ZooKeeper(servers.hosts(1));
+    await zk.connected();
+    return zk;
+  };
+  const launch = async (user = {}): Promise<void> => {
+    execFileSync(await script("launch"), ["start"], user);
+    await (await connect()).close();
+  };
+  const serves = async () => /Mode: standalone/.test(await fourLetterWord(servers.hosts(1), "srvr"));
+  return { directory: servers.directory, dataDir, config, script, connect, launch, serves };
+}
+
+test("a signal to the process group or a closed terminal leaves a server running at every step", OPTIONS, async (t) => {
+  const { directory, config, script, launch, serves } = await oneServer(t);
+  await launch();
+  const groupFile = join(directory, "migrate.pid");
+  const cases = [
+    { signal: "HUP", during: "stop", code: 0 },
+    { signal: "INT", during: "stop", code: 1 },
+    { signal: "TERM", during: "start", code: 1 },
+  ];
+  for (const { signal, during, code } of cases) {
+    const command = await script("service", { [during]: `kill -${signal} -$(cat "${groupFile}"); echo done` });
+    const words = ["migrate", config, "--back", "--yes", "--apache", command, "--vivarium", command];
+    const child = spawn(process.execPath, [bin, ...words], { detached: true, stdio: ["ignore", "pipe", "pipe"] });
+    child.stdout.destroy();
+    child.stderr.destroy();
+    const exit = once(child, "exit");
+    await writeFile(groupFile, String(child.pid));
+    assert.deepEqual(await exit, [code, null], `SIG${signal} during ${during}`);
+    assert.ok(await serves(), `SIG${signal} during ${during}`);
+  }
+});
+
+test("a stop command that fails after it has stopped the server is followed by a start", OPTIONS, async (t) => {
+  const { config, script, launch, serves } = await oneServer(t);
+  await launch();
+  const failing = await script("failing", { stop: "exit 3" });
+  const { code, err } = await vivarium(
+    "migrate",
+    config,
+    "--back",
+    "--yes",
+    "--apache",
+    "false",
+    "--vivarium",
+    failing,
+  );
+  assert.equal(code, 1);
+  assert.match(err, /stop" ended with 3\. The server runs as before/);
+  assert.ok(await serves());
+});
+
+test("the operator is told to disable the old systemd unit and to enable the new one", OPTIONS, async (t) => {
+  const { config, script, launch } = await oneServer(t);
+  await launch();
+  const systemctl = await script("systemctl");
+  const units = ["--apache", `${systemctl} {} zookeeper`, "--vivarium", `${systemctl} {} vivarium`];
+  const { code, out, err } = await vivarium("migrate", config, "--back", "--yes", ...units);
+  assert.equal(code, 0, err);
+  assert.match(out, /Disable the old systemd unit.*systemctl disable vivarium\nEnable .*systemctl enable zookeeper\n/);
+});
+
+test("--check reports the settings that upgrade-check asks for, unless they are set", OPTIONS, async (t) => {
+  const setting = "extendedTypesEnabled=true";
+  const { dataDir, config, connect, launch } = await oneServer(t, [setting]);
+  await launch();
+  const zk = await connect();
+  await zk.create("/ttl", "", { mode: CreateMode.PERSISTENT_WITH_TTL, ttlMs: 600_000 });
+  await zk.close();
+  await writeFile(config, (await readFile(config, "utf8")).replace(setting, ""));
+  const needed = /needs zookeeper\.extendedTypesEnabled=true/;
+  assert.match((await vivarium("upgrade-check", dataDir)).out, needed);
+  assert.match((await vivarium("migrate", config, "--back", "--check")).err, needed);
+  assert.doesNotMatch((await vivarium("migrate", config, "--back", "--check", "--set", setting)).err, needed);
+});
+
+const canSwitchUser = process.getuid?.() === 0 && spawnSync(process.execPath, [bin, "--version"], NOBODY).status === 0;
+
+test("run as root, it starts servers as the owner of the data", { ...OPTIONS, skip: !canSwitchUser }, async (t) => {
+  const { directory, dataDir, config, script, launch } = await oneServer(t);
+  await chmod(directory, 0o755);
+  execFileSync("chown", ["-R", `${NOBODY.uid}:${NOBODY.gid}`, directory]);
+  await launch(NOBODY);
+  const owners = async () => {
+    const names = await readdir(dataDir, { recursive: true });
+    return [...new Set(await Promise.all(names.map(async (name) => (await stat(join(dataDir, name))).uid)))];
+  };
+  const back = (apache: string) => vivarium("migrate", config, "--back", "--yes", "--apache", apache);
+
+  assert.match((await back("false")).err, /The server runs as before/);
+  assert.deepEqual(await owners(), [NOBODY.uid], "its own process");
+  assert.equal((await back(await script("zkServer.sh"))).code, 0);
+  assert.deepEqual(await owners(), [NOBODY.uid], "zkServer.sh");
+  assert.match((await back(await script("unknown"))).err, /has created files as root: .*chown -R 65534:65534/);
+});
