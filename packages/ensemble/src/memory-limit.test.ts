@@ -1,7 +1,7 @@
 // Members may hold different amounts of memory. Whether there is room for a write is for the leader to decide, for all.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, setData } from "@vivarium/probe";
+import { create, remove, setData } from "@vivarium/probe";
 import { Ensemble } from "./testing/ensemble.ts";
 
 /** Less than any process holds, in bytes. */
@@ -30,5 +30,28 @@ for (const { who, refuses } of [
     const sizes = ensemble.members.map(({ tree }) => tree.nodes.size);
     assert.deepEqual(new Set(sizes).size, 1);
     for (const { logs } of ensemble.members) assert.ok(logs.records.every(({ level }) => level !== "error"));
+  });
+}
+
+for (const wasRestarted of [false, true]) {
+  test(`a new leader${wasRestarted ? " that was restarted" : ""} reuses the memory that deletes have freed, and no more`, async () => {
+    const ensemble = new Ensemble();
+    // Server 3 leads first and has memory. The others hold too much whatever is deleted.
+    for (const id of [1, 2]) ensemble.member(id).settings = NOTHING;
+    for (const member of ensemble.members) await member.start();
+    await ensemble.serving();
+    const data = "x".repeat(1000);
+    const before = await ensemble.client(ensemble.member(3));
+    for (const request of [create("/a", { data }), create("/b", { data }), remove("/a"), remove("/b")]) {
+      assert.equal(await before.outcome(request), "OK");
+    }
+    await ensemble.member(3).kill();
+    if (wasRestarted) for (const member of ensemble.up) await ensemble.restart(member);
+    await ensemble.serving();
+    const after = await ensemble.client(ensemble.leader);
+    const outcomes = [];
+    for (const path of ["/c", "/d", "/e"]) outcomes.push(await after.outcome(create(path, { data })));
+    assert.deepEqual(outcomes, ["OK", "OK", "QUOTAEXCEEDED"]);
+    await ensemble.end();
   });
 }

@@ -98,6 +98,7 @@ export class Database {
       hashSeed: ports.random.int(2 ** 32),
       onApplied: ports.onApplied,
       whileBusy: options.whileBusy,
+      peakSize: { bytes: 0 },
       onRoles: (roles, problem) => {
         if (problem === undefined)
           logger.info("roles say who may do what, beside the ACLs", { roles: roles?.size ?? 0 });

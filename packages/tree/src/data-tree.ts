@@ -54,6 +54,8 @@ export interface DataTreeOptions extends OwnerRules {
   onRoles?: OnRoles | undefined;
   /** Called now and then while a transaction takes long, to decide or to carry out: nobody else has a turn until it is done. */
   whileBusy?: (() => void) | undefined;
+  /** Where the tree records its largest size. Trees that replace one another in a process share it. Default: its own. */
+  peakSize?: { bytes: number } | undefined;
   /** Told of every transaction once it is carried out, replayed ones included: how the simulator's checkers watch. */
   onApplied?: ((txn: Txn, tree: DataTree) => void) | undefined;
 }
@@ -61,6 +63,8 @@ export interface DataTreeOptions extends OwnerRules {
 const EMPTY = new Uint8Array(0);
 /** After so many nodes, some milliseconds of work, {@link DataTree.whileBusy} is called. */
 export const BUSY_NODES = 2048;
+/** The approximate memory of a znode besides its path and data. */
+export const ZNODE_BYTES = 128;
 
 export class DataTree {
   readonly nodes: NodeStore;
@@ -76,6 +80,7 @@ export class DataTree {
   readonly sessions = new Map<bigint, number>();
   lastProcessedZxid: Zxid = 0;
   readonly #znodes: Znodes;
+  readonly #peakSize: { bytes: number };
   readonly #onApplied: DataTreeOptions["onApplied"];
 
   constructor(options: DataTreeOptions) {
@@ -90,6 +95,7 @@ export class DataTree {
     this.quotas = znodes.quotas;
     this.digests = new DigestHistory(this.nodes.treeDigest, onDigestMismatch);
     this.#onApplied = options.onApplied;
+    this.#peakSize = options.peakSize ?? { bytes: 0 };
     this.whileBusy = options.whileBusy ?? (() => {});
     this.digestEnabled = digest;
     this.hashSeed = hashSeed;
@@ -117,6 +123,16 @@ export class DataTree {
     return this.acls.heapBytes + this.quotas.heapBytes;
   }
 
+  /** The approximate memory that the tree's content needs now. */
+  get sizeBytes(): number {
+    return this.nodes.approximateDataSize + this.nodes.size * ZNODE_BYTES + this.heapBytes;
+  }
+
+  /** The largest `sizeBytes` so far. A delete frees memory for reuse, but the process may go on holding it. */
+  get peakSizeBytes(): number {
+    return Math.max(this.#peakSize.bytes, this.sizeBytes);
+  }
+
   /** Paths of the nodes that a session owns. */
   ephemerals(sessionId: bigint): string[] {
     return Array.from(this.owned.ephemerals(sessionId), (id) => this.nodes.path(id));
@@ -132,6 +148,7 @@ export class DataTree {
   /** @param hints what was found out about the transaction by who decided it for this tree */
   apply(txn: Txn, hints?: Hints): TxnResult {
     const { header } = txn;
+    this.#peakSize.bytes = this.peakSizeBytes;
     const result = this.#applyBody(txn.body, header, hints);
     if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
     if (this.digestEnabled) this.digests.applied(header.zxid, txn.digest);

@@ -10,7 +10,7 @@ export { Roles, RolesError, type Rule } from "./auth/roles.ts";
 export { SaslProvider, type SaslProviderOptions } from "./auth/sasl-provider.ts";
 export { type AlternativeNameRule, X509Provider, type X509ProviderOptions } from "./auth/x509-provider.ts";
 export { type Crc32, crc32 } from "./crc32.ts";
-export { DataTree, type DataTreeOptions, type TxnResult } from "./data-tree.ts";
+export { DataTree, type DataTreeOptions, type TxnResult, ZNODE_BYTES } from "./data-tree.ts";
 export type { DigestScan, RecomputedDigest } from "./digest-scan.ts";
 export { EntryMemory } from "./entry-memory.ts";
 export type { Hints } from "./hints.ts";

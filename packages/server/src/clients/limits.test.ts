@@ -258,6 +258,28 @@ test("memoryLimit: writes by which the tree grows are refused above it, all else
   await bed.stop();
 });
 
+for (const { when, growsAt, expected } of [
+  { when: "during deletes keeps the freed memory usable", growsAt: "delete", expected: "OK" },
+  { when: "while the tree grows again stops that growth", growsAt: "create", expected: "QUOTAEXCEEDED" },
+]) {
+  test(`memoryLimit: growth of the process ${when}`, async () => {
+    const bed = await TestBed.start({ memoryLimit: "80%" });
+    const client = await bed.client();
+    const grow = (index: number) => client.outcome(create(`/n${index}`, { data: "x".repeat(900_000) }));
+    bed.memory.resident = 700e6;
+    for (let i = 0; i < 10; i++) await grow(i);
+    bed.memory.resident = 801e6;
+    for (let i = 10; i < 13; i++) await grow(i);
+    for (let i = 0; i < 10; i++) await client.call(remove(`/n${i}`));
+    if (growsAt === "delete") bed.memory.resident = 900e6;
+    for (let i = 0; i < 3; i++) assert.equal(await grow(i), "OK");
+    bed.memory.resident = 900e6;
+    for (let i = 3; i < 5; i++) await grow(i);
+    assert.equal(await grow(5), expected);
+    await bed.stop();
+  });
+}
+
 test("clients that take no replies are not looked at in the turns of others", async () => {
   const bed = await TestBed.start({ maxClientCnxns: 0 });
   const other = await bed.client();

@@ -17,7 +17,7 @@ import type { PendingRequest } from "../clients/intake.ts";
 import type { TurnBudget } from "../clients/turn-budget.ts";
 import type { SessionTracker } from "../sessions/session-tracker.ts";
 import { LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
-import { limitInBytes, MemoryLimit, ZNODE_BYTES } from "./memory-limit.ts";
+import { limitInBytes, MemoryLimit } from "./memory-limit.ts";
 import { replyToWrite } from "./reply-to-write.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
 
@@ -102,7 +102,7 @@ export class LeaderPath implements WritePath {
     const memory = new MemoryLimit({
       gauge: server.memory,
       limit: config.memoryLimit,
-      treeSize: () => tree.nodes.approximateDataSize + tree.nodes.size * ZNODE_BYTES + tree.heapBytes,
+      tree,
       log,
     });
     const pathBytes = config.ephemeralNodesTotalByteLimit;

@@ -3,30 +3,29 @@
  * else goes on: reads, deletes, pings, sessions that come and go. Whoever decides on writes asks: a standalone server, or the
  * leader for all.
  *
- *   below the limit ─► above it: the tree may not outgrow its size of that moment ─► below it again
+ *   below the limit ─► above it: the tree may not outgrow its peak size ─► below it again
  *
- * What is deleted makes room at once, although the memory is given back later or never: the tree uses it again.
+ * A delete frees capacity at once, although the process returns the memory later or never: the tree reuses it. Every
+ * member's tree records its own peak size, so this also holds for a leader that was elected after the deletes.
  */
 import type { LogThrottle, MemoryGauge } from "@vivarium/runtime";
+import { type DataTree, ZNODE_BYTES } from "@vivarium/tree";
 
 export interface MemoryLimitOptions {
   gauge: MemoryGauge;
   /** Bytes, or up to 1 a share of all that there is; 0 for no limit. */
   limit: number;
-  /** How large the tree is, in whatever unit. */
-  treeSize(): number;
+  tree: Pick<DataTree, "sizeBytes" | "peakSizeBytes">;
   log: Pick<LogThrottle, "warn">;
 }
 
 /** How much may be written between looks at the gauge, which asks the operating system. */
 const LOOK_BYTES = 1 << 20;
-/** What a znode needs besides its path and data, roughly. */
-export const ZNODE_BYTES = 128;
 /** A refused write counts for so much, so that room is found soon. */
 const REFUSED_BYTES = 64 << 10;
 /** Address space to keep: the heap grows by many megabytes at a time, and ends the process when it cannot. */
 const SPARE_ADDRESS_BYTES = 256 << 20;
-/** When the process has grown by this share in spite of the limit, the tree's present size counts. */
+/** If the process grows by this share in spite of the limit, the tree is not reusing memory and must stop growing. */
 const TOLERANCE = 0.02;
 
 /** A limit that is given in bytes, or up to 1 as a share of so many; infinite for 0, which is no limit. */
@@ -40,8 +39,10 @@ export class MemoryLimit {
   #sinceLookBytes = LOOK_BYTES;
   /** The size that the tree may not outgrow; infinite while there is memory. */
   #maxTreeSize = Number.POSITIVE_INFINITY;
-  /** What the process held when that was settled. */
+  /** What the process held when that was settled; 0 while there is memory. */
   #residentBytes = 0;
+  /** The size of the tree at the last look. */
+  #treeBytes = 0;
   /** What there is too little of, for the log. */
   #shortage: Record<string, unknown> = {};
 
@@ -53,23 +54,28 @@ export class MemoryLimit {
   refuses(bytes: number): boolean {
     this.#sinceLookBytes += bytes + ZNODE_BYTES;
     if (this.#sinceLookBytes >= LOOK_BYTES) this.#look();
-    if (this.#maxTreeSize === Number.POSITIVE_INFINITY || this.#options.treeSize() < this.#maxTreeSize) return false;
+    if (this.#maxTreeSize === Number.POSITIVE_INFINITY || this.#options.tree.sizeBytes < this.#maxTreeSize)
+      return false;
     this.#sinceLookBytes += REFUSED_BYTES;
     this.#options.log.warn("refused a write, for there is no memory left", this.#shortage);
     return true;
   }
 
   #look(): void {
-    const { gauge, treeSize, limit } = this.#options;
+    const { gauge, tree, limit } = this.#options;
     const limitBytes = limitInBytes(limit, gauge.totalBytes);
     this.#sinceLookBytes = 0;
     const residentBytes = gauge.residentBytes();
+    const hasShrunk = tree.sizeBytes < this.#treeBytes;
+    this.#treeBytes = tree.sizeBytes;
     const isAbove = residentBytes > limitBytes;
     if (!isAbove && gauge.addressSpaceLeftBytes() >= SPARE_ADDRESS_BYTES) {
       this.#maxTreeSize = Number.POSITIVE_INFINITY;
       this.#residentBytes = 0;
     } else if (residentBytes > this.#residentBytes * (1 + TOLERANCE)) {
-      this.#maxTreeSize = Math.min(this.#maxTreeSize, treeSize());
+      // Deletes make garbage of their own: growth of the process while the tree shrank says nothing about reuse.
+      const mayReuse = this.#maxTreeSize === Number.POSITIVE_INFINITY || hasShrunk;
+      this.#maxTreeSize = Math.min(this.#maxTreeSize, mayReuse ? tree.peakSizeBytes : tree.sizeBytes);
       this.#residentBytes = residentBytes;
       this.#shortage = isAbove
         ? {
