@@ -19,7 +19,7 @@ import {
   type Txn,
   type Zxid,
 } from "@vivarium/protocol";
-import type { LeaderFigures, ObserverLink, ZooKeeperServer } from "@vivarium/server";
+import type { LeaderFigures, ObserverLink, Session, ZooKeeperServer } from "@vivarium/server";
 import { crc32, Housekeeping, LeaderPath, leaderCheck, SessionExpiry, SessionTracker } from "@vivarium/server";
 import type { WriteRequest } from "@vivarium/tree";
 import type { QuorumListener } from "@vivarium/wire";
@@ -34,6 +34,7 @@ import { ProposalSizes } from "./proposal-sizes.ts";
 import { ProposalTimes } from "./proposal-times.ts";
 import { proposedMembership } from "./proposed-membership.ts";
 import { releaseWatermark } from "./release-watermark.ts";
+import { ReportedSessions } from "./reported-sessions.ts";
 import { leaveIfDiskIsBehind } from "./slow-disk.ts";
 import { TermWork } from "./term-work.ts";
 
@@ -66,6 +67,7 @@ export class LeaderTerm implements Term {
   readonly #streams: LearnerStreams;
   readonly #digests: LeaderDigests;
   readonly #sessions: SessionTracker;
+  readonly #reported: ReportedSessions;
   readonly #syncs = new Map<number, () => void>();
   readonly #work: TermWork;
   readonly #sizes = new ProposalSizes();
@@ -92,7 +94,15 @@ export class LeaderTerm implements Term {
     this.#times = new ProposalTimes(peer.stats);
     const { config } = peer;
     this.#lifeSigns = new LifeSigns(config.tickTimeMs);
-    this.#sessions = new SessionTracker({ ...config, ids: peer.sessionIds });
+    this.#sessions = new SessionTracker({ ...config, ids: peer.sessionIds, listening: peer.listening });
+    this.#reported = new ReportedSessions({
+      tickTimeMs: config.tickTimeMs,
+      exists: (id) => this.#sessions.get(id) !== undefined,
+      keepAlive: (id, { remainingMs }) => {
+        const session = this.#sessions.get(id);
+        if (session !== undefined) this.#sessions.keepAlive(session, remainingMs, this.#nowMs);
+      },
+    });
     this.#leader = new Leader({
       ...machineOptions(peer),
       membership: peer.membership,
@@ -126,6 +136,7 @@ export class LeaderTerm implements Term {
       digestLinks,
       digestReceived: (link, packet) => this.#digests.received(link, packet),
       counts: () => this.#leader.learnerCounts,
+      reported: this.#reported,
       heard: (link, { type, zxid }) => {
         if (type === QuorumPacketType.ACK) this.#acked(link, zxid);
       },
@@ -243,7 +254,7 @@ export class LeaderTerm implements Term {
   #heed(output: LeaderOutput & { type: "request" | "touch" }): void {
     try {
       if (output.type === "request") this.#request(output.link, output.packet);
-      else this.#touch(output.data);
+      else this.#touch(output.link, output.data);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#streams.close(output.link, error.message);
@@ -274,7 +285,7 @@ export class LeaderTerm implements Term {
     server.tree.digests.settled();
     this.#digests.activate(epoch);
     this.#server = server;
-    this.#expiry = new SessionExpiry(server);
+    this.#expiry = new SessionExpiry(server, () => this.#reported.creditStalls(this.#nowMs));
     this.#expiry.start();
     this.#housekeeping = new Housekeeping(server);
     this.#housekeeping.start();
@@ -317,7 +328,7 @@ export class LeaderTerm implements Term {
     const owner = this.#streams.get(link);
     const write = { sessionId, cxid, type, owner, authInfo: packet.authinfo ?? [], reader };
     if (!FORWARDED.has(type)) return this.#path?.refuse(write, ErrorCode.UNIMPLEMENTED);
-    if (type === OpCode.createSession) this.#own(sessionId, reader, owner);
+    if (type === OpCode.createSession) this.#own(link, sessionId, reader);
     this.#path?.submit(write, null, null);
   }
 
@@ -325,24 +336,33 @@ export class LeaderTerm implements Term {
     return this.#peer.ports.clock.monotonicMs();
   }
 
-  #own(sessionId: bigint, reader: Reader, owner: object | null): void {
+  #own(link: Link, sessionId: bigint, reader: Reader): void {
     if (this.#server === null || reader.remaining < 4) return;
     const timeoutMs = reader.view.getInt32(reader.offset);
-    this.#sessions.track(sessionId, timeoutMs, this.#nowMs).owner = owner;
+    const session = this.#sessions.track(sessionId, timeoutMs, this.#nowMs);
+    session.owner = this.#streams.get(link);
+    this.#reportedBy(link, session, this.#nowMs);
   }
 
-  #touch(data: Uint8Array | null): void {
+  #touch(link: Link, data: Uint8Array | null): void {
     const nowMs = this.#nowMs;
+    this.#reported.replied(link, nowMs);
     for (const { sessionId, timeOut } of readSessionTouches(data)) {
       const session = this.#sessions.get(sessionId);
-      if (session !== undefined) this.#sessions.touch(session, timeOut, nowMs);
+      if (session !== undefined && this.#sessions.touch(session, timeOut, nowMs))
+        this.#reportedBy(link, session, nowMs);
     }
+  }
+
+  #reportedBy(link: Link, { id, maxSilenceMs }: Session, nowMs: number): void {
+    this.#reported.active(link, { id, timeoutMs: maxSilenceMs }, nowMs);
   }
 
   #revalidate({ link, sessionId, timeOut }: { link: Link; sessionId: bigint; timeOut: number }): void {
     this.#peer.stats.revalidationsHeard++;
     const owner = this.#streams.get(link);
     const session = this.#sessions.claim({ id: sessionId, timeoutMs: timeOut, nowMs: this.#nowMs, owner });
+    if (session !== null) this.#reportedBy(link, session, this.#nowMs);
     this.#driver.input({ type: "revalidated", link, sessionId, valid: session !== null });
   }
 

@@ -85,6 +85,11 @@ export class LearnerSessions implements SessionPolicy {
     return true;
   }
 
+  /** The protocol has no way to ask the leader for less than a whole timeout. */
+  keepAlive(session: Session): void {
+    this.touched(session.id, session.timeoutMs);
+  }
+
   /** The leader is to hear of it, whoever's client it is. */
   touched(id: bigint, timeoutMs: number): void {
     this.#touches.set(id, timeoutMs);

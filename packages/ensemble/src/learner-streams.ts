@@ -10,6 +10,7 @@ import type { PacketStream } from "@vivarium/wire";
 import type { LearnerCounts, Link, LinkInput, LinkOutput } from "@vivarium/zab";
 import { assertDurableBeforeSent } from "./durable-before-sent.ts";
 import type { PeerContext } from "./peer-context.ts";
+import type { ReportedSessions } from "./reported-sessions.ts";
 import type { TermWork } from "./term-work.ts";
 
 /** What a machine can ask for that concerns a connection alone. */
@@ -27,6 +28,8 @@ export interface LearnerStreamsOptions {
   digestReceived(link: Link, packet: QuorumPacket): void;
   /** A packet has come, and the machine is told next. */
   heard?(link: Link, packet: QuorumPacket): void;
+  /** Told when a connection has ended. */
+  readonly reported: Pick<ReportedSessions, "disconnected">;
 }
 
 /** For `MachineDriver`: a packet's data is borrowed until `onPacket` returns, so a packet that has to wait is copied. */
@@ -49,7 +52,7 @@ export class LearnerStreams {
 
   connected(stream: PacketStream): void {
     if (this.#isOver !== null) return stream.close(this.#isOver);
-    const { input, heard } = this.#options;
+    const { peer, input, heard, reported } = this.#options;
     const link = this.#nextLink++;
     // The machine watches for silence, and knows when it is no fault.
     stream.setReadTimeout(0);
@@ -61,6 +64,7 @@ export class LearnerStreams {
     };
     stream.onClose = () => {
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
+      reported.disconnected(link, peer.ports.clock.monotonicMs());
     };
     input({ type: "connected", link });
   }

@@ -412,6 +412,7 @@ export class LearnerTerm implements Term {
 
   #answerPing(zxid: Zxid): void {
     if (this.#server !== null) this.#lag.heard(zxid, this.#server.lastZxid, this.#server.nowMs);
+    this.#observerPort?.creditStalls();
     const touches = this.#sessions?.takeTouches() ?? [];
     const writer = encode(vector(SessionTouch), touches).subarray(4);
     this.#stream?.send(quorumPacket(QuorumPacketType.PING, zxid, writer));

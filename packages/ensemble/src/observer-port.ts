@@ -24,6 +24,7 @@ import { LearnerStreams, withOwnPacket } from "./learner-streams.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions } from "./machine-epochs.ts";
 import type { ObserverListening, PeerContext } from "./peer-context.ts";
+import { ReportedSessions } from "./reported-sessions.ts";
 import type { TermWork } from "./term-work.ts";
 
 export interface ObserverPortOptions {
@@ -51,12 +52,19 @@ interface Service {
 export class ObserverPort {
   readonly #options: ObserverPortOptions;
   readonly #reader = new Reader(NOTHING);
+  readonly #reported: ReportedSessions;
   /** Null until the port is open. */
   #service: Service | null = null;
   #isOver = false;
 
   constructor(options: ObserverPortOptions) {
+    const { peer, sessions } = options;
     this.#options = options;
+    this.#reported = new ReportedSessions({
+      tickTimeMs: peer.config.tickTimeMs,
+      exists: (id) => peer.database.tree.sessions.has(id),
+      keepAlive: (id, { timeoutMs }) => sessions.touched(id, timeoutMs),
+    });
   }
 
   /** Resolves when the port is open, or the term over. */
@@ -90,6 +98,7 @@ export class ObserverPort {
       work,
       input,
       counts: () => machine.counts,
+      reported: this.#reported,
       digestLinks: () => machine.activeWith(Capability.digestComparison),
       digestReceived: (_, packet) => this.#options.digestReceived(packet),
     });
@@ -114,11 +123,20 @@ export class ObserverPort {
     this.#service?.streams.broadcastDigest(packet);
   }
 
+  /** Adds the sessions of stalled observers to the next report: the leader cannot see that those observers stall. */
+  creditStalls(): void {
+    this.#reported.creditStalls(this.#nowMs);
+  }
+
+  get #nowMs(): number {
+    return this.#options.peer.ports.clock.monotonicMs();
+  }
+
   /** In the middle of a step that takes long. */
   showLife(): void {
     if (this.#service === null) return;
     const { machine, streams } = this.#service;
-    for (const output of machine.step({ type: "busy" }, this.#options.peer.ports.clock.monotonicMs())) {
+    for (const output of machine.step({ type: "busy" }, this.#nowMs)) {
       this.#perform(output);
     }
     streams.flush();
@@ -139,17 +157,25 @@ export class ObserverPort {
       case "request":
         return this.#understand(output.link, () => this.#forward(output.link, output.packet));
       case "touch":
-        return this.#understand(output.link, () => {
-          for (const { sessionId, timeOut } of readSessionTouches(output.data)) sessions.touched(sessionId, timeOut);
-        });
+        return this.#understand(output.link, () => this.#touch(output.link, output.data));
       case "revalidate": {
         const { link, sessionId, timeOut } = output;
+        this.#reported.active(link, { id: sessionId, timeoutMs: timeOut }, this.#nowMs);
         return sessions.ask(sessionId, timeOut, (valid) =>
           this.#answer({ type: "revalidated", link, sessionId, valid }),
         );
       }
       default:
         return this.#service?.streams.perform(output);
+    }
+  }
+
+  #touch(link: Link, data: Uint8Array | null): void {
+    const nowMs = this.#nowMs;
+    this.#reported.replied(link, nowMs);
+    for (const { sessionId, timeOut } of readSessionTouches(data)) {
+      this.#options.sessions.touched(sessionId, timeOut);
+      this.#reported.active(link, { id: sessionId, timeoutMs: timeOut }, nowMs);
     }
   }
 

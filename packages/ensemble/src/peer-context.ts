@@ -5,6 +5,7 @@ import type { LogThrottle } from "@vivarium/runtime";
 import type {
   Database,
   LeaderFigures,
+  ListeningTime,
   ObserverLink,
   ServerPorts,
   ServerStats,
@@ -39,6 +40,8 @@ export interface PeerContext {
   readonly rules: Rules;
   readonly cxids: ForwardedCxids;
   readonly sessionIds: SessionIds;
+  /** The time during which this server could hear clients and learners. */
+  readonly listening: ListeningTime;
   readonly membership: Membership;
   /** What a voter said of its own history when it last looked for a leader. */
   historyOf(serverId: number): History | undefined;

@@ -72,6 +72,8 @@ export class QuorumPeer implements RunningServer {
    * no history, so its vote is ignored and a leader sends it a snapshot.
    */
   #isBlank = false;
+  /** Whether the tree is a leader's history, even one without any transaction. */
+  #hasSynced = false;
   #term: Term | null = null;
   /** While it looks for a leader, if it is to serve those who only read. */
   #readOnly: ReadOnlyService | null = null;
@@ -186,6 +188,8 @@ export class QuorumPeer implements RunningServer {
     checkAgainstData(config, database.tree);
     this.#isBlank = lastProcessedZxid < 0;
     if (needsSnapshot && !this.#isBlank) await database.takeSnapshot();
+    // Epoch files without a snapshot are left over from data that is gone.
+    this.#hasSynced = !needsSnapshot && !this.#isBlank && database.storage.epochs.currentEpoch > 0;
     await this.#recall();
     // Clients' port first: while the other is waited for, four-letter words tell how the server is.
     await this.#listenForClients();
@@ -242,8 +246,9 @@ export class QuorumPeer implements RunningServer {
     const basis = { zxid: this.#committedLog.last, peerEpoch: storage.epochs.currentEpoch };
     if (this.#repair.isActive) return this.#election.look({ ...basis, abstains: true });
     if (leader !== undefined) return this.#election.appoint(leader, basis);
-    // Who has no data yet would say that there is none.
-    if (this.#options.config.readOnlyModeEnabled && tree.lastProcessedZxid > 0) this.#readOnly = this.#serveReaders();
+    // A member that has never synced would tell readers that the ensemble's nodes do not exist.
+    const hasData = this.#hasSynced || tree.lastProcessedZxid > 0;
+    if (this.#options.config.readOnlyModeEnabled && hasData) this.#readOnly = this.#serveReaders();
     this.#election.look(basis);
   }
 
@@ -285,6 +290,7 @@ export class QuorumPeer implements RunningServer {
       committedLog: this.#committedLog,
       cxids: this.#cxids,
       sessionIds: this.#factory.sessionIds,
+      listening: this.#port.listener.listening,
       syncFromDisk: settings.snapshotSizeFactor >= 0,
       append: (entry) => this.#append(entry),
       unflushedBytes: () => this.#keeper.heldBytes + this.database.storage.waitingBytes,
@@ -331,6 +337,7 @@ export class QuorumPeer implements RunningServer {
     if (this.#isQuarantined) return this.#lookAgain({ reason: "it is quarantined", reload: false });
     invariant(!this.#repair.isActive, "a member under repair serves no clients");
     this.#isBlank = false;
+    this.#hasSynced = true;
     this.#pauses.served();
     const { clock } = this.#options.ports;
     if (this.#unavailableSinceMs !== null) {

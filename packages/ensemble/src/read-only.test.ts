@@ -143,3 +143,28 @@ test("a member that starts alone serves readers what its files say", async () =>
   assert.equal(await ensemble.word(left, "isro"), "null", "whoever knows nothing has nothing to tell");
   await ensemble.end();
 });
+
+test("a member that has synced serves readers although nothing was ever written, also after a restart", async () => {
+  const ensemble = await Ensemble.start({ settings: { "readonlymode.enabled": true } });
+  const [left, ...others] = [...ensemble.followers, ensemble.leader] as [Member, Member, Member];
+  assert.equal(left.tree.lastProcessedZxid, 0);
+  for (const other of others) await other.kill();
+  for (const prepare of [async () => {}, () => ensemble.restart(left)]) {
+    await prepare();
+    await ensemble.run(2500);
+    const reader = await ensemble.client(left, READER);
+    assert.equal(await reader.outcome(exists("/")), "OK");
+  }
+  await ensemble.end();
+});
+
+test("a member that has never synced serves no readers, also after a restart", async () => {
+  const ensemble = new Ensemble({ settings: { "readonlymode.enabled": true } });
+  const alone = ensemble.member(1);
+  for (let starts = 0; starts < 2; starts++) {
+    await ensemble.restart(alone);
+    await ensemble.run(2500);
+    assert.equal(await ensemble.word(alone, "isro"), "null");
+  }
+  await ensemble.end();
+});

@@ -49,7 +49,8 @@ export class ServerFactory {
   }
 
   #newLocalSessions(): SessionTracker {
-    return new SessionTracker({ ...this.#options.config, ids: this.sessionIds, isLocal: true });
+    const { config, listener } = this.#options;
+    return new SessionTracker({ ...config, ids: this.sessionIds, listening: listener.listening, isLocal: true });
   }
 
   /** For a term of this epoch, whose role watches over the sessions that everybody knows. */

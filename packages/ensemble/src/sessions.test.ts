@@ -71,6 +71,38 @@ test("a session that moved: what its old connection asks for is not done, and th
   await ensemble.end();
 });
 
+for (const role of ["leader", "follower"]) {
+  for (const [kind, write] of [
+    ["write", setData("/n", "old")],
+    ["multi", multi({ type: OpCode.create, ...createBody("/m") })],
+  ] as const) {
+    test(`a ${role} answers nothing behind a ${kind} that it drops because the session has moved`, async () => {
+      const ensemble = await Ensemble.start();
+      const old = await ensemble.client(role === "leader" ? ensemble.leader : follower(ensemble));
+      assert.equal(await old.outcome(create("/n")), "OK");
+      await ensemble.client(follower(ensemble, 1), old.session);
+      old.take();
+      old.sendTogether(write, getData("/n"), ping, sync("/"), exists("/n"));
+      await ensemble.settle();
+      assert.deepEqual({ replies: brief(old.take()), isClosed: old.isClosed }, { replies: [], isClosed: true });
+      await ensemble.agree();
+      await ensemble.end();
+    });
+  }
+}
+
+test("a follower reports the session of a client that it holds back", async () => {
+  const ensemble = await Ensemble.start({ settings: { globalOutstandingLimit: 1, syncLimit: 50 } });
+  const client = await ensemble.client(follower(ensemble), { timeOut: 1000 });
+  for (const { disk } of ensemble.members) disk.syncDelayMs = 3000;
+  client.sendTogether(create("/a"), create("/b"), create("/c"));
+  await ensemble.settle();
+  for (const { disk } of ensemble.members) disk.syncDelayMs = 0;
+  await live(ensemble, 5000, client);
+  assert.equal(await client.outcome(exists("/c")), "OK");
+  await ensemble.end();
+});
+
 test("only silence ends a session, wherever its server is, and then for everyone", async () => {
   const ensemble = await Ensemble.start({ observers: 1 });
   for (const member of [ensemble.leader, follower(ensemble), ensemble.member(4)]) {

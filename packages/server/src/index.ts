@@ -26,6 +26,7 @@ export type { ServerFacts } from "./server-facts.ts";
 export type { ServerInService } from "./server-in-service.ts";
 export { portsOf, type ServerPorts } from "./server-ports.ts";
 export { leaderCheck } from "./sessions/leader-check.ts";
+export { ListeningClock, type ListeningTime } from "./sessions/listening-clock.ts";
 export type { Session } from "./sessions/session.ts";
 export { SessionExpiry } from "./sessions/session-expiry.ts";
 export { SessionIds } from "./sessions/session-ids.ts";

@@ -170,7 +170,7 @@ export class StandaloneServer implements RunningServer {
       first: firstSessionId(STANDALONE_SERVER_ID, clock.wallMs()),
       isTaken: (id) => tree.sessions.has(id),
     });
-    const sessions = new SessionTracker({ ...config, ids });
+    const sessions = new SessionTracker({ ...config, ids, listening: this.#port.listener.listening });
     sessions.adopt(tree.sessions, clock.monotonicMs());
     const server = new ZooKeeperServer({
       config,

@@ -202,6 +202,14 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     if (session !== null && this.#bySession.get(session.id) === connection) this.#bySession.delete(session.id);
   }
 
+  keepAliveIfWaiting(connection: ClientConnection, forMs: number, nowMs: number): boolean {
+    const { session } = connection;
+    if (session === null || connection.state === "closed") return false;
+    if (this.dispatcher.throttle.waitsForClient(connection)) return false;
+    this.sessions.keepAlive(session, forMs, nowMs);
+    return true;
+  }
+
   // What the path of writes calls back
 
   /** A transaction was applied: sessions begin and end with it, before any reply. */

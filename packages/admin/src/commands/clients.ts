@@ -18,9 +18,9 @@ export const clientCommands: readonly Command[] = [
   },
   {
     names: ["dump"],
-    run: ({ sessions, tree }) => ({
+    run: ({ sessions, tree, nowMs }) => ({
       expiry_time_to_session_ids: new Map(
-        [...(sessions.global.expirySets() ?? [])].map(([dueMs, set]) => [dueMs, [...set].map(({ id }) => id)]),
+        [...(sessions.global.expirySets(nowMs) ?? [])].map(([dueMs, set]) => [dueMs, [...set].map(({ id }) => id)]),
       ),
       session_id_to_ephemeral_paths: mapped(tree.owned.sessions(), (id) => [id, tree.ephemerals(id)]),
     }),

@@ -38,6 +38,7 @@ export class ClientConnection implements Watcher, Caller, Expiring {
 
   /** The connection's own deadline for showing life, in the listener's expiry queue. */
   dueMs = 0;
+  keptUntilMs = 0;
   #authInfo: readonly Id[];
   #provenBytes = 0;
   session: Session | null = null;

@@ -39,7 +39,7 @@ const WRITE_MS = 0.2;
 
 function given(count: number) {
   const clock = new Workday();
-  const limits = { maxClientCnxns: 0, maxCnxns: 0, sessionlessTimeoutMs: 1000, maxFrameBytes: 1000 };
+  const limits = { maxClientCnxns: 0, maxCnxns: 0, sessionlessTimeoutMs: 1000, maxFrameBytes: 1000, tickTimeMs: 1000 };
   const log = new LogThrottle({ logger: collectLogs().logger, now: () => clock.monotonicMs() });
   const stats = new ServerStats();
   const listener = new ClientListener({ clock, limits, stats, log, fourLetterWord: () => false });

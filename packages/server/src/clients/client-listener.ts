@@ -21,9 +21,11 @@ import {
   TurnClock,
 } from "@vivarium/runtime";
 import type { ServerStats } from "../figures/server-stats.ts";
+import type { ListeningTime } from "../sessions/listening-clock.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 import { isLoopback, originOf } from "./client-origin.ts";
 import { LateQueue } from "./late-queue.ts";
+import { ListenerHeartbeat } from "./listener-heartbeat.ts";
 import { Newcomers } from "./newcomers.ts";
 import type { Outlet } from "./outlet.ts";
 import { OutputQueue } from "./output-queue.ts";
@@ -38,6 +40,7 @@ export interface ListenerLimits extends SilenceLimits {
   maxCnxns: number;
   /** Largest frame accepted (`jute.maxbuffer`). */
   maxFrameBytes: number;
+  tickTimeMs: number;
 }
 
 /** Who serves the clients at present: one term as standalone server, leader, follower or observer. */
@@ -51,6 +54,8 @@ export interface ClientService {
   drained(connection: ClientConnection, nowMs: number): void;
   /** The connection is over: what it has asked for is forgotten. */
   closing(connection: ClientConnection): void;
+  /** The connection is held back. Unless its client is the cause, keeps its session alive for `forMs` and returns true. */
+  keepAliveIfWaiting(connection: ClientConnection, forMs: number, nowMs: number): boolean;
 }
 
 export interface ListenerOptions {
@@ -79,6 +84,9 @@ export class ClientListener implements ConnectionHost {
   readonly stats: ServerStats;
   readonly turn: TurnClock;
   readonly budget: TurnBudget;
+  /** The time during which this server could hear its clients. All their timeouts are measured in it. */
+  readonly listening: ListeningTime;
+  readonly #heartbeat: ListenerHeartbeat;
   readonly #host: ListenerOptions;
   readonly #connections = new Map<number, ClientConnection>();
   readonly #perAddress = new Map<string, number>();
@@ -105,7 +113,10 @@ export class ClientListener implements ConnectionHost {
       attended: () => this.flush(),
     });
     this.#newcomers = new Newcomers(clock, (connection) => this.postpone(connection));
-    this.#silent = new SilentConnections({ ...host, budget: this.budget });
+    const { tickTimeMs } = host.limits;
+    this.#heartbeat = new ListenerHeartbeat({ clock, tickTimeMs, onHeartbeat: (nowMs) => this.#keepWaiting(nowMs) });
+    this.listening = this.#heartbeat.listening;
+    this.#silent = new SilentConnections({ ...host, budget: this.budget, listening: this.listening });
   }
 
   /** Null while there is nobody to serve: then only four-letter words are answered. */
@@ -139,6 +150,7 @@ export class ClientListener implements ConnectionHost {
       handshakes.accept(socket, () => this.accept(socket, isSecure)),
     );
     this.#doors.set(isSecure, { listener, handshakes });
+    this.#heartbeat.start();
     this.#silent.start();
     if (!isFreed) await before?.close();
     return { host: listener.host, port: listener.port };
@@ -146,6 +158,7 @@ export class ClientListener implements ConnectionHost {
 
   /** Accepts no more; the connections that exist stay. */
   async close(): Promise<void> {
+    this.#heartbeat.stop();
     this.#silent.stop();
     for (const { listener, handshakes } of this.#doors.values()) {
       await listener.close();
@@ -223,6 +236,21 @@ export class ClientListener implements ConnectionHost {
   /** The connection has shown life: it is new, or has sent something whole. */
   touch(connection: ClientConnection, nowMs: number): void {
     this.#silent.touch(connection, nowMs);
+  }
+
+  /**
+   * The pings of a client that the server holds back wait in its socket. Its session and its connection are kept for
+   * one more tick, which is enough to read those pings once the server goes on.
+   */
+  #keepWaiting(nowMs: number): void {
+    const { tickTimeMs } = this.#host.limits;
+    for (const connection of this.#connections.values()) {
+      const { intake } = connection;
+      if (!intake.isLate && !intake.reading.isThrottled) continue;
+      const isWaiting = this.#service?.keepAliveIfWaiting(connection, tickTimeMs, nowMs) ?? false;
+      // A client does not wait long for its ConnectResponse, and an unread socket would not show that it has left.
+      if (isWaiting && connection.state === "open") this.#silent.keepAlive(connection, tickTimeMs, nowMs);
+    }
   }
 
   /** Takes a connection whose handshake is through, if the limits allow it. */

@@ -59,6 +59,7 @@ export class ClientPort {
         sessionlessTimeoutMs: config.sessionlessCnxnTimeoutMs,
         detector: config.connectionDetector,
         maxFrameBytes: config.maxBufferBytes,
+        tickTimeMs: config.tickTimeMs,
       },
       fourLetterWord: (connection, word) => this.#fourLetterWord(connection, word),
     });

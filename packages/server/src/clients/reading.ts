@@ -44,6 +44,14 @@ export class Reading {
     return (this.#reasons & (Reason.limits | Reason.weight)) !== 0;
   }
 
+  /**
+   * Whether the socket is not read because the server is busy or limits the client. Authentication is left out: the
+   * session timeout is the only deadline for a provider that never answers.
+   */
+  get isThrottled(): boolean {
+    return (this.#reasons & ~Reason.proof) !== 0;
+  }
+
   /** The reason has gone. What has already arrived is done first; then comes `goOn`. */
   lift(reason: Reason): void {
     this.#reasons &= ~reason;

@@ -1,11 +1,14 @@
 /**
  * Closes connections on which nothing comes: after the timeout of their session, or earlier where a failure detector is set and
  * suspects the client. Sessions are not ended here: a client that was suspected wrongly connects again, and has lost nothing.
+ *
+ * Callers pass monotonic time. Deadlines are kept in listening time (`ListeningClock`), which leaves out this server's stalls.
  */
 import { ClientVigils, type DetectorChoice } from "@vivarium/detector";
 import type { Clock, Timer } from "@vivarium/runtime";
 import type { ServerStats } from "../figures/server-stats.ts";
 import { type Expiring, ExpiryQueue } from "../sessions/expiry-queue.ts";
+import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
@@ -25,6 +28,7 @@ export interface SilenceLimits {
 
 interface SilenceHost {
   readonly clock: Clock;
+  readonly listening: ListeningTime;
   readonly limits: SilenceLimits;
   readonly stats: ServerStats;
   readonly budget: TurnBudget;
@@ -59,13 +63,22 @@ export class SilentConnections {
 
   touch(connection: ClientConnection, nowMs: number): void {
     const timeoutMs = connection.session?.timeoutMs ?? this.#host.limits.sessionlessTimeoutMs;
-    this.#expiry.touch(connection, timeoutMs, nowMs);
+    const heardMs = this.#host.listening.at(nowMs);
+    this.#expiry.touch(connection, timeoutMs, heardMs);
     if (this.#vigils === null || connection.state !== "open") return;
-    const watched = this.#watched.get(connection) ?? { connection, dueMs: 0 };
+    const watched = this.#watched.get(connection) ?? { connection, dueMs: 0, keptUntilMs: 0 };
     this.#watched.set(connection, watched);
-    const patienceMs = this.#vigils.heard(connection, timeoutMs, nowMs);
-    if (patienceMs < timeoutMs) this.#suspicion.touch(watched, patienceMs, nowMs);
+    const patienceMs = this.#vigils.heard(connection, timeoutMs, heardMs);
+    if (patienceMs < timeoutMs) this.#suspicion.touch(watched, patienceMs, heardMs);
     else this.#suspicion.remove(watched);
+  }
+
+  /** The server is not reading the connection, so it must not be closed for silence within `forMs`. */
+  keepAlive(connection: ClientConnection, forMs: number, nowMs: number): void {
+    const listenedMs = this.#host.listening.at(nowMs);
+    this.#expiry.keep(connection, forMs, listenedMs);
+    const watched = this.#watched.get(connection);
+    if (watched !== undefined) this.#suspicion.keep(watched, forMs, listenedMs);
   }
 
   remove(connection: ClientConnection): void {
@@ -75,15 +88,16 @@ export class SilentConnections {
     this.#watched.delete(connection);
   }
 
-  /** By the time at which their timeout is over. */
+  /** The connections by the monotonic time at which their timeout ends. */
   sets(): Generator<readonly [dueMs: number, connections: ReadonlySet<ClientConnection>]> {
-    return this.#expiry.sets();
+    const { clock, listening } = this.#host;
+    return this.#expiry.sets(listening.stalledMs(clock.monotonicMs()));
   }
 
   #sweepAfter(delayMs: number): void {
-    const { clock } = this.#host;
+    const { clock, listening } = this.#host;
     this.#sweep = clock.setTimer(delayMs, () => {
-      const nowMs = clock.monotonicMs();
+      const nowMs = listening.at(clock.monotonicMs());
       this.#sweepAfter(this.#closeSilent(nowMs) ? 0 : SWEEP_MS);
       // After a pause of our own, what has come meanwhile is read first.
       if (this.#vigils !== null) clock.defer(() => this.#closeSuspected(nowMs));

@@ -26,8 +26,9 @@ export function replyToWrite(
   const err = writeResult(connection.outlet.out, server.tree.nodes, request.type, result);
   if (err === ErrorCode.SESSIONMOVED) {
     connection.outlet.out.truncate(at);
-    server.answered(connection, request, zxid);
+    // Close first: `answered` would reply to the reads behind this write, which itself gets no reply.
     connection.close("the session moved to another connection");
+    server.answered(connection, request, zxid);
     return;
   }
   connection.outlet.finishReply(at, request.xid, zxid, err);

@@ -115,6 +115,11 @@ export class RequestThrottle {
     return this.#inProcess + this.#orphans > globalOutstandingLimit && connection.intake.pending.length > 0;
   }
 
+  /** Whether the connection is held back because its client does not read its replies. */
+  waitsForClient(connection: ClientConnection): boolean {
+    return this.#unsent.has(connection);
+  }
+
   /** The connection's socket has taken all it was given. */
   sent(connection: ClientConnection): void {
     if (this.#unsent.delete(connection)) this.#ready.add(connection);

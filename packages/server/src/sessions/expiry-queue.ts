@@ -6,8 +6,10 @@
  */
 
 export interface Expiring {
-  /** The tick at which this entry falls due, in milliseconds of the monotonic clock; set by the queue. */
+  /** The tick at which this entry falls due, in milliseconds of the owner's clock; set by the queue. */
   dueMs: number;
+  /** The entry does not fall due before this time, whatever `touch` is told later; set by `keep`. */
+  keptUntilMs: number;
 }
 
 export class ExpiryQueue<T extends Expiring> {
@@ -29,6 +31,11 @@ export class ExpiryQueue<T extends Expiring> {
     else bucket.add(entry);
   }
 
+  /** Guarantees the entry at least `forMs` from now. This never brings its deadline forward. */
+  keep(entry: T, forMs: number, nowMs: number): void {
+    entry.keptUntilMs = Math.max(entry.keptUntilMs, nowMs + forMs);
+  }
+
   remove(entry: T): void {
     const bucket = this.#buckets.get(entry.dueMs);
     if (bucket === undefined) return;
@@ -44,16 +51,20 @@ export class ExpiryQueue<T extends Expiring> {
       for (const entry of this.#buckets.get(dueMs) ?? []) {
         if (due.length === limit) return due;
         this.remove(entry);
-        due.push(entry);
+        if (entry.keptUntilMs > nowMs) this.touch(entry, entry.keptUntilMs - nowMs, nowMs);
+        else due.push(entry);
       }
     }
     return due;
   }
 
-  /** The ticks that hold entries, in order: what the four-letter word `dump` shows. */
-  *sets(): Generator<readonly [dueMs: number, entries: ReadonlySet<T>]> {
+  /**
+   * The ticks that hold entries, in order: what the four-letter word `dump` shows.
+   * @param offsetMs added to each time, to convert it to another clock
+   */
+  *sets(offsetMs = 0): Generator<readonly [dueMs: number, entries: ReadonlySet<T>]> {
     for (const dueMs of [...this.#buckets.keys()].sort((a, b) => a - b)) {
-      yield [dueMs, this.#buckets.get(dueMs) as Set<T>];
+      yield [dueMs + offsetMs, this.#buckets.get(dueMs) as Set<T>];
     }
   }
 }

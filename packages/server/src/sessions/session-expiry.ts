@@ -3,35 +3,42 @@
  * charge, else those that it alone knows.
  */
 import type { Clock, Timer } from "@vivarium/runtime";
+import type { ListeningTime } from "./listening-clock.ts";
 import type { SessionEnds } from "./session-ends.ts";
 
 export interface SessionExpiryHost {
   readonly clock: Clock;
   readonly config: { readonly tickTimeMs: number };
+  readonly listener: { readonly listening: ListeningTime };
   readonly sessionEnds: SessionEnds;
 }
 
 export class SessionExpiry {
   readonly #host: SessionExpiryHost;
+  readonly #beforeExpiry: () => void;
   #timer: Timer | null = null;
 
-  constructor(host: SessionExpiryHost) {
+  /** @param beforeExpiry called at each tick before any session is expired: the last chance to keep one alive */
+  constructor(host: SessionExpiryHost, beforeExpiry: () => void = () => {}) {
     this.#host = host;
+    this.#beforeExpiry = beforeExpiry;
   }
 
   start(): void {
-    const { clock, config } = this.#host;
-    this.#after(config.tickTimeMs - (clock.monotonicMs() % config.tickTimeMs));
+    const { clock, config, listener } = this.#host;
+    const delayMs = config.tickTimeMs - (listener.listening.at(clock.monotonicMs()) % config.tickTimeMs);
+    this.#timer = clock.setTimer(delayMs, () => {
+      this.#beforeExpiry();
+      this.#expire();
+    });
   }
 
   stop(): void {
     this.#timer?.cancel();
   }
 
-  #after(delayMs: number): void {
-    this.#timer = this.#host.clock.setTimer(delayMs, () => {
-      if (this.#host.sessionEnds.expireDue()) this.#after(0);
-      else this.start();
-    });
+  #expire(): void {
+    if (this.#host.sessionEnds.expireDue()) this.#timer = this.#host.clock.setTimer(0, () => this.#expire());
+    else this.start();
   }
 }

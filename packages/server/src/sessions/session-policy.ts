@@ -17,8 +17,8 @@ export interface SessionPolicy {
   readonly size: number;
   get(id: bigint): Session | undefined;
   all(): Iterable<Session>;
-  /** By the time at which they will be ended for silence; null where that is not this server's business. */
-  expirySets(): Iterable<readonly [dueMs: number, sessions: ReadonlySet<Session>]> | null;
+  /** The sessions by the monotonic time at which they expire; null if this server does not expire them. */
+  expirySets(nowMs: number): Iterable<readonly [dueMs: number, sessions: ReadonlySet<Session>]> | null;
 
   /** A session for a client that has none. Its client hears of it once its transaction is applied. */
   create(timeoutMs: number, nowMs: number): Session;
@@ -26,6 +26,8 @@ export interface SessionPolicy {
   resume(asked: Resumption, answer: (session: Resumed) => void): void;
   /** The session's client has shown life. False: the session is ending, and nothing more is done in it. */
   touch(session: Session, timeoutMs: number, nowMs: number): boolean;
+  /** The session's client cannot be heard through no fault of its own: the session must not expire within `forMs`. */
+  keepAlive(session: Session, forMs: number, nowMs: number): void;
   /** A transaction has begun this session, here or elsewhere. */
   track(id: bigint, timeoutMs: number, nowMs: number): void;
   /** A session that only this server knew belongs to everybody from now on. */

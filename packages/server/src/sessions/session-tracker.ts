@@ -6,10 +6,13 @@
  * A closing session stays known until its closeSession transaction is applied: requests still on the way get
  * SESSIONEXPIRED. A session has one owner, the server that its client is connected to; requests by another are SESSIONMOVED.
  * Only the leader, or a standalone server, expires sessions; each server those that it alone knows. @see SessionTrackerImpl
+ *
+ * Callers pass monotonic time. Deadlines are kept in listening time (`ListeningClock`), which leaves out this server's stalls.
  */
 import { ClientVigils, type DetectorChoice } from "@vivarium/detector";
 import { ErrorCode } from "@vivarium/protocol";
 import { ExpiryQueue } from "./expiry-queue.ts";
+import { type ListeningTime, NEVER_STALLED } from "./listening-clock.ts";
 import type { Session } from "./session.ts";
 import type { SessionIds } from "./session-ids.ts";
 import type { Resumed, Resumption, SessionPolicy } from "./session-policy.ts";
@@ -21,6 +24,8 @@ export interface SessionTrackerOptions {
   /** Width of an expiry bucket: `tickTime`. */
   tickTimeMs: number;
   ids: SessionIds;
+  /** The time during which this server could hear clients. Default: all of it. */
+  listening?: ListeningTime;
   /** Whether these are sessions that no other server knows. Default false. */
   isLocal?: boolean;
   /** Gives a session whose client is known to pause more than its timeout, up to `maxSessionTimeoutMs`; never less. */
@@ -32,11 +37,14 @@ export class SessionTracker implements SessionPolicy {
   readonly #sessions = new Map<bigint, Session>();
   readonly #expiry: ExpiryQueue<Session>;
   readonly #ids: SessionIds;
+  readonly #listening: ListeningTime;
   readonly #isLocal: boolean;
   readonly #vigils: ClientVigils | undefined;
   readonly #longestMs: number;
 
-  constructor({ tickTimeMs, ids, isLocal = false, sessionDetector, maxSessionTimeoutMs = 0 }: SessionTrackerOptions) {
+  constructor(options: SessionTrackerOptions) {
+    const { tickTimeMs, ids, isLocal = false, sessionDetector, maxSessionTimeoutMs = 0 } = options;
+    this.#listening = options.listening ?? NEVER_STALLED;
     this.#vigils = sessionDetector && new ClientVigils(sessionDetector);
     this.#longestMs = maxSessionTimeoutMs;
     this.#isLocal = isLocal;
@@ -100,9 +108,15 @@ export class SessionTracker implements SessionPolicy {
   touch(session: Session, timeoutMs: number, nowMs: number): boolean {
     if (session.closing) return false;
     session.timeoutMs = timeoutMs;
-    const learntMs = this.#vigils?.heard(session, timeoutMs, nowMs) ?? 0;
-    this.#expiry.touch(session, Math.max(timeoutMs, Math.min(learntMs, this.#longestMs)), nowMs);
+    const heardMs = this.#listening.at(nowMs);
+    const learntMs = this.#vigils?.heard(session, timeoutMs, heardMs) ?? 0;
+    session.maxSilenceMs = Math.max(timeoutMs, Math.min(learntMs, this.#longestMs));
+    this.#expiry.touch(session, session.maxSilenceMs, heardMs);
     return true;
+  }
+
+  keepAlive(session: Session, forMs: number, nowMs: number): void {
+    this.#expiry.keep(session, forMs, this.#listening.at(nowMs));
   }
 
   /** OK, or why a request of this session by this owner cannot be carried out. */
@@ -130,7 +144,7 @@ export class SessionTracker implements SessionPolicy {
 
   /** Up to `limit` sessions whose time is over; they are closing from now on. */
   expire(nowMs: number, limit: number): Session[] {
-    const due = this.#expiry.takeDue(nowMs, limit);
+    const due = this.#expiry.takeDue(this.#listening.at(nowMs), limit);
     for (const session of due) session.closing = true;
     return due;
   }
@@ -139,11 +153,21 @@ export class SessionTracker implements SessionPolicy {
     return this.#sessions.values();
   }
 
-  expirySets(): Generator<readonly [dueMs: number, sessions: ReadonlySet<Session>]> {
-    return this.#expiry.sets();
+  expirySets(nowMs: number): Generator<readonly [dueMs: number, sessions: ReadonlySet<Session>]> {
+    return this.#expiry.sets(Math.round(this.#listening.stalledMs(nowMs)));
   }
 }
 
 export function newSession({ id, timeoutMs, isLocal }: Pick<Session, "id" | "timeoutMs" | "isLocal">): Session {
-  return { id, timeoutMs, isLocal, closing: false, owner: null, hasWritesUnderWay: false, dueMs: 0 };
+  return {
+    id,
+    timeoutMs,
+    maxSilenceMs: timeoutMs,
+    isLocal,
+    closing: false,
+    owner: null,
+    hasWritesUnderWay: false,
+    dueMs: 0,
+    keptUntilMs: 0,
+  };
 }

@@ -5,6 +5,8 @@ export interface Session extends Expiring {
   readonly id: bigint;
   /** Negotiated timeout, in milliseconds. */
   timeoutMs: number;
+  /** The silence after which it expires: its timeout, or more if `failureDetector.sessions` allows that. */
+  maxSilenceMs: number;
   /** Only this server knows it. */
   isLocal: boolean;
   closing: boolean;

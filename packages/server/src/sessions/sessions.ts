@@ -52,6 +52,10 @@ export class Sessions {
     return (session.isLocal ? this.#locals : this.global).touch(session, timeoutMs, nowMs);
   }
 
+  keepAlive(session: Session, forMs: number, nowMs: number): void {
+    (session.isLocal ? this.#locals : this.global).keepAlive(session, forMs, nowMs);
+  }
+
   expire(nowMs: number, limit: number): Session[] {
     const due = this.local?.expire(nowMs, limit) ?? [];
     return due.length === limit ? due : [...due, ...this.global.expire(nowMs, limit - due.length)];

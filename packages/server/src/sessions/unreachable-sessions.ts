@@ -41,6 +41,8 @@ export class UnreachableSessions implements SessionPolicy {
     return false;
   }
 
+  keepAlive(): void {}
+
   track(): void {}
 
   take(): void {}

@@ -12,8 +12,8 @@ export function* dump({ server }: WordContext): Generator<string, void, void> {
   yield "SessionTracker dump:\n";
   const { local, global } = sessions;
   const isMixed = local !== null;
-  if (isMixed) yield* expirySets(server.clock, "Local Session", local.expirySets(), nameOf);
-  const sets = global.expirySets();
+  if (isMixed) yield* expirySets(server.clock, "Local Session", local.expirySets(server.nowMs), nameOf);
+  const sets = global.expirySets(server.nowMs);
   if (sets === null) yield* globalSessions(tree.sessions);
   else yield* expirySets(server.clock, isMixed ? "Global Session" : "Session", sets, nameOf);
   const owners = [...tree.owned.sessions()];

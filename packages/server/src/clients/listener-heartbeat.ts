@@ -1,0 +1,50 @@
+import type { Clock, Timer } from "@vivarium/runtime";
+import { ListeningClock, type ListeningTime } from "../sessions/listening-clock.ts";
+
+/** The time between heartbeats, in ticks. */
+const INTERVAL_TICKS = 1 / 4;
+/** A heartbeat may be late by half an interval before the delay counts as a stall. */
+const MAX_GAP_TICKS = 3 / 8;
+
+export interface ListenerHeartbeatOptions {
+  readonly clock: Clock;
+  readonly tickTimeMs: number;
+  /** Called at each heartbeat, with the monotonic time. */
+  onHeartbeat(nowMs: number): void;
+}
+
+/**
+ * Measures the listening time of this process with a timer. The timer fires only between turns of the event loop, and
+ * every turn polls the sockets, so a late timer means that clients were not heard, whatever the cause was.
+ */
+export class ListenerHeartbeat {
+  readonly #options: ListenerHeartbeatOptions;
+  readonly #listening: ListeningClock;
+  #timer: Timer | null = null;
+
+  constructor(options: ListenerHeartbeatOptions) {
+    const { clock, tickTimeMs } = options;
+    this.#options = options;
+    this.#listening = new ListeningClock({ maxGapMs: tickTimeMs * MAX_GAP_TICKS, nowMs: clock.monotonicMs() });
+  }
+
+  get listening(): ListeningTime {
+    return this.#listening;
+  }
+
+  start(): void {
+    if (this.#timer === null) this.#beat();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #beat(): void {
+    const { clock, tickTimeMs, onHeartbeat } = this.#options;
+    const nowMs = clock.monotonicMs();
+    this.#listening.heartbeat(nowMs);
+    this.#timer = clock.setTimer(tickTimeMs * INTERVAL_TICKS, () => this.#beat(), { background: true });
+    onHeartbeat(nowMs);
+  }
+}

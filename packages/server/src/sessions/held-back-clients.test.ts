@@ -1,0 +1,71 @@
+// While the server does not read a connection, the client's pings wait in its socket. That is not the client's silence.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { create, getData, ping } from "@vivarium/probe";
+import { type Settings, TestBed } from "../testing/test-bed.ts";
+
+const TIMEOUT_MS = 2000;
+const SYNC_MS = 4 * TIMEOUT_MS;
+const SHORT_CONNECTION_TIMEOUT = { "nio.sessionlessCnxnTimeout": 1000 };
+
+const limits: readonly (readonly [limit: Settings, dataBytes: number])[] = [
+  [{ globalOutstandingLimit: 1 }, 1],
+  [{ request_throttle_max_requests: 1 }, 1],
+  [{ globalOutstandingBytes: 1 }, 17_000],
+];
+
+/** A client with three writes, of which the server can take only the first ones until its disk has synced. */
+async function heldBack(limit: Settings, dataBytes: number) {
+  const bed = await TestBed.start({ ...limit, ...SHORT_CONNECTION_TIMEOUT });
+  const client = await bed.client({ timeOut: TIMEOUT_MS });
+  bed.disk.syncDelayMs = SYNC_MS;
+  client.sendTogether(...["/a", "/b", "/c"].map((path) => create(path, { data: "x".repeat(dataBytes) })));
+  await bed.settle();
+  bed.disk.syncDelayMs = 0;
+  return { bed, client };
+}
+
+for (const [limit, dataBytes] of limits) {
+  test(`a client that is held back by ${Object.keys(limit)} keeps its session and its connection`, async () => {
+    const { bed, client } = await heldBack(limit, dataBytes);
+    for (let ms = 0; ms < 2 * SYNC_MS; ms += 500) {
+      client.send(ping);
+      await bed.clock.run(500);
+    }
+    assert.equal(client.isClosed, false);
+    assert.equal(await client.outcome(getData("/c")), "OK");
+    await bed.stop();
+  });
+
+  test(`a client that dies while it is held back by ${Object.keys(limit)} loses its session`, async () => {
+    const { bed } = await heldBack(limit, dataBytes);
+    await bed.clock.run(2 * SYNC_MS);
+    assert.equal(bed.server.sessions.size, 0);
+    await bed.stop();
+  });
+}
+
+test("a session does not expire while its createSession waits for the disk", async () => {
+  const bed = await TestBed.start();
+  bed.disk.syncDelayMs = SYNC_MS;
+  const client = await bed.connect();
+  await client.hello({ timeOut: TIMEOUT_MS });
+  bed.disk.syncDelayMs = 0;
+  await bed.clock.run(SYNC_MS);
+  assert.equal(await client.outcome(create("/a")), "OK");
+  await bed.stop();
+});
+
+test("a client that is held back because it does not read its replies loses its session", async () => {
+  const bed = await TestBed.start();
+  const client = await bed.client({ timeOut: TIMEOUT_MS });
+  await client.call(create("/large", { data: "x".repeat(900_000) }));
+  client.connection.pause();
+  for (let i = 0; i < 20; i++) client.send(getData("/large"));
+  await bed.settle();
+  assert.equal(bed.server.connectionOf(client.session.sessionId)?.isRead, false);
+  await bed.clock.run(2 * TIMEOUT_MS);
+  assert.equal(bed.server.sessions.size, 0);
+  await bed.stop();
+});

@@ -1,0 +1,131 @@
+/** A server's own stall does not count against sessions. A frozen process stands in for any long step or pause. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ping } from "@vivarium/probe";
+import type { ServerNode } from "../ensemble/server-node.ts";
+import type { StageOptions } from "../scenarios/cast.ts";
+import { Stage } from "../scenarios/stage.ts";
+
+const TIMEOUT_MS = 600;
+const PING_MS = TIMEOUT_MS / 3;
+/** Far longer than a session, and shorter than syncLimit, so that the leader stays the same. */
+const STALL_MS = 5 * TIMEOUT_MS;
+const SETTINGS = ["tickTime=200", "initLimit=25", "syncLimit=25"];
+const LOCAL = ["localSessionsEnabled=true"];
+
+interface Case {
+  readonly who: string;
+  readonly options?: Partial<StageOptions>;
+  readonly settings?: readonly string[];
+  /** The id of the client's server. Of three voters, server 3 leads. */
+  readonly home: number;
+  readonly stalled: readonly number[];
+}
+
+const cases: readonly Case[] = [
+  { who: "a standalone server", options: { servers: 1 }, home: 1, stalled: [1] },
+  { who: "its leader", home: 3, stalled: [3] },
+  { who: "the leader of its follower", home: 1, stalled: [3] },
+  { who: "its follower", home: 1, stalled: [1] },
+  { who: "every member", home: 1, stalled: [1, 2, 3] },
+  { who: "its observer", options: { observers: 1 }, home: 4, stalled: [4] },
+  {
+    who: "its observer behind a follower",
+    options: { observers: 1 },
+    settings: ["observerMasterPort=2191"],
+    home: 4,
+    stalled: [4],
+  },
+  { who: "the follower that has its local session", settings: LOCAL, home: 1, stalled: [1] },
+  { who: "the leader that has its local session", settings: LOCAL, home: 3, stalled: [3] },
+  {
+    who: "its follower, with a failure detector for sessions",
+    settings: ["failureDetector.sessions=phi warmUp=1", "maxSessionTimeout=1000"],
+    home: 1,
+    stalled: [1],
+  },
+];
+
+async function open({ options, settings = [], home, stalled }: Omit<Case, "who">) {
+  const stage = new Stage({ rules: {}, ...options, config: () => [...SETTINGS, ...settings] });
+  stage.start(...stage.servers);
+  await stage.until("all servers serve", () => stage.servers.every(({ isServing }) => isServing));
+  const serverOf = (id: number) => stage.servers[id - 1] as ServerNode;
+  const server = serverOf(home);
+  const client = await stage.rawSession(server, null, TIMEOUT_MS);
+  const pingFor = async (ms: number, pinging = client): Promise<void> => {
+    for (let passedMs = 0; passedMs < ms; passedMs += PING_MS) {
+      pinging.send(ping);
+      await stage.pass(PING_MS);
+    }
+  };
+  const stall = async (meanwhile: () => Promise<void>): Promise<void> => {
+    for (const id of stalled) serverOf(id).machine.freeze();
+    await meanwhile();
+    for (const id of stalled) serverOf(id).machine.thaw();
+  };
+  const expired = () => stage.servers.reduce((sum, one) => sum + stage.said(one, "session expired"), 0);
+  await pingFor(2 * TIMEOUT_MS);
+  return { stage, server, client, pingFor, stall, expired };
+}
+
+for (const { who, ...given } of cases) {
+  test(`a client that pings keeps its session through a stall of ${who}`, async () => {
+    const { client, pingFor, stall, expired } = await open(given);
+    await stall(() => pingFor(STALL_MS));
+    await pingFor(2 * TIMEOUT_MS);
+    assert.deepEqual({ expired: expired(), isClosed: client.isClosed }, { expired: 0, isClosed: false });
+  });
+
+  test(`a client that hangs up can resume its session after a stall of ${who}`, async () => {
+    const { stage, server, client, pingFor, stall, expired } = await open(given);
+    await pingFor(PING_MS);
+    await stall(async () => {
+      client.connection.destroy();
+      await stage.pass(STALL_MS);
+    });
+    await stage.pass(20);
+    const again = await stage.rawSession(server, client.session, TIMEOUT_MS);
+    await pingFor(2 * TIMEOUT_MS, again);
+    assert.deepEqual({ expired: expired(), isClosed: again.isClosed }, { expired: 0, isClosed: false });
+  });
+
+  test(`a dead session expires in spite of one stall after another of ${who}`, async () => {
+    const { stage, stall, expired } = await open(given);
+    for (let stalls = 0; stalls < 20 && expired() === 0; stalls++) {
+      await stall(() => stage.pass(STALL_MS));
+      await stage.pass(5);
+    }
+    assert.equal(expired(), 1);
+  });
+}
+
+test("the stall of one follower does not delay the expiry of another server's session", async () => {
+  const { stage, stall, expired } = await open({ home: 1, stalled: [2] });
+  await stall(() => stage.until("the session expires", () => expired() === 1, 2 * TIMEOUT_MS));
+});
+
+test("the sessions of a follower that never answers again expire after the leader has dropped it", async () => {
+  const { stage, server, expired } = await open({ home: 1, stalled: [] });
+  server.machine.freeze();
+  await stage.until("the session expires", () => expired() === 1);
+  assert.equal(stage.said(stage.leader, "server 1 is silent"), 1);
+});
+
+for (const settings of [
+  ["nio.sessionlessCnxnTimeout=500"],
+  ["failureDetector.connections=phi warmUp=1 marginMs=600"],
+]) {
+  test(`a stall does not count as the silence of a connection: ${settings}`, async () => {
+    const given = { options: { servers: 1 }, settings, home: 1, stalled: [1] };
+    const { stage, server, stall } = await open(given);
+    const client = await stage.rawSession(server, null, 2 * TIMEOUT_MS);
+    for (let i = 0; i < 3; i++) {
+      await stage.pass(2 * PING_MS);
+      await client.call(ping);
+    }
+    await stall(() => stage.pass(STALL_MS));
+    await stage.pass(20);
+    assert.equal(await client.outcome(ping), "OK");
+  });
+}
