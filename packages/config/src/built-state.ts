@@ -41,6 +41,18 @@ export const storageSettings = {
     default: "yes",
     doc: "With no, writes are acknowledged before they are on disk: a power failure loses them.",
   }),
+  watermarkIntervalMs: built("watermarkInterval", {
+    form: "property",
+    kind: integer({ min: 1, unit: "ms" }),
+    default: "1000",
+    doc: "How soon after a write the watermark file records it as durable. After a crash, corruption of the transactions of this last interval cannot be told from an interrupted write. Vivarium's own.",
+  }),
+  truncatedLogRetainCount: built("truncatedLogRetainCount", {
+    form: "property",
+    kind: integer({ min: 1 }),
+    default: "10",
+    doc: "How many log tails that recovery truncated are kept in the directory truncated-logs of dataLogDir. Vivarium's own.",
+  }),
   fsyncWarningThresholdMs: built("fsync.warningthresholdms", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),

@@ -171,6 +171,7 @@ const ours = [
   ...["digest.onMismatch", "digest.compareIntervalMs", "digest.compareTimeoutMs"],
   "joinExistingCluster",
   ...["automatic", "maxAttempts", "attemptWindowMs"].map((part) => `repair.${part}`),
+  ...["watermarkInterval", "truncatedLogRetainCount"],
   ...["session.secretFile", "session.passwords", "multiReadMaxBytes"],
   ...["globalOutstandingBytes", "watchMemoryLimit", "treeHeapLimit", "maxUnflushedBytes", "getChildrenMaxBytes"],
   ...["Type", "SanMatchType", "SanMatchRegex", "SanExtractRegex", "SanExtractMatcherGroupIndex"].map(

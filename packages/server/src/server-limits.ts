@@ -62,6 +62,8 @@ export function storageConfig(config: ServerConfig): StorageConfig {
     txnLogSizeLimitInKb: Math.max(config.txnLogSizeLimitBytes, 0) / KIB,
     forceSync: config.forceSync,
     fsyncWarningThresholdMs: config.fsyncWarningThresholdMs,
+    watermarkIntervalMs: config.watermarkIntervalMs,
+    truncatedLogRetainCount: config.truncatedLogRetainCount,
     flushDelayMs: config.flushDelayMs,
     maxBatchSize: config.maxBatchSize,
     snapshotCompression: config.snapshotCompression,

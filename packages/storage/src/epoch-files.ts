@@ -11,7 +11,20 @@ import type { Disk } from "@vivarium/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 
+export interface Epochs {
+  readonly acceptedEpoch: number;
+  readonly currentEpoch: number;
+}
+
+/** A second record of the epochs. The epoch files have no checksum. */
+export interface EpochRecord {
+  /** The epochs that the files are known to have reached. */
+  readonly epochs: Epochs;
+  epochStored(epoch: Partial<Epochs>): void;
+}
+
 export class EpochFiles {
+  readonly #record: EpochRecord | undefined;
   readonly #disk: Disk;
   readonly #directory: string;
   #currentEpoch = 0;
@@ -20,7 +33,8 @@ export class EpochFiles {
   #written: Promise<unknown> = Promise.resolve();
 
   /** @param directory the version-2 directory of dataDir */
-  constructor(disk: Disk, directory: string) {
+  constructor(disk: Disk, directory: string, record?: EpochRecord) {
+    this.#record = record;
     this.#disk = disk;
     this.#directory = directory;
   }
@@ -33,11 +47,15 @@ export class EpochFiles {
     return this.#acceptedEpoch;
   }
 
-  /** Reads both, makes those that are missing from the epoch of `lastZxid`, and checks that they can be true together. */
+  /** Reads both, creates a missing one from `lastZxid` and the record, and checks them. @throws DamagedDataError */
   async load(lastZxid: Zxid): Promise<void> {
     const lastEpoch = zxidEpoch(Math.max(lastZxid, 0));
-    this.#currentEpoch = (await this.#read("currentEpoch")) ?? (await this.#write("currentEpoch", lastEpoch));
-    this.#acceptedEpoch = (await this.#read("acceptedEpoch")) ?? (await this.#write("acceptedEpoch", lastEpoch));
+    const { currentEpoch = 0, acceptedEpoch = 0 } = this.#record?.epochs ?? {};
+    this.#currentEpoch = await this.#readOrCreate("currentEpoch", Math.max(lastEpoch, currentEpoch));
+    this.#acceptedEpoch = await this.#readOrCreate("acceptedEpoch", Math.max(lastEpoch, acceptedEpoch));
+    if (this.#currentEpoch < currentEpoch) {
+      throw this.#error("currentEpoch", `it says ${this.#currentEpoch}, but it had reached ${currentEpoch}`);
+    }
     if (lastEpoch > this.#currentEpoch) await this.#catchUp(lastEpoch);
     if (this.#acceptedEpoch < this.#currentEpoch) {
       throw this.#error(
@@ -73,6 +91,10 @@ export class EpochFiles {
     this.#acceptedEpoch = await this.#write("acceptedEpoch", epoch);
   }
 
+  async #readOrCreate(name: keyof Epochs, epoch: number): Promise<number> {
+    return (await this.#read(name)) ?? (await this.#write(name, epoch));
+  }
+
   async #read(name: string): Promise<number | null> {
     const text = await readSmallFile(this.#disk, join(this.#directory, name));
     if (text === null) return null;
@@ -84,12 +106,13 @@ export class EpochFiles {
     return epoch;
   }
 
-  async #write(name: string, epoch: number): Promise<number> {
+  async #write(name: keyof Epochs, epoch: number): Promise<number> {
     const writing = this.#written.then(() =>
       writeFileAtomically(this.#disk, join(this.#directory, name), String(epoch)),
     );
     this.#written = writing.catch(() => {});
     await writing;
+    this.#record?.epochStored({ [name]: epoch });
     return epoch;
   }
 
@@ -99,10 +122,7 @@ export class EpochFiles {
 }
 
 /** The values in the epoch files, without any check: 0 for a file that is missing or invalid. */
-export async function readEpochs(
-  disk: Disk,
-  directory: string,
-): Promise<{ acceptedEpoch: number; currentEpoch: number }> {
+export async function readEpochs(disk: Disk, directory: string): Promise<Epochs> {
   const read = async (name: string): Promise<number> => {
     const epoch = Number(await readSmallFile(disk, join(directory, name)));
     return Number.isSafeInteger(epoch) ? epoch : 0;

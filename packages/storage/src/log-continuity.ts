@@ -47,9 +47,10 @@ const OUT_OF_ORDER: Succession = { kind: "out of order" };
 export class LogContinuity {
   readonly watermark: Watermark | null;
   readonly hasForeignEpoch: boolean;
+  /** The snapshot replacements in the watermark that still apply. */
+  readonly replacedAt: readonly Zxid[];
   /** Oldest first. */
   readonly #snapshots: readonly Zxid[];
-  readonly #replacedAt: readonly Zxid[];
   readonly #epochStarts: ReadonlyMap<Zxid, Zxid>;
 
   /**
@@ -69,19 +70,20 @@ export class LogContinuity {
     this.watermark = watermark;
     this.hasForeignEpoch = hasForeignEpoch;
     this.#snapshots = snapshots.toSorted((a, b) => a - b);
-    this.#replacedAt = watermark?.replacedAt ?? [];
+    // Another program may have truncated a received snapshot away.
+    this.replacedAt = (watermark?.replacedAt ?? []).filter((zxid) => !hasForeignEpoch || snapshots.includes(zxid));
     this.#epochStarts = new Map(watermark?.epochStarts);
   }
 
   /** Whether applying `next` to the state at `last` gives the state at `next`. */
   between(last: Zxid, next: Zxid): Succession {
     if (next <= last) return OUT_OF_ORDER;
-    if (next === last + 1 && !this.#replacedAt.includes(next)) return CONTINUOUS;
+    if (next === last + 1 && !this.replacedAt.includes(next)) return CONTINUOUS;
     const expected = expectedSuccessor(last, next);
     if (next > expected) {
       return gap(last, next - 1, `transactions ${zxidHex(expected)} to ${zxidHex(next - 1)} are missing`);
     }
-    const replaced = this.#replacedAt.findLast((zxid) => zxid > last && zxid <= next);
+    const replaced = this.replacedAt.findLast((zxid) => zxid > last && zxid <= next);
     if (replaced !== undefined) return gap(last, replaced, snapshotReason(last, replaced));
     const previous = this.#epochStarts.get(next);
     if (previous === last) return CONTINUOUS;
@@ -99,7 +101,7 @@ export class LogContinuity {
    * @returns null if no snapshot is, or was, ahead of the log
    */
   gapAtEnd(last: Zxid, through: Zxid = Number.POSITIVE_INFINITY): LogGap | null {
-    const ahead = [...this.#snapshots, ...this.#replacedAt].filter((zxid) => zxid > last && zxid <= through);
+    const ahead = [...this.#snapshots, ...this.replacedAt].filter((zxid) => zxid > last && zxid <= through);
     if (ahead.length === 0) return null;
     const newest = ahead.reduce((a, b) => Math.max(a, b));
     return { after: last, through: newest, reason: snapshotReason(last, newest) };
@@ -112,14 +114,15 @@ export class LogContinuity {
 
   /**
    * Checks the end of a log against the watermark.
-   * @returns the zxid that was durable and that the log does not reach; null if it does, or if the watermark is stale
+   * @returns the zxid that was durable, if neither the log nor a snapshot file reaches it. Null also if the watermark is
+   * stale because another program has truncated the log.
    */
   durableBeyond({ zxid, timeMs, isIntact }: LogEnd): Zxid | null {
     const { watermark } = this;
     if (watermark === null || zxid >= watermark.zxid) return null;
-    const wasRewritten = timeMs > watermark.latestTimeMs;
-    const wasTruncated = this.hasForeignEpoch && isIntact;
-    return wasRewritten || wasTruncated ? null : watermark.zxid;
+    if (this.#snapshots.some((snapshot) => snapshot >= watermark.zxid)) return null;
+    const hasForeignWriter = this.hasForeignEpoch || timeMs > watermark.latestTimeMs;
+    return hasForeignWriter && isIntact ? null : watermark.zxid;
   }
 }
 

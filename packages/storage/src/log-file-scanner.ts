@@ -5,8 +5,10 @@
 import { internalSizes } from "@vivarium/foundation";
 import { Reader } from "@vivarium/jute";
 import type { Zxid } from "@vivarium/protocol";
+import type { Disk } from "@vivarium/runtime";
 import { adler32 } from "./adler32.ts";
 import { fileChunks, type ReadableFile } from "./file-chunks.ts";
+import { storageErrorFrom } from "./storage-error.ts";
 import { holdsRecord, isZero, looksTorn, SECTOR_BYTES } from "./torn-tail.ts";
 import {
   ENTRY_MIN_BYTES,
@@ -46,6 +48,20 @@ export async function scanLogFile(file: ReadableFile, visit: VisitRecord, from =
     return await scanRecords(window, visit);
   } finally {
     await window.close();
+  }
+}
+
+/** Opens a log file and scans it. @throws StorageError on an I/O error */
+export async function scanFile(disk: Disk, path: string, visit: VisitRecord, from = 0): Promise<LogFileEnd> {
+  try {
+    const file = await disk.open(path, "read");
+    try {
+      return await scanLogFile(file, visit, from);
+    } finally {
+      await file.close();
+    }
+  } catch (error) {
+    throw storageErrorFrom(error, path, "reading the log");
   }
 }
 

@@ -10,6 +10,7 @@ import type { Zxid } from "@vivarium/protocol";
 import type { Disk, DiskFile } from "@vivarium/runtime";
 import { fileChunks } from "./file-chunks.ts";
 import { listLogs } from "./file-names.ts";
+import { scanFile } from "./log-file-scanner.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import {
   ENTRY_MIN_BYTES,
@@ -20,7 +21,7 @@ import {
   RECORD_OVERHEAD_BYTES,
   writeLogHeader,
 } from "./txn-log-format.ts";
-import { type ReadTxnLogOptions, readTxnLog, scanFile } from "./txn-log-reader.ts";
+import { type ReadTxnLogOptions, readTxnLog } from "./txn-log-reader.ts";
 
 /** A transaction and its place, so that a log can be told to be the same that it was, and be continued from there. */
 export interface LogMark {

@@ -193,5 +193,5 @@ test("an unfinished snapshot is removed at start, other people's files are not",
   }
   await begin(world);
   const names = await world.settle(world.disk.readDirectory(VERSION_DIR));
-  assert.deepEqual(names.sort(), ["currentEpoch.tmp", "notes.tmp", "snapshot.3"]);
+  assert.deepEqual(names.sort(), ["currentEpoch.tmp", "notes.tmp", "snapshot.3", "vivarium.watermark"]);
 });

@@ -3,20 +3,28 @@
  * Transactions that were logged but perhaps never committed are replayed too; in an ensemble the leader decides about
  * them.
  *
- * @see fact sheet "disk-format", sections 3.2 and 4
+ * Recovery first reads and checks everything, and only then changes files. So a refusal leaves the files as they were.
  */
 import { join } from "node:path";
+import { invariant } from "@vivarium/foundation";
 import { ProtocolError } from "@vivarium/jute";
-import { readTxn, type SnapshotSink, type Txn, type Zxid, zxidHex } from "@vivarium/protocol";
+import { makeZxid, readTxn, type SnapshotSink, type Txn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
-import { listLogs } from "./file-names.ts";
+import { readEpochs } from "./epoch-files.ts";
+import { listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
+import { damageAtEnd, type TornTail, tailText } from "./log-tail.ts";
 import { makeDurable } from "./make-durable.ts";
-import { loadNewestSnapshot } from "./snapshot-reader.ts";
+import { type DamagedSnapshot, loadNewestSnapshot } from "./snapshot-reader.ts";
+import { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
-import { readTxnLog } from "./txn-log-reader.ts";
+import { removeLogFile, truncateTail } from "./truncated-logs.ts";
+import { LOG_HEADER_BYTES, MAX_GROUP_BYTES } from "./txn-log-format.ts";
+import { type EpochBoundary, LogScan } from "./txn-log-reader.ts";
+import { readWatermark, type Watermark } from "./watermark-file.ts";
+import { withoutHistoryAfter, withReplacement } from "./watermark-keeper.ts";
 
 /** How storage builds a state it knows nothing about. */
 export interface StateBuilder<State> {
@@ -28,16 +36,18 @@ export interface StateBuilder<State> {
   apply(state: State, txn: Txn): void;
 }
 
-export interface RecoveryOptions<State> {
+export interface CheckOptions<State> {
   disk: Disk;
   directories: DataDirectories;
   state: StateBuilder<State>;
-  /** `snapshot.trust.empty`: logs without any snapshot are replayed from an empty state. */
-  trustEmptySnapshot: boolean;
-  /** `db.autocreate`: a server without any file may start with an empty state that counts as up to date. */
-  dbAutoCreate: boolean;
+  /** `snapshot.trust.empty`: logs without any snapshot are replayed from an empty state. Default false. */
+  trustEmptySnapshot?: boolean;
+  /** `db.autocreate`: a server without any file may start with an empty state that counts as up to date. Default true. */
+  dbAutoCreate?: boolean;
   onWarning(message: string): void;
 }
+
+export type RecoveryOptions<State> = CheckOptions<State> & Pick<StorageConfig, "forceSync" | "truncatedLogRetainCount">;
 
 export interface Recovered<State> {
   state: State;
@@ -49,84 +59,201 @@ export interface Recovered<State> {
   replayed: number;
   /** There is no snapshot on disk and the state may be trusted: take one before anything else. */
   needsSnapshot: boolean;
+  /**
+   * The epoch boundaries that the replay crossed without evidence that nothing is missing there, as in a log written by
+   * Apache. If the digests stop matching at one of them, the replay crossed a gap.
+   */
+  unprovenBoundaries: EpochBoundary[];
+  /** The newer snapshots that could not be read. The log had all their transactions. */
+  damagedSnapshots: DamagedSnapshot[];
+  /** The unreadable end of the log, beyond the watermark, which recovery truncates. */
+  tornTail: TornTail | null;
+}
+
+/** The result of the part of recovery that only reads. */
+interface Inspection<State> {
+  readonly recovered: Recovered<State>;
+  readonly snapshotPath: string | null;
+  readonly continuity: LogContinuity;
+  readonly scan: LogScan;
+  readonly tails: readonly TornTail[];
 }
 
 const INITIALIZE_FILE = "initialize";
 
-export async function recover<State>(options: RecoveryOptions<State>): Promise<Recovered<State>> {
+/**
+ * Checks a data directory exactly as recovery does, but takes no lock and changes nothing.
+ * @throws DamagedDataError if a server would refuse the data
+ * @throws StorageError if the files could not be checked
+ */
+export async function checkDataDirectory<State>(options: CheckOptions<State>): Promise<Recovered<State>> {
+  return (await inspect(options, await hasInitializeFile(options))).recovered;
+}
+
+/**
+ * Rebuilds the state, truncates a torn tail and makes all that remains durable.
+ * @returns also the watermark that now describes the files
+ * @throws DamagedDataError, StorageError
+ */
+export async function recover<State>(
+  options: RecoveryOptions<State>,
+): Promise<{ recovered: Recovered<State>; watermark: Watermark }> {
+  const { disk, directories, truncatedLogRetainCount: retainCount, onWarning } = options;
+  const mayBeEmpty = await hasInitializeFile(options);
+  const inspection = await inspect(options, mayBeEmpty);
+  const { recovered, snapshotPath, scan, tails } = inspection;
+  if (mayBeEmpty) await removeInitializeFile(options);
+  if (snapshotPath !== null) await makeDurable(disk, snapshotPath);
+  for (const tail of tails.toReversed()) {
+    await truncateTail(tail, { disk, dataLogDir: directories.dataLogDir, retainCount, onWarning });
+  }
+  // A file without records would mislead a reader, which finds a transaction by the names of the files.
+  const empty = scan.files.filter((file) => file.goodBytes === LOG_HEADER_BYTES);
+  for (const { path } of empty) await removeLogFile(disk, path);
+  const files = scan.files.filter((file) => !empty.includes(file));
+  for (const file of files) {
+    // A record that is larger than a group was written alone.
+    const lastGroup = { end: file.goodBytes, sizeBytes: Math.max(MAX_GROUP_BYTES, file.goodBytes - file.lastRecordAt) };
+    await makeDurable(disk, file.path, file === files.at(-1) ? lastGroup : undefined);
+  }
+  return { recovered, watermark: await watermarkAfter(inspection, options) };
+}
+
+/** @param mayBeEmpty the operator has confirmed that an empty directory is intended */
+async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean): Promise<Inspection<State>> {
   const { disk, directories, state: builder, onWarning } = options;
-  const trusted = await takeInitializeFile(options);
+  const { trustEmptySnapshot, dbAutoCreate } = { ...defaultStorageConfig, ...options };
+  const continuity = await readContinuity(options, mayBeEmpty);
   const snapshot = await loadNewestSnapshot({
     disk,
     directory: directories.snapshots,
     createSink: (zxid) => builder.createSink(zxid),
     onWarning,
   });
-  if (snapshot === null) return recoverWithoutSnapshot(options, trusted);
-  await makeDurable(disk, snapshot.file.path);
-  const { state } = snapshot;
-  const { zxid } = snapshot.file;
-  const { last, replayed } = await replay(options, state, zxid);
-  const begunFrom = { zxid, wallMs: snapshot.writtenMs };
-  return { state, lastProcessedZxid: last, snapshot: begunFrom, replayed, needsSnapshot: false };
-}
-
-async function recoverWithoutSnapshot<State>(
-  options: RecoveryOptions<State>,
-  trusted: boolean,
-): Promise<Recovered<State>> {
-  const { disk, directories, state: builder, trustEmptySnapshot } = options;
-  const state = builder.createEmpty();
-  const [firstLog] = await listLogs(disk, directories.logs);
-  if (firstLog !== undefined && !trustEmptySnapshot) {
-    throw new DamagedDataError(
-      Damage.missing,
-      firstLog.path,
-      "there is a log, but no snapshot to begin from, so transactions may be missing",
-      "Restore the snapshot. Only if this server never had one (ZooKeeper before 3.5): set zookeeper.snapshot.trust.empty=true for one start.",
+  if (snapshot === null && !trustEmptySnapshot) await refuseLogWithoutSnapshot(options);
+  const state = snapshot === null ? builder.createEmpty() : snapshot.state;
+  const unprovenBoundaries: EpochBoundary[] = [];
+  let replayed = 0;
+  const scan = new LogScan(
+    {
+      disk,
+      directory: directories.logs,
+      after: snapshot?.file.zxid ?? null,
+      onUnproven: (boundary) => unprovenBoundaries.push(boundary),
+      visit(entry, zxid) {
+        builder.apply(state, decodeTxn(entry, zxid, directories.logs));
+        replayed++;
+        return true;
+      },
+    },
+    continuity,
+  );
+  const ending = await scan.run();
+  invariant(ending !== null, "recovery reads the whole log");
+  const damagedSnapshots = snapshot?.damaged ?? [];
+  const damage = lostWithSnapshot(damagedSnapshots, scan.last, ending.tails) ?? damageAtEnd(continuity, ending);
+  if (damage !== null) throw damage;
+  const durable = continuity.watermark?.zxid ?? -1;
+  if (durable > scan.last) {
+    onWarning(
+      `${directories.logs}: the data ends at 0x${zxidHex(Math.max(scan.last, 0))}, before the watermark 0x${zxidHex(durable)}; Apache ZooKeeper or an older Vivarium has used this directory since, so the watermark is ignored`,
     );
   }
-  const { last, replayed } = firstLog === undefined ? { last: -1, replayed: 0 } : await replay(options, state, null);
-  const empty = trusted || trustEmptySnapshot ? 0 : -1;
-  const lastProcessedZxid = Math.max(last, empty);
-  return { state, lastProcessedZxid, snapshot: null, replayed, needsSnapshot: lastProcessedZxid >= 0 };
+  const lastProcessedZxid = Math.max(scan.last, mayBeEmpty || dbAutoCreate || trustEmptySnapshot ? 0 : -1);
+  const recovered = {
+    state,
+    lastProcessedZxid,
+    snapshot: snapshot === null ? null : { zxid: snapshot.file.zxid, wallMs: snapshot.writtenMs },
+    replayed,
+    needsSnapshot: snapshot === null && lastProcessedZxid >= 0,
+    unprovenBoundaries,
+    damagedSnapshots,
+    tornTail: ending.tails[0] ?? null,
+  };
+  return { recovered, snapshotPath: snapshot?.file.path ?? null, continuity, scan, tails: ending.tails };
 }
 
-/** The operator's word, for one start, that this server's being empty is no accident. */
-async function takeInitializeFile<State>(options: RecoveryOptions<State>): Promise<boolean> {
-  const { disk, directories, dbAutoCreate } = options;
+async function readContinuity<State>(options: CheckOptions<State>, mayBeEmpty: boolean): Promise<LogContinuity> {
+  const { disk, directories, onWarning } = options;
+  for (const path of (await readWatermark(disk, directories)).corruptFiles) {
+    onWarning(`${path}: the file is corrupt and is ignored; it holds no data, and the server writes a new one`);
+  }
+  if (mayBeEmpty) {
+    const files = [...(await listLogs(disk, directories.logs)), ...(await listSnapshots(disk, directories.snapshots))];
+    if (files.length === 0) return new LogContinuity();
+  }
+  return LogContinuity.read(disk, directories);
+}
+
+async function refuseLogWithoutSnapshot<State>({ disk, directories }: CheckOptions<State>): Promise<void> {
+  const [firstLog] = await listLogs(disk, directories.logs);
+  if (firstLog === undefined) return;
+  throw new DamagedDataError(
+    Damage.missing,
+    firstLog.path,
+    "there is a log, but no snapshot to begin from, so transactions may be missing",
+    "Restore the snapshot. Only if this server never had one (ZooKeeper before 3.5): set zookeeper.snapshot.trust.empty=true for one start.",
+  );
+}
+
+/** Falling back to an older snapshot must not end before the newest one. */
+function lostWithSnapshot(
+  [newest]: readonly DamagedSnapshot[],
+  last: Zxid,
+  [tail]: readonly TornTail[],
+): DamagedDataError | null {
+  if (newest === undefined || newest.zxid <= last) return null;
+  const cause = tail === undefined ? "" : ` (${tail.path}: ${tailText(tail)})`;
+  const problem = `this snapshot is damaged (${newest.reason}), and the older snapshot and the log end at 0x${zxidHex(last)}, before it${cause}`;
+  return new DamagedDataError(Damage.corrupt, newest.path, problem);
+}
+
+async function watermarkAfter<State>(
+  inspection: Inspection<State>,
+  options: RecoveryOptions<State>,
+): Promise<Watermark> {
+  const { continuity, scan, recovered } = inspection;
+  const previous = continuity.watermark;
+  const epochs = await readEpochs(options.disk, options.directories.snapshots);
+  const watermark: Watermark = {
+    zxid: scan.last > 0 ? scan.last : -1,
+    isClean: false,
+    forceSync: options.forceSync,
+    latestTimeMs: Math.max(scan.latestTimeMs, previous?.latestTimeMs ?? 0),
+    acceptedEpoch: Math.max(epochs.acceptedEpoch, previous?.acceptedEpoch ?? 0),
+    currentEpoch: Math.max(epochs.currentEpoch, previous?.currentEpoch ?? 0),
+    ...withoutHistoryAfter({ epochStarts: previous?.epochStarts ?? [], replacedAt: continuity.replacedAt }, scan.last),
+  };
+  // Remember a gap that so far only the name of the snapshot shows, in case that file is lost.
+  const start = recovered.snapshot?.zxid ?? 0;
+  return start > 0 && isAbsentFromLog(start, scan, watermark) ? withReplacement(watermark, start) : watermark;
+}
+
+function isAbsentFromLog(snapshot: Zxid, scan: LogScan, { epochStarts }: Watermark): boolean {
+  // Apache names a snapshot after counter 0 of an epoch, which is never a transaction.
+  if (snapshot === makeZxid(zxidEpoch(snapshot), 0)) return !epochStarts.some(([first]) => first === snapshot + 1);
+  // The scan does not read the files before one that starts right after the snapshot. There, the zxids show any gap.
+  return !scan.hasSeenStart && scan.files[0]?.zxid !== snapshot + 1;
+}
+
+/** The `initialize` file is the operator's confirmation, for one start, that an empty directory is intended. */
+async function hasInitializeFile<State>({ disk, directories }: CheckOptions<State>): Promise<boolean> {
   const path = join(directories.dataLogDir, INITIALIZE_FILE);
   try {
-    if ((await disk.stat(path)) === null) return dbAutoCreate;
+    return (await disk.stat(path)) !== null;
+  } catch (error) {
+    throw storageErrorFrom(error, path, "looking for the file that allows an empty start");
+  }
+}
+
+async function removeInitializeFile<State>({ disk, directories }: CheckOptions<State>): Promise<void> {
+  const path = join(directories.dataLogDir, INITIALIZE_FILE);
+  try {
     await disk.unlink(path);
     await disk.syncDirectory(directories.dataLogDir);
-    return true;
   } catch (error) {
     throw storageErrorFrom(error, path, "taking away the file that allows an empty start");
   }
-}
-
-async function replay<State>(
-  options: RecoveryOptions<State>,
-  state: State,
-  after: Zxid | null,
-): Promise<{ last: Zxid; replayed: number }> {
-  const { disk, directories, state: builder, onWarning } = options;
-  let replayed = 0;
-  const last = await readTxnLog({
-    disk,
-    directory: directories.logs,
-    after,
-    continuity: await LogContinuity.read(disk, directories),
-    repair: true,
-    onWarning,
-    visit(entry, zxid) {
-      builder.apply(state, decodeTxn(entry, zxid, directories.logs));
-      replayed++;
-      return true;
-    },
-  });
-  return { last, replayed };
 }
 
 function decodeTxn(entry: Parameters<typeof readTxn>[0], zxid: Zxid, directory: string): Txn {

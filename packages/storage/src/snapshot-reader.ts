@@ -19,6 +19,10 @@ const PLAIN_MIN_BYTES = 10;
 /** As many bad files are passed over before giving up. */
 const MAX_CANDIDATES = 100;
 
+export interface DamagedSnapshot extends SnapshotFile {
+  readonly reason: string;
+}
+
 export interface LoadedSnapshot<State> {
   file: SnapshotFile;
   /** By the clock on the wall. */
@@ -26,6 +30,8 @@ export interface LoadedSnapshot<State> {
   state: State;
   lastProcessedZxid: Zxid | null;
   nodeCount: number;
+  /** The newer snapshots that could not be read, newest first. */
+  damaged: DamagedSnapshot[];
 }
 
 export interface LoadSnapshotOptions<State> {
@@ -44,22 +50,31 @@ export async function loadNewestSnapshot<State>(
   const { disk, directory, createSink, onWarning } = options;
   const files = await listSnapshots(disk, directory);
   if (files.length === 0) return null;
+  const damaged: DamagedSnapshot[] = [];
   for (const file of files.slice(0, MAX_CANDIDATES)) {
     try {
       const sink = createSink(file.zxid);
       const parser = await readSnapshot(disk, file, sink);
       const state = sink.finish();
       const writtenMs = (await disk.stat(file.path))?.modifiedMs ?? 0;
-      return { file, writtenMs, state, lastProcessedZxid: parser.lastProcessedZxid, nodeCount: parser.nodeCount };
+      return {
+        file,
+        writtenMs,
+        state,
+        lastProcessedZxid: parser.lastProcessedZxid,
+        nodeCount: parser.nodeCount,
+        damaged,
+      };
     } catch (error) {
       if (!isBadContent(error)) throw storageErrorFrom(error, file.path, "reading the snapshot");
+      damaged.push({ ...file, reason: (error as Error).message });
       onWarning(`${file.path}: not usable (${(error as Error).message}); trying the snapshot before it`);
     }
   }
   throw new DamagedDataError(
     Damage.corrupt,
     (files[0] as SnapshotFile).path,
-    "neither this snapshot nor any older one can be read",
+    `neither this snapshot nor any older one can be read (${damaged[0]?.reason})`,
   );
 }
 

@@ -23,6 +23,10 @@ export interface StorageConfig {
   snapRetainCount: number;
   /** 0 for no purging. */
   purgeIntervalHours: number;
+  /** How long a flushed transaction may stay beyond the watermark. */
+  watermarkIntervalMs: number;
+  /** How many copies of truncated log tails are kept. */
+  truncatedLogRetainCount: number;
 }
 
 export const defaultStorageConfig: Readonly<StorageConfig> = {
@@ -41,4 +45,6 @@ export const defaultStorageConfig: Readonly<StorageConfig> = {
   dataDirAutoCreate: true,
   snapRetainCount: 3,
   purgeIntervalHours: 0,
+  watermarkIntervalMs: 1000,
+  truncatedLogRetainCount: 10,
 };

@@ -140,7 +140,7 @@ test("replace by an older state leaves nothing behind, even if no snapshot is as
   world.disk.crash();
   const next = await start(world, { trustEmptySnapshot: false });
   assert.deepEqual([next.recovered.lastProcessedZxid, next.recovered.snapshot?.zxid], [5, 5]);
-  assert.deepEqual(await filesOf(world), ["snapshot.5"]);
+  assert.deepEqual(await filesOf(world), ["snapshot.5", "vivarium.watermark"]);
 });
 
 test("readLog never reads across what only a snapshot bridges, new epochs included", async () => {

@@ -15,7 +15,7 @@ import { DataDirectories } from "./data-directories.ts";
 import { directorySizeBytes } from "./directory-size.ts";
 import { EpochFiles } from "./epoch-files.ts";
 import type { SnapshotFile } from "./file-names.ts";
-import { LogContinuity } from "./log-continuity.ts";
+import { expectedSuccessor, LogContinuity } from "./log-continuity.ts";
 import { purge } from "./purge.ts";
 import { type Recovered, recover, type StateBuilder } from "./recovery.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
@@ -24,6 +24,7 @@ import { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
 import { truncateAfter } from "./truncation.ts";
 import { readTxnLog } from "./txn-log-reader.ts";
 import { type SyncedGroup, TxnLogWriter } from "./txn-log-writer.ts";
+import { WatermarkKeeper } from "./watermark-keeper.ts";
 
 export interface StorageOptions {
   disk: Disk;
@@ -62,7 +63,10 @@ export class Storage {
   readonly #options: StorageOptions;
   readonly #config: StorageConfig;
   readonly #schedule: SnapshotSchedule;
+  readonly #watermark: WatermarkKeeper;
   #log: TxnLogWriter;
+  /** The zxid that the next transaction must follow; -1 while no recovery has established it. */
+  #last: Zxid = -1;
   #snapshot: RunningSnapshot | null = null;
   /** What is being written is all that there is. */
   #isReplacing = false;
@@ -87,7 +91,10 @@ export class Storage {
     this.#options = options;
     this.#config = config;
     this.directories = directories;
-    this.epochs = new EpochFiles(options.disk, directories.snapshots);
+    const { disk, clock, onWarning } = options;
+    const intervalMs = config.watermarkIntervalMs;
+    this.#watermark = new WatermarkKeeper({ disk, clock, directories, intervalMs, log: () => this.#log, onWarning });
+    this.epochs = new EpochFiles(disk, directories.snapshots, this.#watermark);
     this.#schedule = new SnapshotSchedule(config, options.random);
     this.#log = this.#newLog();
   }
@@ -105,19 +112,24 @@ export class Storage {
       flushDelayMs: config.flushDelayMs,
       maxBatchSize: config.maxBatchSize,
       fsyncWarningThresholdMs: config.fsyncWarningThresholdMs,
-      onFlushed,
+      onFlushed: (zxid) => {
+        this.#watermark.schedule();
+        onFlushed(zxid);
+      },
       onSynced,
       onError: onFatal,
       onWarning,
     });
   }
 
-  /** Rebuilds the state from the files; before the first append, and again after `truncate`. @throws StorageError */
+  /** Rebuilds the state from the files; before the first append, and again after `truncate`. @throws DamagedDataError, StorageError */
   async recover<State>(state: StateBuilder<State>): Promise<Recovered<State>> {
     const { disk, onWarning } = this.#options;
-    const { trustEmptySnapshot, dbAutoCreate } = this.#config;
     const { directories } = this;
-    const recovered = await recover({ disk, directories, state, trustEmptySnapshot, dbAutoCreate, onWarning });
+    await this.#watermark.suspend();
+    const { recovered, watermark } = await recover({ ...this.#config, disk, directories, state, onWarning });
+    await this.#watermark.start(watermark);
+    this.#last = recovered.lastProcessedZxid;
     this.#schedule.restart(recovered.replayed);
     return recovered;
   }
@@ -125,7 +137,13 @@ export class Storage {
   /** Logs a transaction: `entry` is copied. onFlushed tells when it is safe. */
   append(entry: Uint8Array, zxid: Zxid): void {
     assertEntryZxid(entry, zxid, "appended to the log");
+    const last = this.#last;
+    if (zxid !== last + 1 && last !== -1) {
+      invariant(zxid === expectedSuccessor(last, zxid), "a transaction follows the one before it or starts an epoch");
+      this.#watermark.epochStarted(zxid, last);
+    }
     this.#log.append(entry, zxid);
+    this.#last = zxid;
     if (!this.#schedule.count(entry.length)) return;
     if (this.#snapshot !== null) return;
     this.#schedule.restart(0);
@@ -239,29 +257,38 @@ export class Storage {
   async truncate(zxid: Zxid): Promise<void> {
     await this.#withoutSnapshots();
     await this.#log.close();
-    await truncateAfter({ disk: this.#options.disk, directories: this.directories, zxid });
+    await this.#truncateFiles({ zxid, mayEmpty: false }).finally(() => this.#watermark.suspend());
+  }
+
+  /** The log must be closed. The watermark is lowered first, so that a crash in between does not look like lost data. */
+  async #truncateFiles(cut: { zxid: Zxid; mayEmpty: boolean }): Promise<void> {
+    const beforeChange = (kept: Zxid): Promise<void> => this.#watermark.lower(kept > 0 ? kept : -1);
+    await truncateAfter({ ...cut, disk: this.#options.disk, directories: this.directories, beforeChange });
     this.#log = this.#newLog();
+    this.#last = -1;
   }
 
   /**
    * A state that came from elsewhere takes the place of what is here: transactions after its zxid and the snapshots that
-   * have them go, and it becomes a snapshot. What the log lacks before it, `readLog` knows. @throws StorageError
+   * have them go, and it becomes a snapshot. The gap before it is recorded in the watermark file. @throws StorageError
    */
   async replace(source: SnapshotSource): Promise<SnapshotFile | null> {
     const { zxid } = source;
     try {
       await this.#withoutSnapshots();
       await this.#log.close();
-      await truncateAfter({ disk: this.#options.disk, directories: this.directories, zxid, mayEmpty: true });
-      this.#log = this.#newLog();
+      await this.#truncateFiles({ zxid, mayEmpty: true });
     } catch (error) {
       source.close();
       throw error;
     }
     this.#isReplacing = true;
-    return this.takeSnapshot(source).finally(() => {
+    const file = await this.takeSnapshot(source).finally(() => {
       this.#isReplacing = false;
     });
+    await this.#watermark.replaced(zxid);
+    this.#last = zxid;
+    return file;
   }
 
   /**
@@ -307,6 +334,7 @@ export class Storage {
     await this.#log.close();
     if (!this.#isReplacing) this.abandonSnapshot();
     await this.#snapshot?.file.catch(() => {});
+    await this.#watermark.close();
     await this.directories.release();
   }
 }

@@ -6,9 +6,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Writer } from "@vivarium/jute";
 import type { Zxid } from "@vivarium/protocol";
-import { readTxnLog, StorageError } from "./index.ts";
+import { DataDirectories, defaultStorageConfig, StorageError } from "./index.ts";
+import { recover } from "./recovery.ts";
 import { contentOf, makeWorld, putContent, type World } from "./testing/memory-storage.ts";
-import { createEntry } from "./testing/test-state.ts";
+import { createEntry, testStateBuilder } from "./testing/test-state.ts";
 import { writeLogHeader, writeRecord } from "./txn-log-format.ts";
 
 /** A log of records of different sizes, with where each ends. */
@@ -25,11 +26,14 @@ function makeLog(count: number, reservedBytes: number) {
   return { content, ends };
 }
 
-async function readAll(world: World, repair = true): Promise<Zxid[]> {
-  const seen: Zxid[] = [];
-  const visit = (_: unknown, zxid: Zxid): boolean => seen.push(zxid) > 0;
-  await world.settle(readTxnLog({ disk: world.disk, directory: "/", after: null, repair, visit }));
-  return seen;
+/** Recovers from the log files in "/", which have no watermark, as after Apache. */
+async function readAll(world: World): Promise<Zxid[]> {
+  const directories = Object.assign(new DataDirectories({ dataDir: "/" }), { snapshots: "/", logs: "/" });
+  const options = { ...defaultStorageConfig, trustEmptySnapshot: true, onWarning: () => {} };
+  const { recovered } = await world.settle(
+    recover({ ...options, disk: world.disk, directories, state: testStateBuilder }),
+  );
+  return recovered.state.txns.map(({ header }) => header.zxid);
 }
 
 const upTo = (count: number): Zxid[] => Array.from({ length: count }, (_, i) => i + 1);

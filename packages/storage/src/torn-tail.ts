@@ -1,7 +1,6 @@
 /**
- * A bad record at the end of the last log file: was it being written when the power failed, or did the disk spoil it
- * after it was safe? The first may be cut off, for nobody was told that it succeeded; the second must stop the server,
- * because cutting it off would silently forget an acknowledged write.
+ * Whether a bad record looks like a write that a power failure interrupted. This is a guess from the bytes alone: a
+ * zeroed sector in durable data looks the same. log-tail.ts combines it with the watermark.
  *
  * What a power failure leaves of a write is, sector by sector, either what was written or the zeros that were there
  * before, perhaps with a shorter file. So a record is torn if the file ends within it or a sector's part of it is all
@@ -46,15 +45,16 @@ export function looksTorn(bytes: Uint8Array, fileOffset: number): boolean {
  */
 export const holdsRecord = (bytes: Uint8Array): boolean => findRecord(bytes) !== -1;
 
-/** Where the first whole record begins that follows an end mark behind the header that `bytes` begin with; -1 for none. */
+/** The offset of the first intact record that starts after the first byte of `bytes`; -1 if there is none. */
 export function findRecord(bytes: Uint8Array): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  for (let at = bytes.indexOf(RECORD_END, RECORD_HEADER_BYTES); at !== -1; at = bytes.indexOf(RECORD_END, at + 1)) {
-    const start = at + 1 + RECORD_HEADER_BYTES;
-    if (start > bytes.length || view.getUint32(at + 1) !== 0) continue;
-    const end = start + view.getInt32(at + 9);
-    if (end < start + ENTRY_MIN_BYTES || bytes[end] !== RECORD_END) continue;
-    if (adler32(bytes, start, end) === view.getUint32(at + 5)) return at + 1;
+  const lastMark = bytes.lastIndexOf(RECORD_END);
+  for (let at = 1; at + RECORD_HEADER_BYTES + ENTRY_MIN_BYTES <= lastMark; at++) {
+    if (view.getUint32(at) !== 0) continue;
+    const start = at + RECORD_HEADER_BYTES;
+    const end = start + view.getInt32(at + 8);
+    if (end < start + ENTRY_MIN_BYTES || end > lastMark || bytes[end] !== RECORD_END) continue;
+    if (adler32(bytes, start, end) === view.getUint32(at + CHECKSUM_AT)) return at;
   }
   return -1;
 }

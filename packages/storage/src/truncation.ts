@@ -7,10 +7,12 @@
  */
 import { type Zxid, zxidHex } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
+import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
 import { type LogFile, listLogs, listSnapshots } from "./file-names.ts";
+import { type LogFileEnd, scanFile } from "./log-file-scanner.ts";
+import { tailOf, tailText } from "./log-tail.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
-import { scanFile } from "./txn-log-reader.ts";
 
 export interface TruncateOptions {
   disk: Disk;
@@ -18,26 +20,38 @@ export interface TruncateOptions {
   zxid: Zxid;
   /** Another state follows: if no snapshot is as old as `zxid`, then nothing here is worth anything, and all of it goes. */
   mayEmpty?: boolean;
+  /** Awaited before any file is changed. `kept` is the last zxid that will remain, -1 if nothing will. */
+  beforeChange(kept: Zxid): Promise<void>;
 }
 
 /** The log must be closed, and the state reloaded afterwards. @throws StorageError: the server must stop. */
-export async function truncateAfter({ disk, directories, zxid, mayEmpty = false }: TruncateOptions): Promise<void> {
+export async function truncateAfter(options: TruncateOptions): Promise<void> {
+  const { disk, directories, zxid, mayEmpty = false, beforeChange } = options;
   const snapshots = await listSnapshots(disk, directories.snapshots);
   const logs = await listLogs(disk, directories.logs);
-  const isBaseless = snapshots.every((snapshot) => snapshot.zxid > zxid);
-  if (isBaseless && mayEmpty) {
+  const base = snapshots.find((snapshot) => snapshot.zxid <= zxid);
+  if (base === undefined && mayEmpty) {
+    await beforeChange(-1);
     // The log first: without a snapshot it would be refused at the next start.
     await removeAll(disk, directories.logs, logs.reverse());
     await removeAll(disk, directories.snapshots, snapshots);
     return;
   }
-  if (isBaseless) {
+  if (base === undefined) {
     throw new StorageError(
       directories.snapshots,
       `the leader asks to go back to transaction ${zxidHex(zxid)}, but no snapshot is that old`,
-      "Empty this server's data directories and let it copy from the leader.",
+      "Run `vivarium repair` on this member: it keeps a copy of its files and syncs from the leader.",
     );
   }
+  const cut = await findCut(disk, logs, zxid);
+  const kept = Math.max(base.zxid, cut?.last ?? -1);
+  const tail = cut === null || mayEmpty || kept === zxid ? null : await tailOf(disk, cut.path, cut.end);
+  if (tail !== null) {
+    const problem = `the log cannot be truncated to 0x${zxidHex(zxid)}, because it is damaged before that: ${tailText(tail)}`;
+    throw new DamagedDataError(Damage.corrupt, tail.path, problem);
+  }
+  await beforeChange(kept);
   try {
     await removeAll(
       disk,
@@ -45,8 +59,7 @@ export async function truncateAfter({ disk, directories, zxid, mayEmpty = false 
       snapshots.filter((snapshot) => snapshot.zxid > zxid),
     );
     await removeAll(disk, directories.logs, logs.filter((log) => log.zxid > zxid).reverse());
-    const last = logs.findLast((log) => log.zxid <= zxid);
-    if (last !== undefined) await cutFile(disk, last, zxid);
+    if (cut !== null) await cutFile(disk, cut);
   } catch (error) {
     throw storageErrorFrom(error, directories.logs, "truncating the log");
   }
@@ -63,9 +76,28 @@ async function removeAll(disk: Disk, directory: string, files: readonly { path: 
   }
 }
 
-async function cutFile(disk: Disk, log: LogFile, zxid: Zxid): Promise<void> {
-  const end = await scanFile(disk, log.path, (_, found) => found <= zxid);
-  const file = await disk.open(log.path, "update");
+/** The file in which the log will end. */
+interface Cut {
+  readonly path: string;
+  readonly end: LogFileEnd;
+  /** The last zxid that remains in it, -1 if none does. */
+  readonly last: Zxid;
+}
+
+async function findCut(disk: Disk, logs: readonly LogFile[], zxid: Zxid): Promise<Cut | null> {
+  const log = logs.findLast((each) => each.zxid <= zxid);
+  if (log === undefined) return null;
+  let last = -1;
+  const end = await scanFile(disk, log.path, (_, found) => {
+    const isKept = found <= zxid;
+    if (isKept) last = found;
+    return isKept;
+  });
+  return { path: log.path, end, last };
+}
+
+async function cutFile(disk: Disk, { path, end }: Cut): Promise<void> {
+  const file = await disk.open(path, "update");
   try {
     await file.truncate(end.goodBytes);
     await file.datasync();

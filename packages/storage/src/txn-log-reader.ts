@@ -1,12 +1,9 @@
 /**
- * Reads the transaction log across its files, from a zxid on, and refuses to go on where something is missing.
+ * Reads the transaction log across its files, from a zxid on, and throws where something is missing. It changes nothing.
  *
- * - A torn record ends the log if it is in the last file. In an earlier file it is what a crash left before the server
- *   was started again; then the next file must continue where the whole records end.
- * - Each transaction follows the one before it: zxid + 1, or the first of a new epoch. Everything else is a named error, never a
- *   record left out.
- *
- * @see fact sheet "disk-format", section 2.3
+ * - Each transaction must follow the one before it, as `LogContinuity` defines.
+ * - Unreadable bytes in an earlier file lose nothing if the next file continues where the readable records end.
+ * - The end of the last file is checked against the watermark (log-tail.ts).
  */
 import { basename } from "node:path";
 import type { Reader } from "@vivarium/jute";
@@ -15,10 +12,9 @@ import type { Disk } from "@vivarium/runtime";
 import { Damage, DamagedDataError, LogGapError } from "./damaged-data-error.ts";
 import { type LogFile, listLogs } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
-import { type LogFileEnd, scanLogFile, type VisitRecord } from "./log-file-scanner.ts";
-import { makeDurable } from "./make-durable.ts";
-import { storageErrorFrom } from "./storage-error.ts";
-import { MAX_GROUP_BYTES } from "./txn-log-format.ts";
+import { scanFile } from "./log-file-scanner.ts";
+import { damageAtEnd, type LogEnding, type TornTail, tailOf, tailText } from "./log-tail.ts";
+import { entryTimeMs } from "./txn-log-format.ts";
 
 /** Two neighbours in the log, of which `next` is the first transaction of its epoch. */
 export interface EpochBoundary {
@@ -45,33 +41,110 @@ export interface ReadTxnLogOptions {
   onUnproven?(boundary: EpochBoundary): void;
   /** False stops reading. */
   visit(entry: Reader, zxid: Zxid, path: string, offset: number): boolean;
-  /** True at start of a server: what a crash left at the end is cut off, and what is read is synced. */
-  repair?: boolean;
-  onWarning?(message: string): void;
 }
 
-/** @returns the zxid of the last record visited or skipped, `after` (or -1) if there was none. */
+/**
+ * @returns the zxid of the last record visited, `after` (or -1) if there was none.
+ * @throws LogGapError at a gap, also one between the end of the log and a snapshot up to `through`
+ * @throws DamagedDataError if a record is corrupt, or the log ends before the watermark
+ * @throws StorageError on an I/O error
+ */
 export async function readTxnLog(options: ReadTxnLogOptions): Promise<Zxid> {
-  const { disk, directory, after } = options;
-  const continuity = options.continuity ?? new LogContinuity();
-  const files = await withoutUnbegun(options, await listLogs(disk, directory));
-  const progress = { last: after ?? -1, checked: after !== null, unexplainedEnd: "", lastRecordAt: 0 };
-  for (let i = firstNeeded(files, after); i < files.length; i++) {
-    const file = files[i] as LogFile;
-    const startAt = basename(file.path) === options.from?.file ? options.from.offset : 0;
-    const end = await scanFile(disk, file.path, recordVisitor(options, continuity, file.path, progress), startAt);
-    if (end.kind === "stopped") return progress.last;
-    const isLast = i === files.length - 1;
-    await judgeEnd(options, file, end, isLast);
-    const sizeBytes = Math.max(MAX_GROUP_BYTES, end.goodBytes - progress.lastRecordAt);
-    const lastGroup = { end: end.goodBytes, sizeBytes };
-    if (options.repair === true) await makeDurable(disk, file.path, isLast ? lastGroup : undefined);
-    progress.unexplainedEnd =
-      end.kind === "torn" ? `; ${file.path} ends in a torn record at offset ${end.goodBytes}` : "";
-  }
-  const gap = options.through === undefined ? null : continuity.gapAtEnd(progress.last, options.through);
+  const { directory, through, continuity = new LogContinuity() } = options;
+  const scan = new LogScan(options, continuity);
+  const ending = await scan.run();
+  if (ending === null || (through !== undefined && ending.zxid >= through)) return scan.last;
+  const gap = through === undefined ? null : continuity.gapAtEnd(ending.zxid, through);
   if (gap !== null) throw new LogGapError(directory, gap, continuity.coveringSnapshot(gap));
-  return progress.last;
+  const damage = damageAtEnd(continuity, ending);
+  if (damage !== null) throw damage;
+  return scan.last;
+}
+
+/** The readable part of a log file. */
+export interface ScannedFile extends LogFile {
+  readonly goodBytes: number;
+  /** Where its last record starts. */
+  readonly lastRecordAt: number;
+}
+
+/** One pass over a log. It checks everything but the end of the log, which it returns. */
+export class LogScan {
+  /** The last zxid visited, or `after`. */
+  last: Zxid;
+  /** Whether the record with the zxid `after` was passed. */
+  hasSeenStart = false;
+  /** The latest time in any record that was passed or visited. */
+  latestTimeMs = 0;
+  readonly files: ScannedFile[] = [];
+  readonly #options: ReadTxnLogOptions;
+  readonly #continuity: LogContinuity;
+  #lastTimeMs = 0;
+  #lastRecordAt = 0;
+  /** The unreadable bytes since the last record visited. */
+  #tails: TornTail[] = [];
+
+  constructor(options: ReadTxnLogOptions, continuity: LogContinuity) {
+    this.#options = options;
+    this.#continuity = continuity;
+    this.last = options.after ?? -1;
+  }
+
+  /** @returns null if the visitor or `through` stopped the scan before the end of the log */
+  async run(): Promise<LogEnding | null> {
+    const { disk, directory, after, from } = this.#options;
+    const files = await listLogs(disk, directory);
+    for (const file of files.slice(firstNeeded(files, after))) {
+      const { path } = file;
+      const startAt = basename(path) === from?.file ? from.offset : 0;
+      this.#lastRecordAt = 0;
+      const end = await scanFile(disk, path, (entry, zxid, offset) => this.#record(entry, zxid, path, offset), startAt);
+      if (end.kind === "stopped") return null;
+      if (end.goodBytes > 0) this.files.push({ ...file, goodBytes: end.goodBytes, lastRecordAt: this.#lastRecordAt });
+      const tail = await tailOf(disk, path, end);
+      if (tail !== null) this.#tails.push(tail);
+    }
+    return { path: files.at(-1)?.path ?? directory, zxid: this.last, timeMs: this.#lastTimeMs, tails: this.#tails };
+  }
+
+  #record(entry: Reader, zxid: Zxid, path: string, offset: number): boolean {
+    const { after, through = Number.POSITIVE_INFINITY, visit } = this.#options;
+    const timeMs = entryTimeMs(entry.view, entry.offset);
+    this.latestTimeMs = Math.max(this.latestTimeMs, timeMs);
+    this.#lastRecordAt = offset;
+    if (zxid === after) this.hasSeenStart = true;
+    if (after !== null && zxid <= after) return true;
+    if (this.last >= through) return false;
+    if (after !== null || this.last !== -1) this.#checkSuccession(zxid, path, offset);
+    else if (this.#tails[0] !== undefined) throw corruptionOf(this.#tails[0]);
+    if (zxid > through || !visit(entry, zxid, path, offset)) return false;
+    this.last = Math.max(this.last, zxid);
+    this.#lastTimeMs = timeMs;
+    return zxid < through;
+  }
+
+  #checkSuccession(zxid: Zxid, path: string, offset: number): void {
+    const step = this.#continuity.between(this.last, zxid);
+    const [tail] = this.#tails;
+    if (tail !== undefined) {
+      const corrupt = this.#tails.find((each) => each.offset === 0 || !each.looksInterrupted);
+      if (corrupt !== undefined && step.kind !== "continuous") throw corruptionOf(corrupt);
+      this.#tails = [];
+    }
+    if (step.kind === "gap") {
+      const cause = tail === undefined ? "" : `; ${tail.path} ends in a torn record (${tailText(tail)})`;
+      const reason = `${step.gap.reason} before the record at offset ${offset}${cause}`;
+      throw new LogGapError(path, { ...step.gap, reason }, this.#continuity.coveringSnapshot(step.gap));
+    }
+    if (step.kind === "unproven") this.#options.onUnproven?.({ last: this.last, next: zxid });
+  }
+}
+
+/** The error for unreadable bytes in a file that is not the last. */
+function corruptionOf(tail: TornTail): DamagedDataError {
+  const isEmpty = tail.looksInterrupted && tail.offset === 0 && tail.intact === null;
+  const problem = isEmpty ? "the file is empty, but it is not the last of the log" : tailText(tail);
+  return new DamagedDataError(Damage.corrupt, tail.path, problem);
 }
 
 /** The file that may hold the record after `after`: the last one whose name is not beyond it. */
@@ -81,105 +154,4 @@ function firstNeeded(files: LogFile[], after: Zxid | null): number {
     0,
     files.findLastIndex((file) => file.zxid <= after + 1),
   );
-}
-
-interface Progress {
-  last: Zxid;
-  /** True once `last` is a transaction that the next one must follow. */
-  checked: boolean;
-  /** What is odd about the end of the file before this one. */
-  unexplainedEnd: string;
-  /** Where the last record begins in its file: one that is larger than a group was written alone. */
-  lastRecordAt: number;
-}
-
-function recordVisitor(
-  options: ReadTxnLogOptions,
-  continuity: LogContinuity,
-  path: string,
-  progress: Progress,
-): VisitRecord {
-  const { after, through = Number.POSITIVE_INFINITY, visit } = options;
-  return (entry, zxid, offset) => {
-    progress.lastRecordAt = offset;
-    if (after !== null && zxid <= after) return true;
-    const step = progress.checked ? continuity.between(progress.last, zxid) : null;
-    if (step?.kind === "gap") {
-      const reason = `${step.gap.reason} before the record at offset ${offset}${progress.unexplainedEnd}`;
-      throw new LogGapError(path, { ...step.gap, reason }, continuity.coveringSnapshot(step.gap));
-    }
-    if (step?.kind === "unproven") options.onUnproven?.({ last: progress.last, next: zxid });
-    if (zxid > through || !visit(entry, zxid, path, offset)) return false;
-    progress.last = Math.max(progress.last, zxid);
-    progress.checked = true;
-    return zxid < through;
-  };
-}
-
-export async function scanFile(disk: Disk, path: string, visit: VisitRecord, from = 0): Promise<LogFileEnd> {
-  try {
-    const file = await disk.open(path, "read");
-    try {
-      return await scanLogFile(file, visit, from);
-    } finally {
-      await file.close();
-    }
-  } catch (error) {
-    throw storageErrorFrom(error, path, "reading the log");
-  }
-}
-
-async function judgeEnd(options: ReadTxnLogOptions, file: LogFile, end: LogFileEnd, isLast: boolean): Promise<void> {
-  const { path } = file;
-  switch (end.kind) {
-    case "unbegun":
-      throw new DamagedDataError(Damage.corrupt, path, "the file is empty, but it is not the last of the log");
-    case "not a log":
-      throw new DamagedDataError(Damage.corrupt, path, "it does not begin with ZKLG, so it is no transaction log");
-    case "corrupt":
-      throw new DamagedDataError(
-        Damage.corrupt,
-        path,
-        `the record at offset ${end.goodBytes} is corrupt: ${end.reason}`,
-      );
-    case "torn":
-      if (isLast && options.repair === true) await cutOff(options, path, end.goodBytes, end.reason);
-      return;
-    case "whole":
-    case "stopped":
-      return;
-  }
-}
-
-async function cutOff(options: ReadTxnLogOptions, path: string, goodBytes: number, reason: string): Promise<void> {
-  try {
-    const file = await options.disk.open(path, "update");
-    try {
-      await file.truncate(goodBytes);
-    } finally {
-      await file.close();
-    }
-  } catch (error) {
-    throw storageErrorFrom(error, path, "cutting off a torn record");
-  }
-  options.onWarning?.(
-    `${path}: cut off at offset ${goodBytes}, where the record that was being written when the server stopped begins (${reason})`,
-  );
-}
-
-/** The last files may have been made but not begun: they hold nothing. */
-async function withoutUnbegun(options: ReadTxnLogOptions, files: LogFile[]): Promise<LogFile[]> {
-  const kept = [...files];
-  for (let last = kept.at(-1); last !== undefined; last = kept.at(-1)) {
-    const end = await scanFile(options.disk, last.path, () => false);
-    if (end.kind !== "unbegun") break;
-    kept.pop();
-    if (options.repair !== true) continue;
-    await options.disk.unlink(last.path).catch((error) => {
-      throw storageErrorFrom(error, last.path, "removing an empty log file");
-    });
-    await options.disk.syncDirectory(options.directory);
-    options.onWarning?.(`${last.path}: removed, because the server stopped before anything was written to it`);
-  }
-  return kept;
 }

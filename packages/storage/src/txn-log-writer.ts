@@ -13,8 +13,10 @@ import { Writer } from "@vivarium/jute";
 import type { Zxid } from "@vivarium/protocol";
 import type { Clock, Disk, DiskFile } from "@vivarium/runtime";
 import { logPath } from "./file-names.ts";
+import { makeDurable } from "./make-durable.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import {
+  entryTimeMs,
   LOG_HEADER_BYTES,
   MAX_GROUP_BYTES,
   RECORD_OVERHEAD_BYTES,
@@ -60,6 +62,8 @@ interface Group {
   firstZxid: Zxid;
   lastZxid: Zxid;
   count: number;
+  /** The length of its last entry. */
+  lastEntryBytes: number;
   readonly openedMs: number;
   /** True when this group begins a file of its own. */
   startsFile: boolean;
@@ -91,6 +95,11 @@ export class TxnLogWriter {
   #reserved = 0;
   #lastAppended: Zxid = -1;
   #lastFlushed: Zxid = -1;
+  #lastDurable: Zxid = -1;
+  #latestTimeMs = 0;
+  #hasFailed = false;
+  /** Without forceSync: the only file that may have unsynced records. */
+  #unsyncedPath: string | null = null;
 
   constructor(options: TxnLogWriterOptions) {
     this.#options = options;
@@ -102,6 +111,33 @@ export class TxnLogWriter {
 
   get lastFlushed(): Zxid {
     return this.#lastFlushed;
+  }
+
+  /** The last zxid that a power failure cannot take. Without forceSync it advances only in `sync`. */
+  get lastDurable(): Zxid {
+    return this.#lastDurable;
+  }
+
+  /** The latest time in the last transaction of any flushed group. */
+  get latestTimeMs(): number {
+    return this.#latestTimeMs;
+  }
+
+  /** True after an I/O error. */
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  /** Makes everything up to `lastFlushed` durable, also without forceSync. @returns false if that failed */
+  async sync(): Promise<boolean> {
+    const path = this.#unsyncedPath;
+    const zxid = this.#lastFlushed;
+    if (path === null) return true;
+    await this.#succeeds(makeDurable(this.#options.disk, path));
+    // A sync that succeeds after a failed one proves nothing.
+    if (this.#hasFailed) return false;
+    this.#lastDurable = Math.max(this.#lastDurable, zxid);
+    return true;
   }
 
   /** Of the groups that the disk has not been given yet. */
@@ -122,6 +158,7 @@ export class TxnLogWriter {
     writeRecord(group.bytes, entry);
     group.lastZxid = zxid;
     group.count++;
+    group.lastEntryBytes = entry.length;
     this.#lastAppended = zxid;
     if (!this.#flushing && !this.#scheduled) this.#schedule();
     else if (group.count === this.#options.maxBatchSize && this.#options.flushDelayMs > 0) this.flush();
@@ -133,7 +170,7 @@ export class TxnLogWriter {
     this.#startsFile = false;
     if (startsFile) writeLogHeader(bytes);
     const openedMs = this.#options.clock.monotonicMs();
-    const group = { bytes, firstZxid: zxid, lastZxid: zxid, count: 0, openedMs, startsFile };
+    const group = { bytes, firstZxid: zxid, lastZxid: zxid, count: 0, lastEntryBytes: 0, openedMs, startsFile };
     this.#waiting.push(group);
     return group;
   }
@@ -188,7 +225,12 @@ export class TxnLogWriter {
     while (group !== undefined && (await writing)) {
       const flushed = group;
       [group, writing] = this.#startNext();
-      this.#giveBack(flushed.bytes);
+      const { bytes, firstZxid, lastZxid, lastEntryBytes } = flushed;
+      invariant(firstZxid > this.#lastFlushed, "groups are flushed in the order of zxids");
+      invariant(lastZxid <= this.#lastDurable || !this.#options.forceSync, "a group is durable before it is reported");
+      const lastEntryAt = bytes.length - 1 - lastEntryBytes;
+      this.#latestTimeMs = Math.max(this.#latestTimeMs, entryTimeMs(bytes.view, lastEntryAt));
+      this.#giveBack(bytes);
       this.#lastFlushed = flushed.lastZxid;
       this.#options.onFlushed(flushed.lastZxid);
       if (group === undefined) [group, writing] = this.#startNext();
@@ -231,6 +273,7 @@ export class TxnLogWriter {
     this.#position += bytes.length;
     if (forceSync) {
       if (group.startsFile) await this.#options.disk.syncDirectory(this.#options.directory);
+      this.#lastDurable = group.lastZxid;
       const tookMs = clock.monotonicMs() - before;
       onSynced({ tookMs, entries: group.count, waitedMs: before - group.openedMs });
       const took = Math.round(tookMs);
@@ -260,8 +303,11 @@ export class TxnLogWriter {
 
   async #openFile(zxid: Zxid): Promise<DiskFile> {
     this.#retireFile();
-    const { disk, directory } = this.#options;
+    const { disk, directory, forceSync } = this.#options;
+    // Otherwise a power failure could leave a hole before the new file, and recovery would refuse to start.
+    if (this.#unsyncedPath !== null) await makeDurable(disk, this.#unsyncedPath);
     const file = await disk.open(logPath(directory, zxid), "create");
+    if (!forceSync) this.#unsyncedPath = file.path;
     this.#file = file;
     this.#position = 0;
     this.#reserved = LOG_HEADER_BYTES;
@@ -302,6 +348,7 @@ export class TxnLogWriter {
   }
 
   #fail(error: unknown, doing: string): void {
+    this.#hasFailed = true;
     if (this.#failed) return;
     this.#failed = true;
     this.#waiting.length = 0;

@@ -25,6 +25,8 @@ export interface Watermark {
   readonly zxid: Zxid;
   /** True if the server shut down cleanly, so that it wrote nothing after `zxid`. */
   readonly isClean: boolean;
+  /** The `forceSync` setting of the server: whether it synced each group before writing the next. */
+  readonly forceSync: boolean;
   /** The latest time in a transaction up to `zxid`. A later time at a lower zxid comes from another program. */
   readonly latestTimeMs: number;
   /** The values of the epoch files. Higher values mean that another program has taken part in an ensemble since. */

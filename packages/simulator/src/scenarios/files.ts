@@ -74,13 +74,8 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "the first record that is not before it is kept",
         file: "storage/truncation.ts",
-        from: "const end = await scanFile(disk, log.path, (_, found) => found <= zxid);",
-        to: `let isOver = false;
-          const end = await scanFile(disk, log.path, (_, found) => {
-            const isKept = !isOver;
-            isOver = found >= zxid;
-            return isKept;
-          });`,
+        from: "const isKept = found <= zxid;",
+        to: "const isKept = last < zxid;",
         fails: /Expected values/,
       },
     ],
@@ -105,15 +100,15 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "the server starts with what is left",
         file: "storage/recovery.ts",
-        from: "if (firstLog !== undefined && !trustEmptySnapshot)",
+        from: "if (snapshot === null && !trustEmptySnapshot)",
         to: "if (false)",
         fails: /Missing expected rejection/,
       },
       {
         broken: "the log is not replayed",
         file: "storage/recovery.ts",
-        from: "firstLog === undefined ? { last: -1, replayed: 0 } : await replay(options, state, null)",
-        to: "{ last: -1, replayed: 0 }",
+        from: "builder.apply(state, decodeTxn(entry, zxid, directories.logs));",
+        to: "",
         fails: /the log is replayed/,
       },
     ],
@@ -166,16 +161,15 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "it prevents the start",
         file: "storage/txn-log-reader.ts",
-        from: 'if (end.kind !== "unbegun") break;',
-        to: "break;",
+        from: "if (tail !== null) this.#tails.push(tail);",
+        to: "if (tail !== null) throw corruptionOf(tail);",
         fails: /the file is empty/,
       },
       {
         broken: "such a file is passed over wherever it is",
         file: "storage/txn-log-reader.ts",
-        from: 'throw new DamagedDataError(Damage.corrupt, path, "the file is empty, but it is not the last of the log");',
-        to: "return;",
-        also: [{ file: "storage/txn-log-reader.ts", from: 'step?.kind === "gap"', to: "false" }],
+        from: "this.#checkSuccession(zxid, path, offset);",
+        to: "this.#tails = [];",
         fails: /Missing expected rejection/,
       },
     ],

@@ -39,8 +39,8 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "one transaction too many is cut off",
         file: "storage/truncation.ts",
-        from: "scanFile(disk, log.path, (_, found) => found <= zxid)",
-        to: "scanFile(disk, log.path, (_, found) => found < zxid)",
+        from: "const isKept = found <= zxid;",
+        to: "const isKept = found < zxid;",
         fails: /the cut is exact/,
       },
     ],

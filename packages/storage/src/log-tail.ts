@@ -1,0 +1,139 @@
+/**
+ * Unreadable bytes at the end of the log: a write that a power failure interrupted, or corruption of acknowledged
+ * transactions? The log's format cannot tell the two apart, so the watermark decides.
+ *
+ *   log:  [ durable, below the watermark | beyond the watermark ]
+ *   damage:  refuse, change nothing        truncate, keep the bytes, warn
+ */
+import { type Zxid, zxidHex } from "@vivarium/protocol";
+import type { Disk } from "@vivarium/runtime";
+import { Damage, DamagedDataError } from "./damaged-data-error.ts";
+import type { LogContinuity, LogEnd } from "./log-continuity.ts";
+import { type LogFileEnd, scanFile } from "./log-file-scanner.ts";
+import { storageErrorFrom } from "./storage-error.ts";
+import { findRecord } from "./torn-tail.ts";
+import { MAX_GROUP_BYTES } from "./txn-log-format.ts";
+
+/** Records with a correct checksum that follow unreadable bytes. */
+export interface IntactRecords {
+  /** The file offsets at which the first one starts and the last one ends. */
+  readonly from: number;
+  readonly to: number;
+  readonly count: number;
+  readonly first: Zxid;
+  readonly last: Zxid;
+}
+
+/** The part of a log file that starts at its first unreadable byte. */
+export interface TornTail {
+  readonly path: string;
+  /** 0 if the file has no valid header. */
+  readonly offset: number;
+  /** What is wrong at `offset`, as a sentence without a full stop. */
+  readonly reason: string;
+  /** True if the bytes are what a write leaves when only some of its sectors reach the disk. */
+  readonly looksInterrupted: boolean;
+  readonly intact: IntactRecords | null;
+}
+
+/** How far beyond unreadable bytes the next intact record is searched for. */
+const SEARCHED_BYTES = 32 * 1024 * 1024;
+
+/** @returns null if the scan of the file found nothing unreadable. @throws StorageError on an I/O error */
+export async function tailOf(disk: Disk, path: string, end: LogFileEnd): Promise<TornTail | null> {
+  if (end.kind === "whole" || end.kind === "stopped") return null;
+  const looksInterrupted = end.kind === "torn" || end.kind === "unbegun";
+  const intact = await findIntactRecords(disk, path, end.goodBytes);
+  return { path, offset: end.goodBytes, reason: reasonOf(end), looksInterrupted, intact };
+}
+
+function reasonOf(end: Exclude<LogFileEnd, { kind: "whole" | "stopped" }>): string {
+  switch (end.kind) {
+    case "unbegun":
+      return "the file has no header";
+    case "not a log":
+      return "it does not begin with ZKLG, so it is no transaction log";
+    case "torn":
+      return `the record at offset ${end.goodBytes} is incomplete: ${end.reason}`;
+    case "corrupt":
+      return `the record at offset ${end.goodBytes} is corrupt: ${end.reason}`;
+  }
+}
+
+async function findIntactRecords(disk: Disk, path: string, damagedAt: number): Promise<IntactRecords | null> {
+  const found = { from: 0, to: 0, count: 0, first: 0, last: 0 };
+  let from = await nextRecordOffset(disk, path, damagedAt);
+  while (from !== null) {
+    const visit = (_: unknown, zxid: Zxid, offset: number): boolean => {
+      if (found.count++ === 0) Object.assign(found, { from: offset, first: zxid });
+      found.last = zxid;
+      return true;
+    };
+    const end = await scanFile(disk, path, visit, from);
+    found.to = end.goodBytes;
+    from = end.kind === "whole" ? null : await nextRecordOffset(disk, path, end.goodBytes);
+  }
+  return found.count === 0 ? null : found;
+}
+
+async function nextRecordOffset(disk: Disk, path: string, damagedAt: number): Promise<number | null> {
+  try {
+    const file = await disk.open(path, "read");
+    try {
+      const bytes = new Uint8Array(Math.max(0, Math.min(SEARCHED_BYTES, (await file.size()) - damagedAt)));
+      const at = findRecord(bytes.subarray(0, await file.read(bytes, damagedAt)));
+      return at === -1 ? null : damagedAt + at;
+    } finally {
+      await file.close();
+    }
+  } catch (error) {
+    throw storageErrorFrom(error, path, "reading the log");
+  }
+}
+
+/** What is wrong with a tail and what survives after it, as a sentence without a full stop. */
+export function tailText({ reason, intact }: TornTail): string {
+  if (intact === null) return `${reason}; no intact transaction follows`;
+  const { from, count, first, last } = intact;
+  return `${reason}; intact transactions follow from offset ${from}: ${count}, from 0x${zxidHex(first)} to 0x${zxidHex(last)}`;
+}
+
+/** How a log ends. */
+export interface LogEnding extends Omit<LogEnd, "isIntact"> {
+  /** The last log file, or the log directory if there is no file. */
+  readonly path: string;
+  /** The tail of the last file that has a header, then the later files, which have none. */
+  readonly tails: readonly TornTail[];
+}
+
+/** @returns the damage at the end of a log, or null if nothing durable is lost and its tails may be truncated. */
+export function damageAtEnd(continuity: LogContinuity, ending: LogEnding): DamagedDataError | null {
+  const { zxid, timeMs, tails } = ending;
+  const isIntact = tails.every(({ offset, intact }) => offset === 0 && intact === null);
+  const durable = continuity.durableBeyond({ zxid, timeMs, isIntact });
+  if (durable !== null) return lossOf(durable, ending);
+  const corrupt = tails.find((tail) => !tail.looksInterrupted && !mayTruncate(continuity, tail, zxid));
+  return corrupt === undefined ? null : new DamagedDataError(Damage.corrupt, corrupt.path, tailText(corrupt));
+}
+
+function lossOf(durable: Zxid, { path, zxid, tails: [tail] }: LogEnding): DamagedDataError {
+  const readable = zxid < 0 ? "there is no data" : `the readable data ends at 0x${zxidHex(zxid)}`;
+  const loss = `${readable}, but transactions up to 0x${zxidHex(durable)} were durable (according to vivarium.watermark)`;
+  if (tail !== undefined) {
+    return new DamagedDataError(Damage.corrupt, tail.path, `the log is damaged: ${tailText(tail)}; ${loss}`);
+  }
+  const cause = "a log file or a snapshot is missing, or the end of the log was cut off or zeroed";
+  return new DamagedDataError(Damage.missing, path, `the data is damaged: ${loss}; ${cause}`);
+}
+
+/** Whether a tail that is beyond the watermark, but does not look like an interrupted write, may be truncated. */
+function mayTruncate({ watermark, hasForeignEpoch }: LogContinuity, { intact, offset }: TornTail, last: Zxid): boolean {
+  const isCoveredBySnapshot = intact !== null && intact.last <= last;
+  if (isCoveredBySnapshot) return true;
+  if (watermark === null) return false;
+  if (intact === null) return true;
+  // The watermark says nothing about what another program wrote after it.
+  if (watermark.isClean || hasForeignEpoch) return false;
+  // A group is written only after the one before it is durable, so a later group proves that the damaged one was.
+  return !watermark.forceSync || intact.to - offset <= MAX_GROUP_BYTES;
+}

@@ -1,0 +1,106 @@
+/** Truncates the tail of a log at recovery, after saving the bytes outside version-2, where no server reads them. */
+import { basename, dirname, join } from "node:path";
+import { Writer } from "@vivarium/jute";
+import type { Disk } from "@vivarium/runtime";
+import { fileChunks } from "./file-chunks.ts";
+import { type TornTail, tailText } from "./log-tail.ts";
+import { storageErrorFrom } from "./storage-error.ts";
+import { isZero } from "./torn-tail.ts";
+import { LOG_HEADER_BYTES, writeLogHeader } from "./txn-log-format.ts";
+
+/** A directory in dataLogDir. Its files are named `<sequence number>.<log file>.from-<offset>`. */
+export const TRUNCATED_LOGS_DIRECTORY = "truncated-logs";
+const COPY_NAME = /^(\d+)\.log\./;
+
+export interface TruncateTailOptions {
+  readonly disk: Disk;
+  readonly dataLogDir: string;
+  /** How many copies are kept; older ones are deleted. */
+  readonly retainCount: number;
+  onWarning(message: string): void;
+}
+
+/** Removes the tail, or its whole file if that has no header. The caller syncs a file that remains. @throws StorageError */
+export async function truncateTail(tail: TornTail, options: TruncateTailOptions): Promise<void> {
+  const { disk, dataLogDir, onWarning } = options;
+  const { path, offset } = tail;
+  const kept = await saveCopy(tail, options).then(
+    (copy) => (copy === null ? "" : `; the removed bytes are kept in ${copy}`),
+    (error: Error) => {
+      const failure = storageErrorFrom(error, join(dataLogDir, TRUNCATED_LOGS_DIRECTORY), "saving the end of the log");
+      // A full disk often causes the incomplete record, which alone is not worth refusing to start.
+      if (tail.intact !== null || failure.name !== "StorageError") throw failure;
+      return `; the removed bytes could not be kept (${error.message})`;
+    },
+  );
+  await (offset === 0 ? removeLogFile(disk, path) : shorten(disk, path, offset));
+  const done = offset === 0 ? "removed" : `cut off at offset ${offset}`;
+  onWarning(`${path}: ${done}, as after a crash during a write (${tailText(tail)})${kept}`);
+}
+
+/** Removes a log file durably. @throws StorageError */
+export async function removeLogFile(disk: Disk, path: string): Promise<void> {
+  try {
+    await disk.unlink(path);
+    await disk.syncDirectory(dirname(path));
+  } catch (error) {
+    throw storageErrorFrom(error, path, "removing a log file without transactions");
+  }
+}
+
+async function shorten(disk: Disk, path: string, sizeBytes: number): Promise<void> {
+  try {
+    const file = await disk.open(path, "update");
+    await file.truncate(sizeBytes).finally(() => file.close());
+  } catch (error) {
+    throw storageErrorFrom(error, path, "truncating the end of the log");
+  }
+}
+
+/** The copy is a log header followed by the tail, so that the log tools can read it. Null: the tail is all zeros. */
+async function saveCopy({ path, offset }: TornTail, options: TruncateTailOptions): Promise<string | null> {
+  const { disk, dataLogDir, retainCount } = options;
+  const source = await disk.open(path, "read");
+  try {
+    const sizeBytes = await lengthWithoutPadding(fileChunks(source, offset));
+    if (sizeBytes === 0) return null;
+    const directory = join(dataLogDir, TRUNCATED_LOGS_DIRECTORY);
+    await disk.makeDirectory(directory);
+    await disk.syncDirectory(dataLogDir);
+    const older = (await disk.readDirectory(directory)).filter((name) => COPY_NAME.test(name));
+    older.sort((a, b) => sequenceOf(b) - sequenceOf(a));
+    const copy = join(directory, `${sequenceOf(older[0] ?? "0") + 1}.${basename(path)}.from-${offset}`);
+    const target = await disk.open(copy, "create", path);
+    try {
+      const header = new Writer(LOG_HEADER_BYTES);
+      writeLogHeader(header);
+      await target.write(header.written(), 0);
+      let copied = 0;
+      for await (const chunk of fileChunks(source, offset)) {
+        await target.write(chunk.subarray(0, sizeBytes - copied), LOG_HEADER_BYTES + copied);
+        copied += chunk.length;
+        if (copied >= sizeBytes) break;
+      }
+      await target.datasync();
+    } finally {
+      await target.close();
+    }
+    for (const name of older.slice(retainCount - 1)) await disk.unlink(join(directory, name));
+    await disk.syncDirectory(directory);
+    return copy;
+  } finally {
+    await source.close();
+  }
+}
+
+const sequenceOf = (name: string): number => Number.parseInt(name, 10);
+
+async function lengthWithoutPadding(chunks: AsyncIterable<Uint8Array>): Promise<number> {
+  let position = 0;
+  let length = 0;
+  for await (const chunk of chunks) {
+    if (!isZero(chunk, 0, chunk.length)) length = position + chunk.findLastIndex((byte) => byte !== 0) + 1;
+    position += chunk.length;
+  }
+  return length;
+}

@@ -1,0 +1,174 @@
+import { invariant, isFault } from "@vivarium/foundation";
+import type { Zxid } from "@vivarium/protocol";
+import type { Clock, Disk, Timer } from "@vivarium/runtime";
+import type { Epochs } from "./epoch-files.ts";
+import type { TxnLogWriter } from "./txn-log-writer.ts";
+import { readWatermark, type VersionDirectories, type Watermark, writeWatermark } from "./watermark-file.ts";
+
+export interface WatermarkKeeperOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly directories: VersionDirectories;
+  /** How long a flushed transaction may stay beyond the watermark. */
+  readonly intervalMs: number;
+  /** The current writer; a truncation replaces it. */
+  log(): TxnLogWriter;
+  onWarning(message: string): void;
+}
+
+/** The file lists this many epoch starts and this many snapshot replacements. Older boundaries become unproven. */
+const KEPT_BOUNDARIES = 256;
+
+/**
+ * Keeps the watermark file of a running server up to date.
+ *
+ * Invariant: the watermark on disk is never ahead of the durable data. It is raised after an fsync, and lowered before a
+ * truncation. So a failure to raise it only causes a warning, and a failure to lower it stops the truncation.
+ */
+export class WatermarkKeeper {
+  readonly #options: WatermarkKeeperOptions;
+  /** What the next write stores, apart from the progress of the log. Null while no recovery has validated the files. */
+  #state: Watermark | null = null;
+  /** The writer whose progress raises the watermark. Null from a truncation until the next `start` or `replaced`. */
+  #log: TxnLogWriter | null = null;
+  /** Writes run one at a time, in order. */
+  #queue: Promise<unknown> = Promise.resolve();
+  #timer: Timer | null = null;
+  #isFailing = false;
+
+  constructor(options: WatermarkKeeperOptions) {
+    this.#options = options;
+  }
+
+  /** The epochs that the epoch files are known to have reached; zeros if unknown. */
+  get epochs(): Epochs {
+    return this.#state ?? { acceptedEpoch: 0, currentEpoch: 0 };
+  }
+
+  /** Takes over after a recovery, which has made everything up to `watermark.zxid` durable. */
+  start(watermark: Watermark): Promise<void> {
+    this.#state = watermark;
+    this.#log = this.#options.log();
+    return this.#raise();
+  }
+
+  /** Called when the log has flushed: the watermark follows within the interval, whether or not more writes come. */
+  schedule(): void {
+    if (this.#timer !== null || this.#log === null) return;
+    const { clock, intervalMs } = this.#options;
+    const write = async (): Promise<void> => {
+      await this.#raise();
+      this.#timer = null;
+      const isBehind = this.#isFailing || (this.#log?.lastFlushed ?? -1) > (this.#state?.zxid ?? -1);
+      if (isBehind && this.#log?.hasFailed === false) this.schedule();
+    };
+    this.#timer = clock.setTimer(intervalMs, () => void write(), { background: true });
+  }
+
+  /** Records what the first transaction of an epoch follows. It is stored with the next write. */
+  epochStarted(first: Zxid, previous: Zxid): void {
+    if (this.#state === null) return;
+    const epochStarts = [...this.#state.epochStarts, [first, previous] as const].slice(-KEPT_BOUNDARIES);
+    this.#state = { ...this.#state, epochStarts };
+  }
+
+  /** Stores new epochs at once: until then, they look like the work of another program. */
+  epochStored(epoch: Partial<Epochs>): void {
+    if (this.#state === null) return;
+    this.#state = { ...this.#state, ...epoch };
+    void this.#raise();
+  }
+
+  /** Makes the watermark say nothing beyond `zxid`, durably. The log must be closed. @throws StorageError */
+  lower(zxid: Zxid): Promise<void> {
+    const { disk, directories } = this.#options;
+    return this.#enqueue(async () => {
+      await this.#followLog();
+      this.#log = null;
+      const current = this.#state ?? (await readWatermark(disk, directories)).watermark;
+      if (current === null) return;
+      const lowered = { ...withoutHistoryAfter(current, zxid), zxid: Math.min(current.zxid, zxid) };
+      if (this.#state !== null) this.#state = lowered;
+      await writeWatermark(disk, directories, lowered);
+    });
+  }
+
+  /** Records that a durable snapshot at `zxid` replaced the state. @throws StorageError */
+  replaced(zxid: Zxid): Promise<void> {
+    const { disk, directories } = this.#options;
+    return this.#enqueue(async () => {
+      if (this.#state === null) return;
+      this.#log = this.#options.log();
+      if (zxid > 0) this.#state = { ...withReplacement(this.#state, zxid), zxid };
+      await writeWatermark(disk, directories, this.#state);
+    });
+  }
+
+  /** Writes nothing more until the next `start`. */
+  async suspend(): Promise<void> {
+    await this.#enqueue(async () => {
+      this.#state = null;
+      this.#log = null;
+    });
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  /** Stores the final watermark of a clean shutdown. The log must be closed. */
+  async close(): Promise<void> {
+    if (this.#log?.hasFailed === false) await this.#raise({ isClean: true });
+    await this.suspend();
+  }
+
+  #raise({ isClean } = { isClean: false }): Promise<void> {
+    const { disk, directories, onWarning } = this.#options;
+    return this.#enqueue(async () => {
+      const isComplete = await this.#followLog();
+      if (this.#state === null) return;
+      try {
+        await writeWatermark(disk, directories, { ...this.#state, isClean: isClean && isComplete });
+        this.#isFailing = false;
+      } catch (error) {
+        if (isFault(error)) throw error;
+        const effect = "the watermark cannot be updated, so corruption of recent transactions may go undetected";
+        if (!this.#isFailing) onWarning(`${effect}: ${(error as Error).message}`);
+        this.#isFailing = true;
+      }
+    });
+  }
+
+  /** Moves `#state` to the last transaction that is durable in the log. @returns false if the log could not be synced */
+  async #followLog(): Promise<boolean> {
+    const log = this.#log;
+    if (log === null || this.#state === null || log.lastFlushed <= this.#state.zxid) return true;
+    const { lastFlushed: zxid, latestTimeMs } = log;
+    if (!(await log.sync())) return false;
+    invariant(zxid <= log.lastDurable, "the watermark is never ahead of fsync");
+    this.#state = { ...this.#state, zxid, latestTimeMs: Math.max(this.#state.latestTimeMs, latestTimeMs) };
+    return true;
+  }
+
+  #enqueue(task: () => Promise<void>): Promise<void> {
+    const done = this.#queue.then(task);
+    // The caller gets the error; the queue only goes on.
+    this.#queue = done.catch(() => {});
+    return done;
+  }
+}
+
+type History = Pick<Watermark, "epochStarts" | "replacedAt">;
+
+/** Drops the boundaries after `zxid`. */
+export function withoutHistoryAfter<T extends History>(history: T, zxid: Zxid): T {
+  return {
+    ...history,
+    epochStarts: history.epochStarts.filter(([first]) => first <= zxid),
+    replacedAt: history.replacedAt.filter((replaced) => replaced <= zxid),
+  };
+}
+
+/** Adds the boundary of a snapshot that the log does not lead to. */
+export function withReplacement<T extends History>(history: T, zxid: Zxid): T {
+  const replacedAt = [...new Set([...history.replacedAt, zxid])].sort((a, b) => a - b).slice(-KEPT_BOUNDARIES);
+  return { ...history, replacedAt };
+}
