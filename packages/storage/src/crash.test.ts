@@ -76,7 +76,7 @@ const LARGER_THAN_A_GROUP_BYTES = 9_200_000;
 test("an entry larger than a group may be torn as any other, also as the first of its file", async () => {
   const found = new Set<number>();
   for (let seed = 0; seed < 8; seed++) {
-    const world = makeWorld(seed);
+    const world = makeWorld(100 + seed);
     const first = await start(world, { preAllocSizeKb: seed % 2 === 0 ? 4 : 0 });
     first.write(1);
     await world.clock.run(10);

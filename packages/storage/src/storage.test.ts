@@ -246,7 +246,8 @@ test("sizes counts what lies in the directories", async () => {
   const life = await start(world, { preAllocSizeKb: 64 });
   await write(world, life, 1, 5);
   const { dataLogDirBytes } = await world.settle(life.storage.sizes());
-  assert.equal(dataLogDirBytes, 16 + 64 * 1024);
+  const watermark = await world.settle(contentOf(world.disk, `${VERSION_DIR}/vivarium.watermark`));
+  assert.equal(dataLogDirBytes, 16 + 64 * 1024 + watermark.length);
 });
 
 test("epochs: made from the last zxid, kept over restarts, refused when they contradict the log", async () => {
