@@ -37,6 +37,7 @@ export {
   logHeader,
   logPartChunks,
 } from "./log-parts.ts";
+export { damageAtEnd, type TornTail, tailOf, tailText } from "./log-tail.ts";
 export {
   clusterIdOf,
   DEFAULT_EPOCH_INCREMENT,

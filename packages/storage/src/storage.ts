@@ -282,12 +282,12 @@ export class Storage {
       source.close();
       throw error;
     }
+    this.#last = zxid;
     this.#isReplacing = true;
     const file = await this.takeSnapshot(source).finally(() => {
       this.#isReplacing = false;
     });
     await this.#watermark.replaced(zxid);
-    this.#last = zxid;
     return file;
   }
 

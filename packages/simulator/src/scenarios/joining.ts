@@ -68,16 +68,10 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "the writer's position stays where it was",
         file: "storage/storage.ts",
-        from: `async truncate(zxid) {
-        await this.#withoutSnapshots();
-        await this.#log.close();
-        await truncateAfter({ disk: this.#options.disk, directories: this.directories, zxid });
-        this.#log = this.#newLog();`,
-        to: `async truncate(zxid) {
-        await this.#withoutSnapshots();
-        await this.#log.drained();
-        await truncateAfter({ disk: this.#options.disk, directories: this.directories, zxid });`,
-        fails: /what is committed survives|the log grows in the order of zxids/,
+        from: "await this.#log.close(); await this.#truncateFiles({ zxid, mayEmpty: false })",
+        to: "await this.#log.drained(); await this.#truncateFiles({ zxid, mayEmpty: false })",
+        also: [{ file: "storage/storage.ts", from: "this.#log = this.#newLog(); this.#last = -1;", to: "" }],
+        fails: /the log is damaged/,
       },
     ],
   },
@@ -231,7 +225,7 @@ export const scenarios: readonly Scenario[] = [
             to: "",
           },
         ],
-        fails: /the tree differs/,
+        fails: /a transaction follows the one before it/,
       },
     ],
   },

@@ -125,7 +125,7 @@ export const scenarios: readonly Scenario[] = [
       await stage.serving(s1, s2);
       await stage.agree();
     },
-    mutants: [{ without: "discardUnstoredSnapshot", fails: /transactions 100000001 to 100000004 are missing/ }],
+    mutants: [{ without: "discardUnstoredSnapshot", fails: /a transaction follows the one before it/ }],
   },
   {
     about: ["ZOOKEEPER-2872"],
