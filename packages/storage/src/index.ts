@@ -55,6 +55,7 @@ export {
   requestRepair,
   undoRepair,
 } from "./quarantine.ts";
+export { checkDataDirectory, type Recovered, type StateBuilder } from "./recovery.ts";
 export {
   type RepairMarker,
   readRepairMarker,
@@ -63,8 +64,6 @@ export {
   repairMarkerPath,
   writeRepairMarker,
 } from "./repair-marker.ts";
-export { damageAtEnd, type TornTail, tailOf, tailText } from "./log-tail.ts";
-export { checkDataDirectory, type Recovered, type StateBuilder } from "./recovery.ts";
 export { SnapshotContentParser } from "./snapshot-content-parser.ts";
 export { writeContent } from "./snapshot-content-writer.ts";
 export { SnapshotParser } from "./snapshot-parser.ts";

@@ -17,6 +17,7 @@ import { listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import { damageAtEnd, type TornTail, tailText } from "./log-tail.ts";
 import { makeDurable } from "./make-durable.ts";
+import { refuseUnfinishedRepair } from "./repair-marker.ts";
 import { type DamagedSnapshot, loadNewestSnapshot } from "./snapshot-reader.ts";
 import { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
@@ -87,6 +88,7 @@ const INITIALIZE_FILE = "initialize";
  * @throws StorageError if the files could not be checked
  */
 export async function checkDataDirectory<State>(options: CheckOptions<State>): Promise<Recovered<State>> {
+  await refuseUnfinishedRepair(options.disk, options.directories);
   return (await inspect(options, await hasInitializeFile(options))).recovered;
 }
 

@@ -298,6 +298,8 @@ export class Storage {
   async withFilesClosed<T>(moveFiles: () => Promise<T>): Promise<T> {
     await this.#withoutSnapshots();
     await this.#log.close();
+    await this.#watermark.suspend();
+    this.#last = -1;
     const result = await moveFiles();
     this.#log = this.#newLog();
     return result;
