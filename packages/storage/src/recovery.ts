@@ -216,7 +216,9 @@ async function watermarkAfter<State>(
 ): Promise<Watermark> {
   const { continuity, scan, recovered } = inspection;
   const previous = continuity.watermark;
-  const epochs = await readEpochs(options.disk, options.directories.snapshots);
+  const found = await readEpochs(options.disk, options.directories.snapshots);
+  // Epoch files that contradict each other are damaged, and their values must not be remembered.
+  const epochs = found.currentEpoch <= found.acceptedEpoch ? found : { acceptedEpoch: 0, currentEpoch: 0 };
   const watermark: Watermark = {
     zxid: scan.last > 0 ? scan.last : -1,
     isClean: false,
