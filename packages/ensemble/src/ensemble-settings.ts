@@ -42,6 +42,8 @@ export interface EnsembleSettings {
     readonly cnxTimeoutMs: number;
     /** For a learner to reach its leader's port. */
     readonly dialTimeoutMs: number;
+    /** Between connection attempts while that port does not answer at all. */
+    readonly redialMs: number;
   };
 }
 
@@ -70,6 +72,7 @@ export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSe
       syncTimeoutMs: syncLimit * tickTimeMs,
       cnxTimeoutMs: config.cnxTimeoutMs,
       dialTimeoutMs: (config.connectToLearnerMasterLimit || initLimit) * tickTimeMs,
+      redialMs: tickTimeMs,
     },
   };
 }

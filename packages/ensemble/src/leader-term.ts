@@ -192,6 +192,10 @@ export class LeaderTerm implements Term {
     return this.#server;
   }
 
+  get epoch(): number {
+    return this.#leader.epoch;
+  }
+
   get masterId(): number {
     return this.leaderId;
   }
@@ -309,7 +313,7 @@ export class LeaderTerm implements Term {
       zxid,
       standaloneEnabled: config.standaloneEnabled,
       severalAddresses: config.multiAddressEnabled,
-      hasQuorumInStep: (asked) => this.#leader.hasQuorumInStep(asked),
+      hasQuorumInStep: (asked) => this.#leader.canCommit(asked, this.#nowMs),
     });
     if (typeof result === "number") return result;
     this.#namedLeader = result.leader;

@@ -118,6 +118,7 @@ export class LearnerConnections {
     // Whoever has others to try does not wait for one that is gone.
     const budgetMs = tries === ONCE ? Math.min(dialTimeoutMs, cnxTimeoutMs) : dialTimeoutMs;
     return dialLeader({
+      redialMs: timeouts.redialMs,
       ...{ ...ports, handshake: handshakes.quorum, logger, leader },
       ...{ initTimeoutMs, budgetMs, maxPacketBytes, ...tries },
     });

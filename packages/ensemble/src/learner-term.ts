@@ -185,6 +185,10 @@ export class LearnerTerm implements Term {
     this.#driver.input({ type: "flushed", zxid });
   }
 
+  get epoch(): number {
+    return this.#machine.epoch;
+  }
+
   get observers() {
     return this.#observerPort?.observers;
   }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, dataOf, getData } from "@vivarium/probe";
 import { Ensemble } from "./testing/ensemble.ts";
-import type { Member } from "./testing/member.ts";
+import { hostOf, type Member } from "./testing/member.ts";
 
 test("a leader without its followers steps down, and the others elect another", async () => {
   const ensemble = await Ensemble.start();
@@ -88,3 +88,23 @@ test("again and again, another member each time", async () => {
   await ensemble.agree();
   await ensemble.end();
 });
+
+for (const [from, to] of [
+  [1, 2],
+  [2, 1],
+] as const) {
+  test(`the last two voters find each other at once when a one-way partition from ${from} to ${to} heals`, async () => {
+    // From before syncLimit has passed until after two initLimits.
+    for (let healMs = 500; healMs <= 6500; healMs += 400) {
+      const ensemble = await Ensemble.start({ latencyMs: 1 });
+      await ensemble.member(3).kill();
+      ensemble.network.cut(hostOf(from), hostOf(to));
+      await ensemble.run(healMs);
+      ensemble.heal();
+      await ensemble.run(600);
+      const roles = ensemble.up.map(({ role }) => role).sort();
+      assert.deepEqual(roles, ["follower", "leader"], `healed after ${healMs} ms`);
+      await ensemble.end();
+    }
+  });
+}

@@ -113,6 +113,8 @@ export interface Term {
   showLife(): void;
   /** Closes what the term has opened, at once; resolves when nothing that it has begun is under way any more. */
   end(): Promise<void>;
+  /** The epoch of this term; 0 until its leader has heard from a quorum and announced it. */
+  readonly epoch: number;
   /** Whom it follows; this server itself if it leads. */
   readonly leaderId: number;
   /** For how long it has been behind its leader. */

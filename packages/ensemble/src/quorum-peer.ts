@@ -21,6 +21,7 @@ import { checkAgainstData } from "./configured-membership.ts";
 import { ElectionDriver } from "./election-driver.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import { ForwardedCxids } from "./forwarded-cxids.ts";
+import { watchHandover } from "./handover-deadline.ts";
 import { LeaderTerm } from "./leader-term.ts";
 import { LearnerConnections } from "./learner-connections.ts";
 import { LearnerTerm } from "./learner-term.ts";
@@ -77,6 +78,8 @@ export class QuorumPeer implements RunningServer {
   #term: Term | null = null;
   /** While it looks for a leader, if it is to serve those who only read. */
   #readOnly: ReadOnlyService | null = null;
+  /** The next leader was named, not elected. */
+  #isHandover = false;
   /** Counts terms, so that what an earlier one still says is not heard. */
   #terms = 0;
   /** When the election under way began, and since when nobody is served; null while clients are. */
@@ -244,6 +247,7 @@ export class QuorumPeer implements RunningServer {
     this.#unavailableSinceMs ??= this.#lookingSinceMs;
     const { tree, storage } = this.database;
     const basis = { zxid: this.#committedLog.last, peerEpoch: storage.epochs.currentEpoch };
+    this.#isHandover = leader !== undefined && !this.#repair.isActive;
     if (this.#repair.isActive) return this.#election.look({ ...basis, abstains: true });
     if (leader !== undefined) return this.#election.appoint(leader, basis);
     // A member that has never synced would tell readers that the ensemble's nodes do not exist.
@@ -263,6 +267,7 @@ export class QuorumPeer implements RunningServer {
     const context = this.#context(number);
     const term = state === ServerState.LEADING ? new LeaderTerm(context) : new LearnerTerm(context, vote);
     this.#term = term;
+    if (this.#isHandover) watchHandover(term, context);
     term.begin().catch((error: Error) => {
       if (isFault(error)) this.#outcome.fault(error);
       else context.lookAgain({ reason: error.message, reload: false });

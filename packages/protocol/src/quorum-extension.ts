@@ -16,6 +16,8 @@ export const Capability = {
   clusterIdentity: 1 << 0,
   /** Understands DIGEST packets. */
   digestComparison: 1 << 1,
+  /** As an observer, logs and acknowledges proposals when its leader sends any, so that it can be promoted. */
+  observerPromotion: 1 << 3,
 } as const;
 
 /** The optional fields. Never reuse a tag. */

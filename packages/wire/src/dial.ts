@@ -1,12 +1,24 @@
 /** Dials one server at all its addresses at once; the first that is ready to talk is taken, the others are hung up. */
 import { formatHostAndPort, type HostAndPort, type MemberAddress } from "@vivarium/protocol";
-import { type Connection, type Handshake, type Network, plainHandshake } from "@vivarium/runtime";
+import {
+  type Clock,
+  type Connection,
+  type Handshake,
+  type Network,
+  plainHandshake,
+  type Timer,
+} from "@vivarium/runtime";
 
 export interface DialOptions {
   network: Network;
   /** At least one. Names are looked up now, so that a server may have moved since the last time. */
   addresses: readonly HostAndPort[];
   timeoutMs: number;
+  /**
+   * Opens another connection at this interval to an address that has not answered, and keeps the earlier ones. TCP
+   * retransmits a lost SYN with exponential backoff, so a single attempt can miss a healed partition by many seconds.
+   */
+  redial?: { readonly clock: Clock; readonly intervalMs: number };
   /** What comes before the protocol. Default: nothing. */
   handshake?: Handshake;
   /** See the same of the network. */
@@ -24,32 +36,51 @@ export interface Dial {
 
 /** Never calls back within this call. */
 export function dial(options: DialOptions): Dial {
-  const { network, addresses, timeoutMs, lendsInput = false, handshake = plainHandshake } = options;
+  const { network, addresses, timeoutMs, redial, lendsInput = false, handshake = plainHandshake } = options;
   const waiting = new Map<Connection, HostAndPort>();
   const problems: string[] = [];
-  const hangUp = (): void => {
-    for (const connection of waiting.keys()) {
-      connection.onConnect = connection.onClose = () => {};
-      connection.destroy();
-    }
-    waiting.clear();
+  /** Addresses that have neither accepted a connection nor failed. */
+  const silent = new Set(addresses);
+  let timer: Timer | undefined;
+  const drop = (connection: Connection): void => {
+    waiting.delete(connection);
+    connection.onConnect = connection.onClose = () => {};
+    connection.destroy();
   };
-  for (const address of addresses) {
+  const hangUp = (): void => {
+    timer?.cancel();
+    for (const connection of [...waiting.keys()]) drop(connection);
+  };
+  const dropOthers = (address: HostAndPort, kept: Connection): void => {
+    silent.delete(address);
+    for (const [other, itsAddress] of [...waiting]) if (other !== kept && itsAddress === address) drop(other);
+  };
+  const connect = (address: HostAndPort): void => {
     const connection = network.connect({ ...address, timeoutMs, lendsInput });
     waiting.set(connection, address);
-    connection.onConnect = () =>
+    connection.onConnect = () => {
+      dropOthers(address, connection);
       handshake.dial(connection, address.host, () => {
         waiting.delete(connection);
         hangUp();
         connection.onClose = () => {};
         options.onConnect(connection);
       });
+    };
     connection.onClose = (error) => {
+      dropOthers(address, connection);
       waiting.delete(connection);
       problems.push(`${formatHostAndPort(address)}: ${error?.message ?? "closed at once"}`);
-      if (waiting.size === 0) options.onFail(problems.join("; "));
+      if (waiting.size > 0) return;
+      timer?.cancel();
+      options.onFail(problems.join("; "));
     };
-  }
+  };
+  const connectToSilent = (): void => {
+    for (const address of silent) connect(address);
+    if (silent.size > 0) timer = redial?.clock.setTimer(redial.intervalMs, connectToSilent);
+  };
+  connectToSilent();
   return { cancel: hangUp };
 }
 

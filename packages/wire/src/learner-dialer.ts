@@ -18,6 +18,8 @@ export interface DialLeaderOptions extends PacketStreamLimits {
   initTimeoutMs: number;
   /** For all tries together: `connectToLearnerMasterLimit` × tickTime; by default `initTimeoutMs`. */
   budgetMs?: number;
+  /** While the leader does not answer at all, another connection is opened at this interval. Default: never. */
+  redialMs?: number;
   /** Default 5. */
   attempts?: number;
   /** `leaderConnectDelayDuringRetryMs`, default 100. */
@@ -46,10 +48,11 @@ export async function dialLeader(options: DialLeaderOptions): Promise<PacketStre
 }
 
 function dialOnce(options: DialLeaderOptions, timeoutMs: number): Promise<PacketStream | { problem: string }> {
-  const { network, handshake, leader } = options;
+  const { network, clock, handshake, leader, redialMs } = options;
   return new Promise((resolve) => {
     dial({
       ...(handshake && { handshake }),
+      ...(redialMs !== undefined && { redial: { clock, intervalMs: redialMs } }),
       network,
       addresses: quorumAddresses(leader.addresses),
       timeoutMs,

@@ -60,6 +60,10 @@ export class FastLeaderElection {
   #abstains = false;
   /** While abstaining: the leader that each voter has reported since this election began. */
   readonly #reportedLeaders = new Map<number, number>();
+  /** The leader that we will join with our own vote, and when; see `#offerOwnVote`. */
+  #offer: { readonly vote: ToldVote; readonly atMs: number } | null = null;
+  /** The last leader that we joined that way. */
+  #lastOffer: Vote | null = null;
   #intervalMs = 0;
   #resendAtMs = never;
   #finalAtMs = never;
@@ -84,7 +88,12 @@ export class FastLeaderElection {
 
   /** When the next `tick` is due; infinity when none is. */
   get deadlineMs(): number {
-    return Math.min(this.#resendAtMs, this.#finalAtMs);
+    return Math.min(this.#resendAtMs, this.#finalAtMs, this.#offerAtMs);
+  }
+
+  /** An election that already has a quorum finishes instead. */
+  get #offerAtMs(): number {
+    return this.#offer === null || this.#finalAtMs !== never ? never : this.#offer.atMs;
   }
 
   /** Observers, and servers of another membership, only listen: nobody counts what they say. */
@@ -137,6 +146,7 @@ export class FastLeaderElection {
     this.#looking = true;
     this.#received.clear();
     this.#settled.clear();
+    this.#offer = null;
     this.#finalAtMs = never;
     this.#intervalMs = minNotificationIntervalMs ?? MIN_NOTIFICATION_INTERVAL_MS;
     this.#resendAtMs = nowMs + this.#intervalMs;
@@ -151,6 +161,9 @@ export class FastLeaderElection {
     if (!this.#looking) return;
     if (nowMs >= this.#finalAtMs) {
       this.#conclude(this.#vote);
+    } else if (this.#offer !== null && nowMs >= this.#offerAtMs) {
+      this.#lastOffer = this.#offer.vote;
+      this.#join(this.#offer.vote);
     } else if (nowMs >= this.#resendAtMs) {
       this.#outputs.push({ type: "reconnect" });
       this.#tellAll();
@@ -171,20 +184,21 @@ export class FastLeaderElection {
     const { membership, id } = this.#options;
     if (from === id) return;
     this.#starting.delete(from);
+    if (from === this.#offer?.vote.leader && notification.state !== ServerState.LEADING) this.#offer = null;
     this.#remember(from, notification);
     this.#learn(from, notification, nowMs);
     const voter = membership.isVoter(from);
-    if (this.#abstains) return voter ? this.#hearWhileAbstaining(from, notification) : undefined;
+    if (this.#abstains) return voter ? this.#hearWhileAbstaining(from, notification, nowMs) : undefined;
     if (this.#needsAnswer(voter, notification)) this.#tell(from);
     if (!this.#looking || !voter || !membership.electorate.includes(notification.leader)) return;
     // Who tells a worse vote may not have heard ours: it must not keep us from telling it again.
     if (!this.#isNewer(this.#vote, notification)) this.#resendAtMs = nowMs + this.#intervalMs;
     if (notification.state === ServerState.LOOKING) this.#hearLooking(from, notification, nowMs);
-    else if (notification.state !== ServerState.OBSERVING) this.#hearSettled(from, notification);
+    else if (notification.state !== ServerState.OBSERVING) this.#hearSettled(from, notification, nowMs);
   }
 
   /** Accepts only a leader that a quorum of the other voters reports. It never answers and never adopts a vote. */
-  #hearWhileAbstaining(from: number, notification: Notification): void {
+  #hearWhileAbstaining(from: number, notification: Notification, nowMs: number): void {
     const { state, leader } = notification;
     const hasLeader = state === ServerState.FOLLOWING || state === ServerState.LEADING;
     // The others may still follow this server's previous process.
@@ -195,7 +209,7 @@ export class FastLeaderElection {
       return;
     }
     this.#reportedLeaders.set(from, leader);
-    if (this.#looking) this.#hearSettled(from, notification);
+    if (this.#looking) this.#hearSettled(from, notification, nowMs);
   }
 
   /** Whether every other voter has reported this leader to an abstaining member since its election began. */
@@ -262,25 +276,50 @@ export class FastLeaderElection {
     return this.#options.membership.weight(vote.leader) > 0 && isNewer(vote, current);
   }
 
-  #hearSettled(from: number, notification: Notification): void {
+  #hearSettled(from: number, notification: Notification, nowMs: number): void {
     const vote = toldVote(notification);
     if (notification.electionEpoch === this.#round) {
       this.#received.set(from, vote);
       if (this.#isSettled(this.#received, vote)) return this.#conclude(vote);
     }
     this.#settled.set(from, vote);
-    if (!this.#isSettled(this.#settled, vote)) return;
-    this.#round = notification.electionEpoch;
+    if (this.#isSettled(this.#settled, vote)) return this.#join(vote);
+    if (this.#wouldVoteFor(notification) && this.#isSettled(this.#settled, vote, true)) this.#offerOwnVote(vote, nowMs);
+  }
+
+  #join(vote: ToldVote): void {
+    this.#round = vote.electionEpoch;
     this.#conclude(vote);
+  }
+
+  /**
+   * A server leads, and has a quorum only with our own vote. It may have been elected by a vote of ours from an earlier
+   * round that a network partition delayed. Each would then wait for the other until the leader gives up after initLimit.
+   *
+   * We join it unless the other voters elect a leader first, and only once: its quorum port may be unreachable.
+   */
+  #offerOwnVote(vote: ToldVote, nowMs: number): void {
+    const last = this.#lastOffer;
+    if (last?.leader === vote.leader && last.electionEpoch === vote.electionEpoch) return;
+    this.#offer ??= { vote, atMs: nowMs + (this.#options.finalizeWaitMs ?? FINALIZE_WAIT_MS) };
+  }
+
+  /** Never for a leader that lacks part of our history, or whose membership gives us no vote. */
+  #wouldVoteFor({ peerEpoch, zxid, config }: Notification): boolean {
+    const own = this.#initial;
+    if (!this.#stands || own.zxid === -1) return false;
+    const hasOurHistory = peerEpoch > own.peerEpoch || (peerEpoch === own.peerEpoch && zxid >= own.zxid);
+    return hasOurHistory && this.#options.membership.isVoterIn(config);
   }
 
   /**
    * A quorum follows that leader, and it says itself that it leads. Whoever has logged a change of the membership that came
    * to nothing hears of it from the leader, and must not wait for the votes of those who never became members.
    */
-  #isSettled(votes: ReadonlyMap<number, ToldVote>, vote: ToldVote): boolean {
+  #isSettled(votes: ReadonlyMap<number, ToldVote>, vote: ToldVote, withOwnVote = false): boolean {
     const { id, membership } = this.#options;
-    const supporters = this.#supporters(votes, vote);
+    const others = this.#supporters(votes, vote);
+    const supporters: ServerSet = (server) => others(server) || (withOwnVote && server === id && vote.leader !== id);
     const isEnough = vote.leader === id ? membership.hasQuorum(supporters) : membership.hasOneQuorum(supporters);
     return isEnough && this.#leads(votes, vote);
   }
@@ -348,6 +387,7 @@ export class FastLeaderElection {
     this.#finalAtMs = never;
     this.#received.clear();
     this.#settled.clear();
+    this.#offer = null;
     this.#outputs.push({ type: "elected", state, vote: this.#vote });
   }
 

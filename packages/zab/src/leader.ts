@@ -19,7 +19,6 @@ import {
   QuorumPacketType,
   quorumPacket,
   RevalidateReply,
-  Role,
   type Zxid,
   zxidCounter,
 } from "@vivarium/protocol";
@@ -27,7 +26,6 @@ import { LeaderAdmission } from "./admission.ts";
 import { isSuccessor, type LogEntry } from "./committed-log.ts";
 import { Discovery } from "./discovery.ts";
 import type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
-import { LinkPhase } from "./learner-link.ts";
 import { LearnerLinks } from "./learner-links.ts";
 import type { LearnerCounts, Link } from "./link-io.ts";
 import { PendingSyncs } from "./pending-syncs.ts";
@@ -35,7 +33,7 @@ import { Proposals } from "./proposals.ts";
 import { quorumVerifier } from "./quorum-verifier.ts";
 import type { AskedMembership } from "./reconfiguration.ts";
 import { allRules, type Rules } from "./rules.ts";
-import { successorOf } from "./succession.ts";
+import { Succession } from "./succession.ts";
 
 const LeaderPhase = { discovery: 0, epochAcks: 1, newLeaderAcks: 2, active: 3, leaving: 4, ended: 5 } as const;
 type LeaderPhase = (typeof LeaderPhase)[keyof typeof LeaderPhase];
@@ -55,13 +53,16 @@ export class Leader {
   readonly #links: LearnerLinks;
   readonly #proposals: Proposals;
   readonly #syncs: PendingSyncs;
+  readonly #succession: Succession;
   #phase: LeaderPhase = LeaderPhase.discovery;
   #epoch = 0;
   #acceptedStored = false;
   #currentStored = false;
   #makingWayFor = 0;
-  /** Whom the change of the membership that is under way names as the next leader, if it does. */
-  #named: number | undefined;
+  /** The zxid of the last membership change that this leader committed; -1 if there was none. */
+  #lastChange: Zxid = -1;
+  /** Until then, learners whose role has changed may be reconnecting, and their absence does not end the term. */
+  #reconnectingUntilMs = 0;
   /** Who leads after this leader, if it was said; it matters only while this one is leaving. */
   #successor: number | undefined;
   #lastProposed: Zxid;
@@ -82,6 +83,7 @@ export class Leader {
     this.#admission = new LeaderAdmission(this.#discovery, options, this.#rules, this.#proposals);
     this.#links = new LearnerLinks(options, this.#rules, this.#proposals);
     this.#syncs = new PendingSyncs(this.#links.pings);
+    this.#succession = new Succession(options, this.#links, this.#proposals);
     committedLog.keepAfter = lastZxid;
     // Whoever has voted for it is on its way.
     if (membership.oracle !== null) membership.oracle.isAlone = false;
@@ -115,14 +117,18 @@ export class Leader {
     return this.#proposals.length;
   }
 
-  /** Whether a quorum of that membership is in step, and who is to lead it: nobody may go by one that could not decide. */
-  hasQuorumInStep(membership: AskedMembership): boolean {
-    const { id: own, membership: now } = this.#options;
-    const observes = (id: number): boolean =>
-      now.inForce.members.some((one) => one.id === id && one.role === Role.observer);
-    // Who has just become an observer may still be connected as a follower, and will log nothing more for us to commit.
-    const isInStep = (id: number) => id === own || (this.#links.phaseOf(id) >= LinkPhase.synced && !observes(id));
-    return quorumVerifier(membership).hasQuorum(isInStep) && isInStep(membership.leader ?? own);
+  /**
+   * Whether a change to that membership can be committed now: a quorum of its voters, and the leader that it names, are
+   * synced, responsive and able to acknowledge it.
+   */
+  canCommit(asked: AskedMembership, nowMs: number): boolean {
+    const { id: own, membership } = this.#options;
+    const links = this.#links;
+    // A follower that was just demoted may still be connected as one, but logs nothing more.
+    const canAcknowledge = (id: number): boolean =>
+      id === own ||
+      (membership.isObserver(id) ? links.isPromotableObserver(id, nowMs) : links.isResponsiveFollower(id, nowMs));
+    return this.isActive && quorumVerifier(asked).hasQuorum(canAcknowledge) && canAcknowledge(asked.leader ?? own);
   }
 
   get learnerCounts(): LearnerCounts {
@@ -146,7 +152,8 @@ export class Leader {
 
   /** When the next `tick` is due. */
   get deadlineMs(): number {
-    return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs);
+    const successionMs = this.isActive ? this.#succession.deadlineMs : Number.POSITIVE_INFINITY;
+    return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs, successionMs);
   }
 
   step(input: LeaderInput, nowMs: number): LeaderOutput[] {
@@ -173,6 +180,7 @@ export class Leader {
         return;
       case "disconnected":
         links.disconnected(input.link);
+        this.#commit();
         return this.#hurry();
       case "acceptedEpochStored":
         if (input.epoch > this.#epoch) {
@@ -184,7 +192,7 @@ export class Leader {
         this.#currentStored = true;
         return this.#advance();
       case "propose":
-        this.#named = input.successor ?? this.#named;
+        if (input.successor !== undefined) this.#succession.name(input.successor);
         return this.#propose(input.zxid, input.entry);
       case "flushed":
         invariant(input.zxid <= this.#lastProposed, "a leader logs only what it has proposed");
@@ -279,6 +287,8 @@ export class Leader {
     this.#proposals.push(zxid, entry);
     this.#outputs.push({ type: "append", zxid, entry });
     this.#links.feed.propose(zxid, entry);
+    const { proposed } = this.#options.membership;
+    if (proposed?.version === zxid) this.#links.promoteObservers(proposed.voters);
     // The next counter would run into the epoch: a new leader begins a new one with 1.
     if (zxidCounter(zxid) === MAX_COUNTER)
       this.#stepDown("the counter of this epoch is used up; a new epoch is needed");
@@ -294,7 +304,7 @@ export class Leader {
   #commitAcknowledged(): void {
     const { committedLog, membership } = this.#options;
     while (this.#phase === LeaderPhase.active) {
-      const next = this.#proposals.nextCommitted();
+      const next = this.#succession.waits(this.#nowMs) ? undefined : this.#proposals.nextCommitted();
       if (next === undefined) return this.#answerSyncs(this.#proposals.first);
       const { zxid, entry } = next;
       const isNext = isSuccessor(zxid, committedLog.last) || this.#options.initialCounter !== undefined;
@@ -310,8 +320,9 @@ export class Leader {
   /** From here on a quorum of the new membership is enough, and what is under way may be for another leader to commit. */
   #commitMembership({ zxid, entry }: LogEntry): void {
     const { id, membership } = this.#options;
-    const successor = successorOf(this.#options, this.#links, this.#proposals, this.#named);
-    this.#named = undefined;
+    const successor = this.#succession.choose(zxid, this.#nowMs);
+    this.#lastChange = zxid;
+    this.#reconnectingUntilMs = this.#nowMs + this.#options.tickTimeMs;
     membership.commit(zxid);
     this.#links.feed.commitMembership(zxid, entry, successor ?? id);
     if (successor !== null) this.#leave(successor);
@@ -325,8 +336,11 @@ export class Leader {
     this.#hurry();
   }
 
+  /** The successor may need this server for its quorum, so a follower that has not acknowledged the change is not awaited. */
   #hurry(): void {
-    if (this.#phase !== LeaderPhase.leaving || this.#links.feed.followers.length > 0) return;
+    if (this.#phase !== LeaderPhase.leaving) return;
+    const { followers } = this.#links.feed;
+    if (followers.some(({ serverId }) => this.#proposals.ackedBy(serverId) >= this.#lastChange)) return;
     this.#phaseDeadlineMs = this.#nowMs;
   }
 
@@ -353,6 +367,7 @@ export class Leader {
     if (this.#nowMs >= this.#phaseDeadlineMs) {
       return this.#stepDown(`${this.#options.initLimit} ticks were not enough for ${waitingFor[this.#phase]}`);
     }
+    if (this.#nowMs >= this.#succession.deadlineMs) this.#commit();
     if (this.#nowMs < this.#nextHalfTickMs) return;
     this.#nextHalfTickMs = this.#nowMs + this.#options.tickTimeMs / 2;
     this.#halfTicks++;
@@ -361,7 +376,8 @@ export class Leader {
     this.#goOn({ alone: !this.#hasCompany });
     if (this.#halfTicks % 2 !== 0 || this.#phase !== LeaderPhase.active) return;
     const { id: own, membership } = this.#options;
-    if (!membership.hasQuorum((id) => id === own || this.#links.phaseOf(id) >= LinkPhase.connected)) {
+    if (this.#nowMs < this.#reconnectingUntilMs) return;
+    if (!membership.hasQuorum((id) => id === own || this.#links.isLiveFollower(id))) {
       this.#stepDown("too few followers are left for a quorum");
     }
   }

@@ -1,6 +1,6 @@
 /** What a leader knows of one learner's connection, and the clock that tells whether the learner keeps up. */
 import type { Vigil } from "@vivarium/detector";
-import type { QuorumExtension, Zxid } from "@vivarium/protocol";
+import { Capability, hasCapability, type QuorumExtension, type Zxid } from "@vivarium/protocol";
 import type { Link } from "./link-io.ts";
 
 /** In the order in which a connection goes through them. */
@@ -54,11 +54,39 @@ export class LearnerLink {
   #watchedSinceMs = 0;
   #newest: Zxid = -1;
   #newestSinceMs = 0;
+  /** When the first ping since its last packet was sent; Infinity if none was. */
+  #pingedMs = Number.POSITIVE_INFINITY;
 
   constructor(link: Link, { nowMs, deadlineMs }: { nowMs: number; deadlineMs: number }) {
     this.link = link;
     this.heardMs = nowMs;
     this.deadlineMs = deadlineMs;
+  }
+
+  /** Whether this is a synced observer that acknowledges proposals when it is sent any. */
+  get isPromotable(): boolean {
+    const isCapable = hasCapability(this.extension, Capability.observerPromotion);
+    return isCapable && !this.follower && this.phase === LinkPhase.active;
+  }
+
+  heard(nowMs: number): void {
+    this.heardMs = nowMs;
+    this.#pingedMs = Number.POSITIVE_INFINITY;
+    this.vigil?.answered(nowMs);
+  }
+
+  /** A round of pings begins. A learner answers them only after UPTODATE. */
+  pinged(nowMs: number): void {
+    if (this.phase === LinkPhase.active) this.#pingedMs = Math.min(this.#pingedMs, nowMs);
+    this.vigil?.asked(nowMs);
+  }
+
+  /**
+   * Whether it is synced, and has left no ping or proposal unanswered for `limitMs`. Silence counts from a ping, not from
+   * the last packet, so that a stall of the leader is not held against the learner.
+   */
+  isResponsive(nowMs: number, limitMs: number): boolean {
+    return this.phase === LinkPhase.active && nowMs - this.#pingedMs < limitMs && !this.lags(nowMs, limitMs);
   }
 
   proposed(zxid: Zxid, nowMs: number): void {

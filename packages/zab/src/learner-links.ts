@@ -73,10 +73,41 @@ export class LearnerLinks {
     this.#outbox.begin(...step);
   }
 
-  /** How far a server is; -1 if it has no connection, or observes. */
-  phaseOf(serverId: number): LinkPhase | -1 {
+  /**
+   * Whether a follower keeps its leader in office. One that is still syncing may be silent for initLimit and keep its
+   * connection, but it counts here only for syncLimit after its last sign of life, like a synced one.
+   */
+  isLiveFollower(serverId: number): boolean {
     const link = this.#byServer.get(serverId);
-    return link?.follower ? link.phase : -1;
+    if (link?.follower !== true) return false;
+    const { initLimit, tickTimeMs } = this.#options;
+    return link.phase >= LinkPhase.synced || this.#outbox.nowMs < link.deadlineMs - initLimit * tickTimeMs;
+  }
+
+  /** Whether a follower is synced, and has left no ping or proposal unanswered for a tick. */
+  isResponsiveFollower(serverId: number, nowMs: number): boolean {
+    const link = this.#byServer.get(serverId);
+    return link?.follower === true && link.isResponsive(nowMs, this.#options.tickTimeMs);
+  }
+
+  /** Whether an observer is responsive, and can acknowledge the change that makes it a voter. */
+  isPromotableObserver(serverId: number, nowMs: number): boolean {
+    const link = this.#byServer.get(serverId);
+    return link?.isPromotable === true && link.isResponsive(nowMs, this.#options.tickTimeMs);
+  }
+
+  /**
+   * A membership with these voters was just proposed. The observers among them are fed as followers from now on, so that
+   * they log the change and acknowledge it: a quorum of the new voters may be impossible without them.
+   */
+  promoteObservers(voters: readonly number[]): void {
+    for (const serverId of voters) {
+      const learner = this.#byServer.get(serverId);
+      if (learner?.isPromotable !== true || !this.#options.membership.isObserver(serverId)) continue;
+      this.feed.remove(learner);
+      learner.follower = true;
+      this.feed.add(learner);
+    }
   }
 
   /** Whether a server has acknowledged NEWLEADER, whatever it is to the ensemble now. */
@@ -168,8 +199,7 @@ export class LearnerLinks {
   #handle(learner: LearnerLink, packet: QuorumPacket, admission: Admission): void {
     const { tickTimeMs, syncLimit } = this.#options;
     const inStep = learner.phase >= LinkPhase.synced;
-    learner.heardMs = this.#outbox.nowMs;
-    learner.vigil?.answered(learner.heardMs);
+    learner.heard(this.#outbox.nowMs);
     if (learner.deadlineMs !== never) {
       learner.deadlineMs = this.#outbox.nowMs + (inStep ? syncLimit * tickTimeMs : this.#patienceMs());
     }
@@ -337,7 +367,7 @@ export class LearnerLinks {
   /** Begins a round of pings. */
   ping(lastProposed: Zxid): void {
     this.pings.begin();
-    for (const { vigil } of this.#links.values()) vigil?.asked(this.#outbox.nowMs);
+    for (const learner of this.#links.values()) learner.pinged(this.#outbox.nowMs);
     const to = [...this.#links.values()].filter(({ phase }) => phase >= LinkPhase.syncing).map(({ link }) => link);
     if (to.length > 0) this.#outbox.send(to, quorumPacket(QuorumPacketType.PING, lastProposed));
   }

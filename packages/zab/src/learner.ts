@@ -14,7 +14,9 @@ import { Vigil } from "@vivarium/detector";
 import { broken, Fifo, invariant } from "@vivarium/foundation";
 import { encode, ProtocolError, utf8Read } from "@vivarium/jute";
 import {
+  Capability,
   encodeInt,
+  hasCapability,
   type Id,
   LearnerInfo,
   makeZxid,
@@ -61,6 +63,8 @@ export class Learner {
   /** The last transaction of the sync: its flush makes the history durable. */
   #syncEnd: Zxid = -1;
   #newLeaderAcked = false;
+  /** True for a follower, and for an observer whose promotion has been proposed. */
+  #acknowledges: boolean;
   readonly #unacked = new Fifo<Zxid>();
   readonly #syncs = new Fifo<number>();
   readonly #vigil: Vigil | undefined;
@@ -73,6 +77,7 @@ export class Learner {
     invariant(committedLog.last === lastZxid, "the committed log ends where the log does");
     this.#options = options;
     this.#rules = options.rules ?? allRules;
+    this.#acknowledges = options.role !== Role.observer;
     this.#history = new LearnerHistory(lastZxid, committedLog, this.#rules);
     this.#vigil = options.leaderDetector && new Vigil(options.leaderDetector, options.tickTimeMs / 2);
     committedLog.keepAfter = never;
@@ -337,15 +342,16 @@ export class Learner {
 
   #livePacket(packet: QuorumPacket): void {
     const { type, zxid } = packet;
-    const observes = this.#options.role === Role.observer;
     switch (type) {
       case QuorumPacketType.PROPOSAL:
-        if (observes) return;
+        // Such a leader sends an observer proposals only while a change that promotes it is pending.
+        this.#acknowledges ||= hasCapability(this.#leaderExtension, Capability.observerPromotion);
+        if (!this.#acknowledges) return;
         this.#history.propose(zxid, entryOf(packet));
         return this.#log("all");
       case QuorumPacketType.COMMIT:
       case QuorumPacketType.COMMITANDACTIVATE:
-        if (observes) return;
+        if (!this.#acknowledges) return;
         this.#history.commit(zxid, designatedLeader(packet));
         return this.#history.deliver(this.#outputs, false);
       case QuorumPacketType.INFORM:
@@ -383,7 +389,7 @@ export class Learner {
     const from = this.#outputs.length;
     this.#history.append(which, this.#outputs);
     const to = this.#outputs.length;
-    if (this.#options.role === Role.observer) return;
+    if (!this.#acknowledges) return;
     for (let i = from; i < to; i++) {
       const output = this.#outputs[i];
       const { zxid } = output?.type === "append" ? output : broken("what is logged is given out as append");

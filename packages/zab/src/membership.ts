@@ -105,6 +105,18 @@ export class Membership {
     return this.#committed.voters.includes(id) || (this.#proposed?.voters.includes(id) ?? false);
   }
 
+  /** Whether the active membership lists that server as an observer. */
+  isObserver(id: number): boolean {
+    return this.#inForce.members.some((member) => member.id === id && member.role === Role.observer);
+  }
+
+  /** Whether the membership in another server's notification lists this server as a voter. True if it sent none. */
+  isVoterIn(text: string | null): boolean {
+    if (text === null || text === "") return true;
+    const membership = parseMembership(text);
+    return !("problem" in membership) && votersOf(membership).includes(this.id);
+  }
+
   /** A server of weight 0 never leads. */
   weight(id: number): number {
     const isRumoured = votersOf(this.#rumour).includes(id) && (this.#rumour?.weights.get(id) ?? 1) > 0;

@@ -1,31 +1,74 @@
-/**
- * Who leads when a change of the membership is committed: the leader goes on if it can, unless the change was asked for to
- * let another one lead. Otherwise it names a successor, so that nobody needs an election. Whoever has logged the most loses
- * the least of what is under way.
- * @see Leader.getDesignatedLeader
- */
+import type { Zxid } from "@vivarium/protocol";
 import type { LeaderOptions } from "./leader-io.ts";
-import { LinkPhase } from "./learner-link.ts";
 import type { LearnerLinks } from "./learner-links.ts";
 import type { Proposals } from "./proposals.ts";
 
+const NEVER = Number.POSITIVE_INFINITY;
+
 /**
- * @param named whom the change names as the next leader. It is passed over when it was lost meanwhile
- * @returns null if the leader goes on; itself if it must begin anew at another address, and there is nobody else
+ * Chooses the leader that a membership change is committed with. The leader stays if it can, unless the change names
+ * another one (`leader=N`). Otherwise it names a successor, so that no election is needed.
+ *
+ * Only a follower that has acknowledged the change can be the successor: an open connection proves neither that the
+ * follower is alive nor that it has the log. A quorum may be faster than the named follower, so the commit waits up to
+ * one tick for it. After that the change is committed as if it named no leader.
+ *
+ * @see Leader.getDesignatedLeader
  */
-export function successorOf(
-  { id, membership }: LeaderOptions,
-  links: LearnerLinks,
-  proposals: Proposals,
-  named: number | undefined,
-): number | null {
-  const next = membership.proposed ?? membership.committed;
-  const candidates = next.voters.filter(
-    (voter) => voter !== id && next.weight(voter) > 0 && links.phaseOf(voter) >= LinkPhase.synced,
-  );
-  // Whatever was proposed before the change is on its way to everybody who is in step.
-  if (named !== undefined && candidates.includes(named)) return named;
-  if (membership.keepsLeader(id)) return null;
-  candidates.sort((a, b) => proposals.ackedBy(b) - proposals.ackedBy(a) || b - a);
-  return candidates[0] ?? id;
+export class Succession {
+  readonly #options: LeaderOptions;
+  readonly #links: LearnerLinks;
+  readonly #proposals: Proposals;
+  /** The leader that the pending change names, if any. */
+  #named: number | undefined;
+  #deadlineMs = NEVER;
+
+  constructor(options: LeaderOptions, links: LearnerLinks, proposals: Proposals) {
+    this.#options = options;
+    this.#links = links;
+    this.#proposals = proposals;
+  }
+
+  /** When the wait for the named follower ends; Infinity unless the commit is waiting. */
+  get deadlineMs(): number {
+    return this.#deadlineMs;
+  }
+
+  /** The change that is being proposed names this server as the next leader. */
+  name(serverId: number): void {
+    this.#named = serverId;
+  }
+
+  /** Whether the oldest proposal is a change that a quorum has acknowledged, and that must wait for the named follower. */
+  waits(nowMs: number): boolean {
+    const named = this.#named;
+    if (named === undefined) return false;
+    const { membership, tickTimeMs } = this.#options;
+    const zxid = this.#proposals.first;
+    if (membership.proposed?.version !== zxid || !this.#proposals.isAcknowledged(zxid)) return false;
+    if (this.#proposals.ackedBy(named) >= zxid || !this.#links.isResponsiveFollower(named, nowMs)) return false;
+    this.#deadlineMs = Math.min(this.#deadlineMs, nowMs + tickTimeMs);
+    return nowMs < this.#deadlineMs;
+  }
+
+  /**
+   * Call when the change is committed, before it takes effect.
+   *
+   * @returns null if the leader stays; its own id if it must restart at another address and there is no candidate
+   */
+  choose(zxid: Zxid, nowMs: number): number | null {
+    const { id, membership } = this.#options;
+    const named = this.#named;
+    this.#named = undefined;
+    this.#deadlineMs = NEVER;
+    const next = membership.proposed ?? membership.committed;
+    const acked = (voter: number): Zxid => this.#proposals.ackedBy(voter);
+    const candidates = next.voters.filter((voter) => voter !== id && next.weight(voter) > 0 && acked(voter) >= zxid);
+    const responsive = candidates.filter((voter) => this.#links.isResponsiveFollower(voter, nowMs));
+    if (named !== undefined && responsive.includes(named)) return named;
+    if (membership.keepsLeader(id)) return null;
+    // The follower with the longest log loses the fewest writes that are in flight.
+    const [best] = (responsive.length > 0 ? responsive : candidates).sort((a, b) => acked(b) - acked(a) || b - a);
+    return best ?? id;
+  }
 }

@@ -118,7 +118,7 @@ export const scenarios: readonly Scenario[] = [
         file: SYNC_DECISION,
         from: "if (learner === log.last)",
         to: "if (learner <= log.last)",
-        fails: /the tree differs/,
+        fails: /a sync ends at the last committed transaction/,
       },
     ],
   },

@@ -22,7 +22,7 @@ const reasons: readonly (readonly [new (...given: never[]) => Error, string])[] 
   ],
   [
     NewConfigNoQuorumError,
-    "Too few of the servers that would vote are connected to the leader and up to date. Start them, and try again.",
+    "Too few of the servers that would vote are connected to the leader, synced and responding. Start those that vivarium member list shows as down, and try again. If all are up and you are promoting an observer that runs Apache ZooKeeper, has an Apache leader or syncs from a follower: remove it, leave it running, and add it as a participant.",
   ],
   [ReconfigInProgressError, "Another change of the members is under way. Try again in a moment."],
   [BadVersionError, "Somebody else has just changed the members. Look at vivarium member list, and try again."],

@@ -304,7 +304,7 @@ export class TestServer {
     const { leader, membership } = this;
     if (!leader?.isActive || membership.proposed !== null) return;
     const next = versioned(voters, leader.nextZxid, observers);
-    if (!leader.hasQuorumInStep(next)) return;
+    if (!leader.canCommit(next, this.#world.nowMs)) return;
     this.#world.trace(this.id, `proposes ${leader.nextZxid}: voters ${voters}, observers ${observers}`);
     membership.propose(formatMembership(next));
     this.propose(formatMembership(next), successor);
