@@ -54,14 +54,15 @@ const spread = (ms) =>
   `${middle(ms).toFixed(0)} ms median, ${percentile(ms, 0.9).toFixed(0)} ms at the 90th percentile, ${Math.max(0, ...ms).toFixed(0)} ms longest`;
 const ensembleSummary = ({ gapsMs, rejoinMs, ...report }) => [
   ...common(report),
-  `in the end             ${report.znodes} znodes, the same on all members`,
+  `in the end             ${report.znodes} znodes, the same on all members and in the files of each alone`,
   `leader killed          ${gapsMs.leader.length} times; no writes for ${spread(gapsMs.leader)}`,
   `follower killed        ${gapsMs.follower.length} times; no writes for ${spread(gapsMs.follower)}`,
   `start to first session ${spread(rejoinMs)}`,
 ];
 const reconfigSummary = ({ changes, outcomes, kills, gapsMs, ...report }) => [
   ...common(report),
-  `in the end             ${report.znodes} znodes, the same on all servers`,
+  `in the end             ${report.znodes} znodes, the same on all servers and in the files of each alone`,
+  `writes at full speed   ${report.floodWrites} acknowledged around the changes, all there`,
   `changes asked for      ${counts(changes)}`,
   `what came of them      ${counts(outcomes)}`,
   `killed                 ${kills.one} times one server, ${kills.all} times all; no writes for ${spread(gapsMs)}`,

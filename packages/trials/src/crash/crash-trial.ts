@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { SeededRandom } from "@vivarium/runtime";
 import { Caller } from "../caller.ts";
 import { freePort, ServerProcess } from "../server-process.ts";
+import { checkFilesAlone, stopCleanly } from "./files-alone.ts";
 import { chooseMoment, type KillMoment, killTime } from "./killer.ts";
 import { observe } from "./observation.ts";
 import { BrokenPromise } from "./reconcile.ts";
@@ -99,8 +100,8 @@ class CrashTrial {
       this.report.rounds++;
       this.#options.onRound?.(this.report);
     }
-    const ended = await this.#server?.stop();
-    if (ended !== "exit code 0") throw new BrokenPromise(`SIGTERM ended the server with ${ended}`);
+    await stopCleanly("the server", this.#server);
+    await checkFilesAlone({ name: "the server", dataDir: this.#dataDir, compare: (port) => this.#compare(port) });
   }
 
   async kill(): Promise<void> {
@@ -164,10 +165,14 @@ class CrashTrial {
     if (!existsSync(join(this.#dataDir, "version-2"))) throw new Error(`no version-2 in ${this.#dataDir}`);
   }
 
-  async #reconcile(): Promise<void> {
-    const client = await Caller.connect({ port: this.#port });
+  async #compare(port: number): Promise<void> {
+    const client = await Caller.connect({ port });
     for (const writer of this.#writers) writer.reconcile(await observe(client, writer.root));
     client.destroy();
+  }
+
+  async #reconcile(): Promise<void> {
+    await this.#compare(this.#port);
     const sum = (value: (writer: Writer) => number) =>
       this.#writers.reduce((total, writer) => total + value(writer), 0);
     this.report.acknowledged = sum((writer) => writer.acknowledged);

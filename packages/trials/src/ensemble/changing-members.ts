@@ -21,6 +21,7 @@ export interface ChangingMember {
   readonly id: number;
   readonly doors: readonly [Doors, Doors];
   readonly home: string;
+  readonly dataDir: string;
   process: ServerProcess | null;
 }
 
@@ -49,7 +50,8 @@ export class ChangingMembers {
     const free = [...ports];
     const doors = (): Doors => ({ client: free.pop() ?? 0, quorum: free.pop() ?? 0, election: free.pop() ?? 0 });
     for (let id = 1; id <= SIZE; id++) {
-      all.push({ id, doors: [doors(), doors()], home: join(home, `server-${id}`), process: null });
+      const own = join(home, `server-${id}`);
+      all.push({ id, doors: [doors(), doors()], home: own, dataDir: join(own, "data"), process: null });
     }
     const members = new ChangingMembers(all);
     const first = all.slice(0, FIRST).map((member) => lineOf(member));
@@ -74,8 +76,7 @@ export class ChangingMembers {
 
   /** A directory without data, and the zoo.cfg of a server that is one of these, or is to join them. */
   empty(member: ChangingMember, others: VersionedMembership["members"]): void {
-    const { home, id, doors } = member;
-    const dataDir = join(home, "data");
+    const { home, dataDir, id, doors } = member;
     rmSync(home, { recursive: true, force: true });
     mkdirSync(dataDir, { recursive: true });
     writeFileSync(join(dataDir, "myid"), `${id}\n`);

@@ -6,9 +6,12 @@ import assert from "node:assert/strict";
 import { OpCode, PathRequest } from "@vivarium/protocol";
 import type { SeededRandom } from "@vivarium/runtime";
 import { Caller, ConnectionLost } from "../caller.ts";
-import { observe } from "../crash/observation.ts";
+import { checkFilesAlone, stopCleanly } from "../crash/files-alone.ts";
+import { type Observation, observe, type SeenNode } from "../crash/observation.ts";
 import { BrokenPromise } from "../crash/reconcile.ts";
 import { Writer } from "../crash/writer.ts";
+import type { ServerProcess } from "../server-process.ts";
+import { FLOOD_PATH, Flood } from "./flood.ts";
 import { Pulse } from "./pulse.ts";
 
 const WRITERS = 3;
@@ -17,7 +20,17 @@ const RETRY_MS = 5;
 const GAP_DEADLINE_MS = 60_000;
 const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
+export interface FinishingServer {
+  readonly id: number;
+  /** Where it serves clients now. */
+  readonly port: number;
+  readonly dataDir: string;
+  readonly process: ServerProcess | null;
+}
+
 export class EnsembleLoad {
+  /** Writes only when a trial asks it to. */
+  readonly flood = new Flood();
   readonly #ports: () => readonly number[];
   readonly #writers: Writer[] = [];
   readonly #pulse: Pulse;
@@ -35,6 +48,7 @@ export class EnsembleLoad {
     for (let i = 0; i < WRITERS; i++) {
       this.#writers.push(await Writer.create(client, `/w${i}`, random.fork(`writer ${i}`)));
     }
+    await this.flood.prepare(client);
     client.destroy();
   }
 
@@ -102,35 +116,43 @@ export class EnsembleLoad {
   }
 
   /**
-   * @param ports one of each server
+   * The end of a trial. All servers must serve the acknowledged history. Then they are stopped, and the files of each
+   * alone must recover the same tree.
+   *
    * @returns how many znodes all of them have
-   * @throws BrokenPromise when they differ, or have not what was acknowledged
+   * @throws BrokenPromise
    */
-  async compare(ports: readonly number[]): Promise<number> {
-    const trees = await Promise.all(ports.map((port) => this.#treeAt(port)));
-    const [first, ...others] = trees;
-    for (const [index, other] of others.entries()) {
-      try {
-        assert.deepEqual(other, first);
-      } catch (error) {
-        throw new BrokenPromise(
-          `the servers at ports ${ports[0]} and ${ports[index + 1]} differ: ${(error as Error).message}`,
-        );
-      }
-    }
+  async finish(servers: readonly FinishingServer[]): Promise<number> {
+    const trees = await Promise.all(servers.map(({ port }) => this.#treeAt(port)));
+    const [expected = new Map<string, SeenNode>()] = trees;
     for (const writer of this.#writers) {
-      writer.reconcile(new Map([...(first ?? [])].filter(([path]) => `${path}/`.startsWith(`${writer.root}/`))));
+      writer.reconcile(new Map([...expected].filter(([path]) => `${path}/`.startsWith(`${writer.root}/`))));
     }
-    return first?.size ?? 0;
+    this.flood.check(expected);
+    for (const [index, { id }] of servers.entries()) checkSame(`server ${id}`, trees[index], expected);
+    await Promise.all(servers.map(({ id, process }) => stopCleanly(`server ${id}`, process)));
+    for (const { id, dataDir } of servers) {
+      const compare = async (port: number) => checkSame("the recovered tree", await this.#treeAt(port), expected);
+      await checkFilesAlone({ name: `server ${id}`, dataDir, compare });
+    }
+    return expected.size;
   }
 
   async #treeAt(port: number) {
     const client = await Caller.connect({ port });
     await client.request(OpCode.sync, PathRequest, { path: "/" });
     const parts = await Promise.all(
-      ["/pulse", ...this.#writers.map(({ root }) => root)].map((root) => observe(client, root)),
+      ["/pulse", FLOOD_PATH, ...this.#writers.map(({ root }) => root)].map((root) => observe(client, root)),
     );
     client.destroy();
     return new Map(parts.flatMap((part) => [...part]));
+  }
+}
+
+function checkSame(name: string, actual: Observation | undefined, expected: Observation): void {
+  try {
+    assert.deepEqual(actual, expected);
+  } catch (error) {
+    throw new BrokenPromise(`${name} differs from the acknowledged history: ${(error as Error).message}`);
   }
 }

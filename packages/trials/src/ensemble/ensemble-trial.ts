@@ -2,7 +2,7 @@
  * The crash trial of an ensemble: three real servers under writers who remember what was acknowledged; in every round
  * one of them gets SIGKILL, the leader in half of them, and comes back on the same directory. Each writer goes on at
  * another server and finds there what its operations explain, with everything acknowledged in it. In the end all three
- * servers show one and the same tree.
+ * servers show the same tree, and the files of each one alone recover it.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -88,7 +88,7 @@ class EnsembleTrial {
     await this.#load.prepare(this.#random);
     // What breaks a promise ends the trial at once, whichever round it is in.
     await Promise.all([this.#rounds(), this.#load.run()]);
-    this.report.znodes = await this.#load.compare(this.#ensemble.members.map(({ port }) => port));
+    this.report.znodes = await this.#load.finish(this.#ensemble.members);
   }
 
   async end(): Promise<void> {

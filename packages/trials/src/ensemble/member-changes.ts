@@ -29,6 +29,8 @@ const request = (part: Partial<ReconfigRequest>): ReconfigRequest => ({
   ...{ joiningServers: null, leavingServers: null, newMembers: null, curConfigId: -1 },
   ...part,
 });
+/** Removes a server that does not exist: the members stay, but every server stores a new version of them. */
+export const NO_CHANGE = request({ leavingServers: "99" });
 const joining = (member: Member) => request({ joiningServers: `server.${member.id}=${formatServerLine(member)}` });
 
 const votersOf = ({ membership }: Situation) => membership.members.filter(({ role }) => role === Role.participant);
@@ -73,6 +75,10 @@ const CHANGES = {
     const voters = votersOf(situation);
     const member = voters.length > 1 ? voters.find(({ id }) => id === situation.leaderId) : undefined;
     return member === undefined ? null : { id: member.id, request: joining({ ...member, role: Role.observer }) };
+  },
+  moveLeader(situation, pick) {
+    const member = pick(votersOf(situation).filter(({ id }) => id !== situation.leaderId));
+    return member === undefined ? null : { id: member.id, request: request({ joiningServers: `leader=${member.id}` }) };
   },
   moveClientPort(situation, pick) {
     const member = pick(situation.membership.members);

@@ -3,6 +3,9 @@
  * remember what was acknowledged, and at a random moment of it one server gets SIGKILL, or all of them do. They come back on
  * the same files. Then everybody must be served again, and all servers go by one membership: the new one, if it was
  * acknowledged.
+ *
+ * One more client writes at full speed from before each change until the kill. In the end the files of each server alone
+ * must recover the acknowledged history.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,12 +25,13 @@ import {
 } from "@vivarium/protocol";
 import { SeededRandom } from "@vivarium/runtime";
 import { Caller, ConnectionLost } from "../caller.ts";
+import { verifyLogs } from "../crash/files-alone.ts";
 import { BrokenPromise } from "../crash/reconcile.ts";
 import { fourLetterWord } from "../four-letter-word.ts";
 import { type ChangingMember, ChangingMembers, clientPorts } from "./changing-members.ts";
 import { EnsembleLoad } from "./ensemble-load.ts";
 import type { EnsembleCrashOptions } from "./ensemble-trial.ts";
-import { type Change, drawChange, type Situation } from "./member-changes.ts";
+import { type Change, drawChange, NO_CHANGE, type Situation } from "./member-changes.ts";
 
 export interface ReconfigCrashReport {
   rounds: number;
@@ -35,6 +39,8 @@ export interface ReconfigCrashReport {
   inDoubt: number;
   carriedOut: number;
   znodes: number;
+  /** Writes at full speed that were acknowledged around the changes; not included in `acknowledged`. */
+  floodWrites: number;
   /** How often each kind of change was asked for. */
   readonly changes: Record<string, number>;
   /** What became of them. */
@@ -82,7 +88,12 @@ class ReconfigTrial {
   /** What the last round did. */
   story = "the start";
   readonly report: ReconfigCrashReport = {
-    ...{ rounds: 0, acknowledged: 0, inDoubt: 0, carriedOut: 0, znodes: 0 },
+    rounds: 0,
+    acknowledged: 0,
+    inDoubt: 0,
+    carriedOut: 0,
+    znodes: 0,
+    floodWrites: 0,
     changes: {},
     outcomes: { acknowledged: 0, refused: 0, "in doubt": 0 },
     kills: { one: 0, all: 0 },
@@ -110,7 +121,9 @@ class ReconfigTrial {
       await this.#load.rest();
     };
     await Promise.all([changing(), this.#load.run()]);
-    this.report.znodes = await this.#load.compare(await this.#allServe());
+    const ports = await this.#allServe();
+    const servers = this.members.running.map((member, index) => ({ ...member, port: ports[index] ?? 0 }));
+    this.report.znodes = await this.#load.finish(servers);
   }
 
   async end(): Promise<void> {
@@ -133,12 +146,15 @@ class ReconfigTrial {
     const momentMs = random.int(MOMENTS_MS[random.int(MOMENTS_MS.length)] ?? 0);
     const names = isAll ? "all" : victims.map(({ id }) => `server ${id}`).join();
     this.story = `${change.kind} server ${change.id}, led by ${situation.leaderId}, ${names} killed after ${momentMs} ms`;
+    const flood = await this.#beginFlood(this.members.of(situation.leaderId));
     const answer = this.#ask(change, running[random.int(running.length)] as ChangingMember);
     // Whoever fails first is heard; the round comes to the answer later.
     answer.catch(() => {});
     await delay(momentMs);
     const beforeMs = this.#load.lastMs;
+    this.#checkOutput();
     await Promise.all(victims.map((victim) => this.members.kill(victim)));
+    await flood.end();
     const written = this.#load.next(this.story);
     written.catch(() => {});
     await delay(random.int(300));
@@ -147,6 +163,43 @@ class ReconfigTrial {
     this.report.kills[isAll ? "all" : "one"]++;
     this.report.changes[change.kind] = (this.report.changes[change.kind] ?? 0) + 1;
     await this.#settle(situation.membership, await answer);
+  }
+
+  /**
+   * Starts writes at full speed, and completes a reconfig that changes nothing in the middle of them. The kill often
+   * interrupts the round's own change, and this way every round has a complete one under load.
+   */
+  async #beginFlood(leader: ChangingMember): Promise<{ end(): Promise<void> }> {
+    const { flood } = this.#load;
+    const { client } = await this.#until("the leader accepts a session", () => connect(leader));
+    let isOver = false;
+    // Sent first, so that a whole window of writes is committed while the servers store it.
+    const reconfig = client.request(OpCode.reconfig, ReconfigRequest, NO_CHANGE);
+    const writing = flood.write(client, () => isOver);
+    // Reported by `end`.
+    writing.catch(() => {});
+    try {
+      const { err } = await reconfig;
+      if (err !== ErrorCode.OK && !REFUSALS.includes(err)) throw new BrokenPromise(`reconfig gives error ${err}`);
+    } catch (error) {
+      if (!(error instanceof ConnectionLost)) throw error;
+    }
+    return {
+      end: async () => {
+        isOver = true;
+        client.destroy();
+        await writing;
+        this.report.floodWrites = flood.acknowledged;
+      },
+    };
+  }
+
+  /** @throws BrokenPromise if a running server has logged an error */
+  #checkOutput(): void {
+    for (const { id, process } of this.members.all) {
+      const complaint = / ERROR .*/.exec(process?.output ?? "");
+      if (complaint !== null) throw new BrokenPromise(`server ${id} says: ${complaint[0]}`);
+    }
   }
 
   /** Mostly somebody whom the change has to do with. */
@@ -187,7 +240,9 @@ class ReconfigTrial {
     const isMember = (id: number, { members }: VersionedMembership) => members.some((member) => member.id === id);
     for (const member of this.members.all) {
       if (!isMember(member.id, before) || isMember(member.id, membership)) continue;
+      this.#checkOutput();
       await this.members.kill(member);
+      await verifyLogs(`server ${member.id}`, member.dataDir);
       this.members.empty(member, membership.members);
       this.#start(member);
     }
@@ -196,10 +251,7 @@ class ReconfigTrial {
       const versions = await Promise.all(this.members.running.map(async (member) => (await read(member)).version));
       return new Set(versions).size === 1 ? true : undefined;
     });
-    for (const { id, process } of this.members.all) {
-      const complaint = / ERROR .*/.exec(process?.output ?? "");
-      if (complaint !== null) throw new BrokenPromise(`server ${id} says: ${complaint[0]}`);
-    }
+    this.#checkOutput();
   }
 
   /** @returns a port of each, at which it is reached */

@@ -1,0 +1,57 @@
+import { decode } from "@vivarium/jute";
+import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, SetDataRequest, StatResponse } from "@vivarium/protocol";
+import { type Caller, ConnectionLost } from "../caller.ts";
+import type { Observation } from "../crash/observation.ts";
+import { BrokenPromise } from "../crash/reconcile.ts";
+
+export const FLOOD_PATH = "/flood";
+/** Writes in flight: several times what the committed log holds. */
+const WINDOW = 2000;
+const WRITE = { path: FLOOD_PATH, data: new Uint8Array(200).fill(0x66), version: -1 };
+
+/**
+ * Pipelined writes at full speed, all to one znode. Its version counts them, so an acknowledged write that is lost shows
+ * as a version that is given twice, or as a final version that is too low.
+ */
+export class Flood {
+  acknowledged = 0;
+  /** The highest version that was acknowledged. */
+  #version = 0;
+
+  async prepare(client: Caller): Promise<void> {
+    const body = { path: FLOOD_PATH, data: new Uint8Array(0), acl: OPEN_ACL_UNSAFE, flags: 0 };
+    const { err } = await client.request(OpCode.create, CreateRequest, body);
+    if (err !== ErrorCode.OK) throw new BrokenPromise(`creating ${FLOOD_PATH} gives error ${err}`);
+  }
+
+  /**
+   * Keeps the window full until `isOver`, or until the connection is lost. Only one call may run at a time.
+   *
+   * @throws BrokenPromise
+   */
+  async write(client: Caller, isOver: () => boolean): Promise<void> {
+    const slot = async (): Promise<void> => {
+      do {
+        const { err, body } = await client.request(OpCode.setData, SetDataRequest, WRITE);
+        if (err !== ErrorCode.OK) throw new BrokenPromise(`setting ${FLOOD_PATH} gives error ${err}`);
+        const { version } = decode(StatResponse, body).stat;
+        if (version <= this.#version) throw this.#lost(version);
+        this.#version = version;
+        this.acknowledged++;
+      } while (!isOver());
+    };
+    for (const result of await Promise.allSettled(Array.from({ length: WINDOW }, slot))) {
+      if (result.status === "rejected" && !(result.reason instanceof ConnectionLost)) throw result.reason;
+    }
+  }
+
+  /** @throws BrokenPromise if that tree lacks an acknowledged write */
+  check(tree: Observation): void {
+    const version = tree.get(FLOOD_PATH)?.stat.version ?? -1;
+    if (version < this.#version) throw this.#lost(version);
+  }
+
+  #lost(version: number): BrokenPromise {
+    return new BrokenPromise(`${FLOOD_PATH} has version ${version}, but version ${this.#version} was acknowledged`);
+  }
+}
