@@ -45,10 +45,10 @@ for (const { voters, observers, observerMasters } of [
 
 const MUTANT_SEEDS = 500;
 
-/** Rules whose absence shows within so few seeds of three voters, and from which on; the others have their transcripts. */
-const mutants: readonly { off: readonly (keyof Rules)[]; from?: number; changes?: boolean }[] = [
+/** Rules whose absence shows within so few seeds of three voters; the others have their transcripts. */
+const mutants: readonly { off: readonly (keyof Rules)[]; changes?: boolean }[] = [
   { off: ["newLeaderCompletesChange"], changes: true },
-  { off: ["epochAfterData"], from: 1300 },
+  { off: ["epochAfterData"] },
   { off: ["newLeaderAckAfterFlush"] },
   { off: ["ackAfterFlush"] },
   { off: ["acceptedEpochFirst"] },
@@ -60,10 +60,10 @@ const mutants: readonly { off: readonly (keyof Rules)[]; from?: number; changes?
   { off: ["forwardFromDecision", "continuity"] },
 ];
 
-for (const { off, from = 1, changes = false } of mutants) {
+for (const { off, changes = false } of mutants) {
   test(`without ${off.join(" and ")} something goes wrong within ${MUTANT_SEEDS} seeds`, () => {
     const rules = Object.fromEntries(off.map((rule) => [rule, false]));
-    for (let seed = from; seed < from + MUTANT_SEEDS; seed++) {
+    for (let seed = 1; seed <= MUTANT_SEEDS; seed++) {
       try {
         new Ensemble({ seed, observers: changes ? 2 : 0, changes, rules }).run();
       } catch {
