@@ -1,0 +1,91 @@
+// Backup, archive, restore and undo against a server that runs in this process, on a real disk.
+
+import assert from "node:assert/strict";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { PassThrough } from "node:stream";
+import { type TestContext, test } from "node:test";
+import { CreateMode, connect } from "@vivarium/client";
+import { parseConfig } from "@vivarium/config";
+import { startServer } from "@vivarium/ensemble";
+import { silentLogger } from "@vivarium/runtime";
+import { logCommand } from "../files/log-command.ts";
+import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { backupCommand } from "./backup-command.ts";
+import { restoreCommand } from "./restore-command.ts";
+import { openArchive } from "./server-archive.ts";
+
+async function run(command: typeof backupCommand, ...words: string[]) {
+  const terminal = new FakeTerminal();
+  const code = await command({ words, terminal, output: new PassThrough() });
+  return { code, out: terminal.printed, err: terminal.complaints };
+}
+
+/** A server with ten sequential nodes under /log. */
+async function start(t: TestContext) {
+  const home = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
+  const dataDir = join(home, "data");
+  const settings = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0" };
+  const { config } = parseConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
+  const server = await startServer({ config, logger: silentLogger });
+  const hosts = `127.0.0.1:${server.address.port}`;
+  const zk = await connect(hosts);
+  const stop = async () => {
+    await zk.close();
+    await server.stop();
+  };
+  t.after(async () => {
+    await stop();
+    await rm(home, { recursive: true });
+  });
+  const append = async () => (await zk.create("/log/e-", "x", { mode: CreateMode.PERSISTENT_SEQUENTIAL })).path;
+  await zk.create("/other");
+  await zk.create("/log");
+  const entries: string[] = [];
+  for (let i = 0; i < 10; i++) entries.push(await append());
+  return { config, server, hosts, zk, stop, append, entries, dataDir, folder: join(home, "backups") };
+}
+
+test("a restored subtree continues its sequence numbers, and undo writes them down", async (t) => {
+  const { hosts, zk, append, entries, dataDir, folder } = await start(t);
+  // The names that remain do not show how far the counter was.
+  for (const path of entries.slice(5)) await zk.delete(path);
+  const trimmedAt = (await zk.exists("/log"))?.pzxid ?? 0;
+  assert.equal((await run(backupCommand, dataDir, "--to", folder)).code, 0);
+  for (const path of [...entries.slice(0, 5), "/log"]) await zk.delete(path);
+  const restored = await run(restoreCommand, folder, "--subtree", "/log", "--into", hosts, "--yes");
+  assert.equal(restored.code, 0, restored.err);
+  assert.equal(await append(), "/log/e-0000000010");
+  const undone = await run(logCommand, "undo", "/log", dataDir, "--to", `0x${trimmedAt.toString(16)}`);
+  assert.deepEqual(JSON.parse(undone.out)["/"], { data: null, sequence: 10 });
+});
+
+test("a backup covers the present only while its server runs", async (t) => {
+  const { stop, dataDir, folder } = await start(t);
+  const unconfirmed = /covers only the time up to its last transaction/;
+  assert.doesNotMatch((await run(backupCommand, dataDir, "--to", folder)).err, unconfirmed);
+  await stop();
+  assert.match((await run(backupCommand, dataDir, "--to", folder)).err, unconfirmed);
+});
+
+test("a backup of a log with a zeroed sector fails, with or without a watermark", async (t) => {
+  const { stop, dataDir, folder } = await start(t);
+  await stop();
+  const log = join(dataDir, "version-2", "log.1");
+  await writeFile(log, (await readFile(log)).fill(0, 512, 1024));
+  for (const removed of ["nothing", "vivarium.watermark"]) {
+    await rm(join(dataDir, "version-2", removed), { force: true });
+    const { code, err } = await run(backupCommand, dataDir, "--to", folder);
+    assert.match(`${code} ${err}`, /^10 .*log\.1/, removed);
+  }
+});
+
+test("the age of the archive is known before its first run, and after the metrics are reset", async (t) => {
+  const { config, server, folder } = await start(t);
+  const { stats } = server.facts();
+  const archive = openArchive(server, config, silentLogger, folder);
+  stats.reset();
+  assert.equal(typeof stats.archiveAgeMs?.(), "number");
+  await archive.close();
+});

@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { connect } from "@vivarium/client";
+import { parseConfig } from "@vivarium/config";
+import { startServer } from "@vivarium/ensemble";
+import { silentLogger } from "@vivarium/runtime";
+import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { purgeCommand } from "./purge-command.ts";
+
+async function purge(...words: string[]) {
+  const terminal = new FakeTerminal();
+  return { code: await purgeCommand({ words, terminal }), out: terminal.printed, err: terminal.complaints };
+}
+
+/** A running server with the snapshots 0 and 2 to 6, and one more transaction in its log. */
+async function startWithSnapshots(t: TestContext) {
+  const dataDir = await mkdtemp(join(tmpdir(), "vivarium-purge-"));
+  t.after(() => rm(dataDir, { recursive: true }));
+  const settings = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0", forceSync: "no" };
+  const { config } = parseConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
+  const server = await startServer({ config, logger: silentLogger });
+  const zk = await connect(`127.0.0.1:${server.address.port}`);
+  for (let i = 0; i < 5; i++) {
+    await zk.create(`/n${i}`);
+    await server.facts().takeSnapshot();
+  }
+  await zk.close();
+  const path = (name: string) => join(dataDir, "version-2", name);
+  return {
+    server,
+    dataDir,
+    path,
+    snapshots: async () => (await readdir(path(""))).filter((name) => name.startsWith("snapshot.")).sort(),
+    async flipBit(name: string, offset: number) {
+      const bytes = await readFile(path(name));
+      bytes.writeUInt8(bytes.readUInt8(offset) ^ 1, offset);
+      await writeFile(path(name), bytes);
+    },
+  };
+}
+
+test("purge refuses a running server, and then keeps the newest intact snapshots", async (t) => {
+  const { server, dataDir, path, snapshots, flipBit } = await startWithSnapshots(t);
+  const running = await purge(dataDir);
+  await server.stop();
+  assert.match(`${running.code} ${running.err}`, /^3 .*is in use/);
+  assert.equal((await purge(dataDir, "--keep", "2")).code, 2);
+  assert.equal((await purge(dataDir, "--keep", "5", "--dry-run")).out, `${path("snapshot.0")}\n`);
+  assert.equal((await snapshots()).length, 6);
+  await flipBit("snapshot.5", 100);
+  assert.equal((await purge(dataDir)).code, 0);
+  assert.deepEqual(await snapshots(), ["snapshot.3", "snapshot.4", "snapshot.5", "snapshot.6"]);
+});
+
+test("purge deletes nothing from a directory that does not recover", async (t) => {
+  const { server, dataDir, snapshots, flipBit } = await startWithSnapshots(t);
+  await server.stop();
+  await flipBit("log.1", 100);
+  const { code, err } = await purge(dataDir);
+  assert.match(`${code} ${err}`, /^10 .*log\.1/);
+  assert.equal((await snapshots()).length, 6);
+});
