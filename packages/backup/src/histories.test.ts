@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Zxid, zxidHex } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
-import { readSmallFile, writeClusterId, writeFileAtomically } from "@vivarium/storage";
+import { DIGEST_ALARM_FILE, REPAIR_MARKER_FILE, readSmallFile, writeClusterId, writeFileAtomically } from "@vivarium/storage";
 import {
   applyRetention,
   BackupFolder,
@@ -276,6 +276,22 @@ test("a manifest without a cluster ID is restored, continued and aged out with i
   await site.backUp("/data", { isFull: true });
   assert.deepEqual(await site.keep({ count: 1 }), [backup.name]);
 });
+
+for (const [name, file, content, refusal] of [
+  ["under repair", REPAIR_MARKER_FILE, "any", /has not finished copying it from a leader/],
+  ["with a digest mismatch", DIGEST_ALARM_FILE, "state=mismatch\nzxid=0x7\n", /open digest alarm.*did not match/],
+  ["in quarantine", DIGEST_ALARM_FILE, "state=quarantined\nzxid=0x7\ncause=quorum\n", /open digest alarm.*a quorum agreed/],
+] as const) {
+  test(`a member ${name} is not backed up`, async () => {
+    const site = new Site();
+    const server = await site.server("/data", 5);
+    await site.backUp("/data");
+    await server.create(3);
+    await writeFileAtomically(site.disk, `/data/version-2/${file}`, content);
+    for (const isFull of [false, true]) await assert.rejects(site.backUp("/data", { isFull }), refusal);
+    assert.equal((await site.restore()).zxid, 0x100000005);
+  });
+}
 
 test("the archive fails if the log ends before a committed transaction", async () => {
   const site = new Site();

@@ -13,7 +13,11 @@ import {
   readClusterId,
   readSmallFile,
   scanLogFile,
+  refuseUnfinishedRepair,
+  readDigestAlarm,
+  digestAlarmText,
 } from "@vivarium/storage";
+import { BackupError } from "./backup-error.ts";
 import type { Origin, OriginStatus } from "./origin.ts";
 
 /** The state of an origin at the start of a run. */
@@ -31,6 +35,7 @@ export interface Source {
 /** @throws BackupError if the origin must not be backed up; StorageError */
 export async function inspectSource(origin: Origin, nowMs: number): Promise<Source> {
   const { disk, snapshots } = origin;
+  await refuseSuspectData(origin);
   const status = (await origin.status?.()) ?? null;
   const cluster = await readClusterId(disk, snapshots);
   const epochText = await readSmallFile(disk, join(snapshots, "currentEpoch"));
@@ -41,6 +46,17 @@ export async function inspectSource(origin: Origin, nowMs: number): Promise<Sour
     cluster: cluster?.isConfirmed === true ? cluster : null,
     currentEpoch: epochText === null ? null : Number(epochText) || 0,
   };
+}
+
+/** A copy of such data would be incomplete or fail its digest check, and could displace a good backup. */
+async function refuseSuspectData(origin: Origin): Promise<void> {
+  await refuseUnfinishedRepair(origin.disk, origin);
+  const alarm = await readDigestAlarm(origin.disk, origin.snapshots);
+  if (alarm === null) return;
+  throw new BackupError(
+    `${origin.name} has an open digest alarm: ${digestAlarmText(alarm)}`,
+    "Nothing was changed. Back up another member, and run `vivarium doctor`. To preserve this member's data, copy its directories.",
+  );
 }
 
 /** The transactions that follow a zxid in the origin's log. */
@@ -98,6 +114,8 @@ async function readOnce(source: Source, { after, from, limit }: SuffixRange): Pr
     const problem = `the readable log ends at 0x${zxidHex(end)}, but the server had reached 0x${zxidHex(expected)}`;
     throw new DamagedDataError(Damage.missing, directory, problem);
   }
+  // A repair that started during this run may have moved files away.
+  await refuseSuspectData(origin);
   const latest = status?.latest ?? null;
   // Purging deletes the oldest snapshots first.
   const mayHideGap =

@@ -83,3 +83,4 @@ export {
   type Watermark,
   watermarkPaths,
 } from "./watermark-file.ts";
+export { deleteFiles, findPurgeable, MIN_SNAP_RETAIN_COUNT } from "./purge.ts";

@@ -16,6 +16,16 @@ export const MIN_SNAP_RETAIN_COUNT = 3;
 
 /** @returns the files that were deleted, oldest first. */
 export async function purge(disk: Disk, directories: DataDirectories, snapRetainCount: number): Promise<string[]> {
+  const files = await findPurgeable(disk, directories, snapRetainCount);
+  await deleteFiles(disk, files);
+  return files;
+}
+
+/**
+ * The files that `purge` deletes, oldest first.
+ * @param isUsable whether a snapshot counts among those to keep. The default looks only at its first or last bytes.
+ */
+export async function findPurgeable(disk: Disk, directories: DataDirectories, snapRetainCount: number, isUsable = isWhole): Promise<string[]> {
   if (snapRetainCount < MIN_SNAP_RETAIN_COUNT) {
     throw new RangeError(`autopurge.snapRetainCount must be at least ${MIN_SNAP_RETAIN_COUNT}, not ${snapRetainCount}`);
   }
@@ -29,7 +39,7 @@ export async function purge(disk: Disk, directories: DataDirectories, snapRetain
   const snapshots = await listSnapshots(disk, directories.snapshots);
   const retained: SnapshotFile[] = [];
   for (const snapshot of snapshots) {
-    if (retained.length < snapRetainCount && (await isWhole(disk, snapshot))) retained.push(snapshot);
+    if (retained.length < snapRetainCount && (await isUsable(disk, snapshot))) retained.push(snapshot);
   }
   const oldest = retained.at(-1);
   if (oldest === undefined) return [];
@@ -38,19 +48,22 @@ export async function purge(disk: Disk, directories: DataDirectories, snapRetain
     0,
     logs.findLastIndex((log) => log.zxid <= oldest.zxid),
   );
-  const doomed = [
+  return [
     ...logs.slice(0, firstNeededLog).map((log) => log.path),
     ...snapshots
       .filter((snapshot) => snapshot.zxid < oldest.zxid)
       .map((snapshot) => snapshot.path)
       .reverse(),
   ];
-  for (const path of doomed) {
+}
+
+/** @throws StorageError */
+export async function deleteFiles(disk: Disk, paths: readonly string[]): Promise<void> {
+  for (const path of paths) {
     await disk.unlink(path).catch((error) => {
       throw storageErrorFrom(error, path, "deleting an old file");
     });
   }
-  return doomed;
 }
 
 async function isWhole(disk: Disk, snapshot: SnapshotFile): Promise<boolean> {

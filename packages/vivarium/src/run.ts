@@ -23,6 +23,7 @@ const commands = new Map<string, Command>(
   Object.entries({
     ...{ server, ensemble, shell, member, recover, migrate, backup, restore, log, snapshot, doctor, gateway, bench },
     repair,
+    purge,
     acl,
     top,
     status,
@@ -43,6 +44,7 @@ const help = `Vivarium: ZooKeeper on Node.js.
   vivarium repair zoo.cfg               replace one member's data with a copy from the leader, and keep its old files
   vivarium backup FROM --to FOLDER      copy the data of a server while it serves
   vivarium restore FOLDER --to DIR      bring it back, as it was at any moment
+  vivarium purge zoo.cfg                delete the old snapshots and logs of a stopped server
   vivarium migrate zoo.cfg              a server of Apache's becomes one of ours while its ensemble serves, and back
   vivarium doctor HOSTS|zoo.cfg|DIR     find out what is wrong, and what to do about it
   vivarium top http://HOST:8080         the paths and clients that keep a server busy
@@ -148,6 +150,11 @@ async function backup({ terminal }: RunOptions, words: readonly string[]): Promi
 async function restore({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
   const { restoreCommand } = await import("./backups/restore-command.ts");
   return restoreCommand({ words, terminal });
+}
+
+async function purge({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
+  const { purgeCommand } = await import("./files/purge-command.ts");
+  return purgeCommand({ words, terminal });
 }
 
 async function doctor({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {

@@ -30,6 +30,7 @@ export interface DataPlace {
   readonly dataLogDir: string;
   /** Where a configuration was named. */
   readonly membership?: VersionedMembership;
+  readonly snapRetainCount?: number;
 }
 
 /** A data directory, or the two of a configuration. */
