@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Zxid, zxidHex } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
-import { DIGEST_ALARM_FILE, REPAIR_MARKER_FILE, readSmallFile, writeClusterId, writeFileAtomically } from "@vivarium/storage";
+import { DIGEST_ALARM_FILE, readSmallFile, writeClusterId, writeFileAtomically } from "@vivarium/storage";
 import {
   applyRetention,
   BackupFolder,
@@ -278,9 +278,14 @@ test("a manifest without a cluster ID is restored, continued and aged out with i
 });
 
 for (const [name, file, content, refusal] of [
-  ["under repair", REPAIR_MARKER_FILE, "any", /has not finished copying it from a leader/],
+  ["under repair", "repair", "any", /has not finished copying it from a leader/],
   ["with a digest mismatch", DIGEST_ALARM_FILE, "state=mismatch\nzxid=0x7\n", /open digest alarm.*did not match/],
-  ["in quarantine", DIGEST_ALARM_FILE, "state=quarantined\nzxid=0x7\ncause=quorum\n", /open digest alarm.*a quorum agreed/],
+  [
+    "in quarantine",
+    DIGEST_ALARM_FILE,
+    "state=quarantined\nzxid=0x7\ncause=quorum\n",
+    /open digest alarm.*a quorum agreed/,
+  ],
 ] as const) {
   test(`a member ${name} is not backed up`, async () => {
     const site = new Site();

@@ -1,9 +1,10 @@
 /** Reads what a backup needs from its origin, and refuses an origin whose data is incomplete or suspect. */
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { type ClusterId, makeZxid, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/protocol";
 import {
   Damage,
   DamagedDataError,
+  digestAlarmText,
   findLogParts,
   LogContinuity,
   type LogMark,
@@ -11,11 +12,12 @@ import {
   listLogs,
   listSnapshots,
   readClusterId,
-  readSmallFile,
-  scanLogFile,
-  refuseUnfinishedRepair,
   readDigestAlarm,
-  digestAlarmText,
+  readSmallFile,
+  refuseUnfinishedRepair,
+  scanLogFile,
+  tailOf,
+  tailText,
 } from "@vivarium/storage";
 import { BackupError } from "./backup-error.ts";
 import type { Origin, OriginStatus } from "./origin.ts";
@@ -109,9 +111,9 @@ async function readOnce(source: Source, { after, from, limit }: SuffixRange): Pr
   const parts = through <= after ? [] : await findLogParts(range);
   const last = parts.at(-1)?.last ?? from;
   const end = last?.zxid ?? after;
-  const expected = Number.isFinite(through) ? through : await durableZxid(origin, continuity, end, last?.timeMs ?? 0);
-  if (Number.isFinite(through) ? !reaches(end, expected) : end < expected) {
-    const problem = `the readable log ends at 0x${zxidHex(end)}, but the server had reached 0x${zxidHex(expected)}`;
+  if (!Number.isFinite(through)) await refuseIntactTail(source, continuity, last, end);
+  else if (!reaches(end, through)) {
+    const problem = `the readable log ends at 0x${zxidHex(end)}, but the server had reached 0x${zxidHex(through)}`;
     throw new DamagedDataError(Damage.missing, directory, problem);
   }
   // A repair that started during this run may have moved files away.
@@ -135,18 +137,29 @@ function reaches(end: Zxid, zxid: Zxid): boolean {
   return end >= zxid || zxidCounter(zxid) === 0;
 }
 
-/** The zxid that the log must reach according to the watermark. */
-async function durableZxid(origin: Origin, continuity: LogContinuity, zxid: Zxid, timeMs: number): Promise<Zxid> {
-  if (continuity.durableBeyond({ zxid, timeMs, isIntact: false }) === null) return zxid;
-  return continuity.durableBeyond({ zxid, timeMs, isIntact: await endsIntact(origin) }) ?? zxid;
-}
-
-async function endsIntact({ disk, logs }: Origin): Promise<boolean> {
-  const last = (await listLogs(disk, logs)).at(-1);
-  if (last === undefined) return true;
-  const file = await disk.open(last.path, "read");
+/**
+ * Intact records after unreadable bytes are lost to the backup. That is harmless only if a power failure explains them: the
+ * server is not running, and its own watermark shows an unclean stop before them.
+ */
+async function refuseIntactTail(
+  { origin, status }: Source,
+  continuity: LogContinuity,
+  last: LogMark | null,
+  end: Zxid,
+): Promise<void> {
+  const { watermark, hasForeignEpoch } = continuity;
+  if (status === null && watermark?.isClean === false && !hasForeignEpoch) return;
+  const { disk, logs } = origin;
+  const path = (await listLogs(disk, logs)).at(-1)?.path;
+  if (path === undefined) return;
+  const file = await disk.open(path, "read");
   try {
-    return (await scanLogFile(file, () => true)).kind === "whole";
+    const scan = () => scanLogFile(file, () => true, basename(path) === last?.file ? last.offset : 0);
+    const tail = await tailOf(disk, path, await scan());
+    if (tail === null || tail.intact === null || tail.intact.last <= end) return;
+    // A running server completes a record before it writes the next one.
+    if ((await scan()).goodBytes > tail.offset) return;
+    throw new DamagedDataError(Damage.corrupt, path, `the log is damaged: ${tailText(tail)}`);
   } finally {
     await file.close();
   }

@@ -18,11 +18,16 @@ export interface ServerAnswer {
 
 /** Null if the server is stopped, has no quorum, or cannot be asked without its configuration. */
 export async function askStatus(dataDir: string, config: ServerConfig | undefined): Promise<OriginStatus | null> {
+  const status = config === undefined ? null : await askMembers(config);
+  if (status !== null) return status;
   const epochFile = join(new DataDirectories({ dataDir }).snapshots, "currentEpoch");
   const isMember = (await stat(epochFile).catch(() => null)) !== null;
   // A standalone server logs every write before it acknowledges it, so it is enough that it runs.
-  if (!isMember && (await serverIn(dataDir)) !== undefined) return { committed: 0, latest: 0 };
-  if (config?.clientPort === undefined) return null;
+  return !isMember && (await serverIn(dataDir)) !== undefined ? { committed: 0, latest: 0 } : null;
+}
+
+async function askMembers(config: ServerConfig): Promise<OriginStatus | null> {
+  if (config.clientPort === undefined) return null;
   const { clientPort, clientPortAddress = "", membership, tickTimeMs } = config;
   const others = membership.members.filter(({ id, role }) => id !== config.id && role === "participant");
   const addresses = [
