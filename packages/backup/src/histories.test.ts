@@ -4,7 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Zxid, zxidHex } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
-import { DIGEST_ALARM_FILE, readSmallFile, writeClusterId, writeFileAtomically } from "@vivarium/storage";
+import {
+  DamagedDataError,
+  DIGEST_ALARM_FILE,
+  readSmallFile,
+  writeClusterId,
+  writeFileAtomically,
+} from "@vivarium/storage";
 import {
   applyRetention,
   BackupFolder,
@@ -128,6 +134,44 @@ test("a backup fails if the snapshot that covers a gap is damaged", async () => 
     await assert.rejects(site.backUp("/follower"), /up to 0x100000014 are missing/);
     assert.deepEqual(await site.backups(), []);
   }
+});
+
+test("corruption that a later snapshot covers starts a new backup, and does not block the archive", async () => {
+  const site = new Site();
+  const server = await site.server("/data", 2);
+  await site.backUp(running(site, "/data", server));
+  await server.create(20);
+  const log = await site.disk.open("/data/version-2/log.100000001", "update");
+  await log.write(Uint8Array.of(1, 2, 3), 1000);
+  await assert.rejects(site.backUp(running(site, "/data", server)), DamagedDataError);
+  server.storage.rollLog();
+  await server.storage.takeSnapshot(server.tree.snapshotSource());
+  await server.create(2);
+  assert.equal((await site.backUp(running(site, "/data", server))).isNew, true);
+  await site.assertRestores(server);
+});
+
+test("backups taken separately are one history, in which a lagging member's displaces none that is ahead", async () => {
+  const site = new Site();
+  for (const [at, nodes] of [2, 9, 4].entries()) {
+    const server = await site.server(`/data${at}`, nodes, CLUSTER_A);
+    const folder = new BackupFolder({ disk: site.disk, path: `/sent${at}`, key: null });
+    await site.disk.makeDirectory(folder.path);
+    const origin = running(site, `/data${at}`, server);
+    const { backup } = await takeBackup({
+      folder,
+      origin,
+      isFull: true,
+      nowMs: () => NOW_MS + at * 1000,
+      onNotice() {},
+    });
+    await site.disk.makeDirectory(`/backups/${backup.name}`);
+    for (const name of await site.disk.readDirectory(backup.path)) {
+      await site.disk.rename(`${backup.path}/${name}`, `/backups/${backup.name}/${name}`);
+    }
+  }
+  assert.deepEqual(await site.keep({ count: 1 }), ["20260102T000000Z"]);
+  assert.match((await site.restore()).warnings, /^The older backup \S+T000001Z has later transactions/);
 });
 
 test("a zxid is restored exactly, or not at all", async () => {
@@ -255,7 +299,10 @@ for (const writes of [0, 2]) {
     await truncated.create(writes);
     await site.backUp("/after", { status: { committed: truncated.tree.lastProcessedZxid, latest: 0 } });
     await site.assertRestores(truncated);
-    await assert.rejects(site.restore({ zxid: 0x100000007 }), /0x100000007 was never committed.*--backup/);
+    const tail = site.restore({ zxid: 0x100000007 });
+    // Only a transaction of the next epoch proves the truncation.
+    if (writes === 0) assert.match((await tail).warnings, /not known to be committed/);
+    else await assert.rejects(tail, /0x100000007 was never committed.*--backup/);
     assert.equal((await site.restore({ timeMs: START_MS + 7500 })).zxid, committed);
   });
 }
@@ -266,7 +313,7 @@ test("a manifest without a cluster ID is restored, continued and aged out with i
   const { backup } = await site.backUp("/data", { status: { committed: server.zxid, latest: server.zxid } });
   const path = `${backup.path}/backup.json`;
   const { clusterId, history, committed, ...older } = JSON.parse((await readSmallFile(site.disk, path)) ?? "");
-  assert.deepEqual([clusterId, history, committed], [CLUSTER_A, backup.name, "0x100000005"]);
+  assert.deepEqual([clusterId, history, committed], [CLUSTER_A, CLUSTER_A, "0x100000005"]);
   await writeFileAtomically(site.disk, path, JSON.stringify(older));
   await site.assertRestores(server);
   assert.match((await site.restore({ timeMs: NOW_MS })).warnings, /older Vivarium.*may be missing/);

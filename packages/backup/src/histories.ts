@@ -26,6 +26,11 @@ export function latestBackup(backups: readonly Backup[]): Backup | undefined {
   return newest.sort((a, b) => b.manifest.checkedMs - a.manifest.checkedMs).at(0);
 }
 
+/** Whether a backup has committed transactions beyond the end of another, as when that is of a lagging member. */
+export function isAheadOf({ manifest }: Backup, other: Backup): boolean {
+  return (manifest.committed ?? endOf(manifest)) > endOf(other.manifest);
+}
+
 /**
  * The backup that a new run continues or is compared with: the newest of the same cluster, or else the newest.
  * @param backups newest first

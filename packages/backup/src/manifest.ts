@@ -48,7 +48,10 @@ export interface Manifest {
   readonly checkedMs: number;
   /** The confirmed cluster ID of the origin; null if it had none. */
   readonly clusterId: string | null;
-  /** Backups of one history share this label: the name of the first of them, or "" in older manifests. */
+  /**
+   * Backups of one history share this label. The first backup in a folder uses its cluster ID, or "" without one, so that
+   * backups taken separately (`--to -`) belong together. A later history uses the name of its first backup.
+   */
   readonly history: string;
   /** Transactions after this zxid were not known to be committed. Null in older manifests. */
   readonly committed: Zxid | null;

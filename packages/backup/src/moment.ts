@@ -3,7 +3,7 @@ import { type Zxid, zxidHex } from "@vivarium/protocol";
 import { findLastBefore, findTransaction } from "@vivarium/storage";
 import type { Backup } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
-import { byHistory, latestBackup } from "./histories.ts";
+import { byHistory, isAheadOf, latestBackup } from "./histories.ts";
 import { loadBackup } from "./load-backup.ts";
 import { endOf } from "./manifest.ts";
 
@@ -37,6 +37,12 @@ export async function findMoment(backups: readonly Backup[], moment?: Moment): P
   if (moment === undefined && byHistory(backups).length > 1) {
     warnings.push(
       `The folder holds several histories. Using the most recent one, ${latest.path}; --backup NAME selects another.`,
+    );
+  }
+  const ahead = backups.find((one) => one.manifest.history === latest.manifest.history && isAheadOf(one, latest));
+  if (moment === undefined && ahead !== undefined) {
+    warnings.push(
+      `The older backup ${ahead.path} has later transactions than ${latest.path}; --backup NAME selects it.`,
     );
   }
   const { committed, last, snapshot } = found.backup.manifest;
@@ -127,7 +133,8 @@ async function checkCommitted(backups: readonly Backup[], { backup, through }: C
   if (committed !== null && through <= committed) return [];
   const transaction = `Transaction 0x${zxidHex(through)}`;
   for (const newer of backups.slice(0, backups.indexOf(backup))) {
-    if (newer.manifest.history !== history || newer.manifest.snapshot.zxid > through) continue;
+    const { manifest } = newer;
+    if (manifest.history !== history || manifest.snapshot.zxid > through || endOf(manifest) < through) continue;
     const isKept = await has(newer, through).catch((error: Error) => {
       if (error instanceof DamageError) return null;
       throw error;

@@ -2,7 +2,7 @@
 import type { Backup } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupFolder } from "./backup-folder.ts";
-import { byHistory } from "./histories.ts";
+import { byHistory, isAheadOf } from "./histories.ts";
 
 /** The newest `count` backups, or as many as it takes to restore each point in time of the last `ms`. */
 export type Retention = { readonly count: number } | { readonly ms: number };
@@ -21,8 +21,10 @@ export async function* applyRetention(
   for (const history of byHistory(await folder.backups(() => {}))) {
     const kept = keptCount(history, retention, nowMs);
     if (kept >= history.length) continue;
-    await checkFiles(history[0] as Backup);
+    const newest = history[0] as Backup;
+    await checkFiles(newest);
     for (const old of history.slice(kept).reverse()) {
+      if (isAheadOf(old, newest)) continue;
       await folder.remove(old);
       yield old;
     }

@@ -6,6 +6,7 @@ import { basename } from "node:path";
 import { ProtocolError } from "@vivarium/jute";
 import { type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
 import {
+  DamagedDataError,
   fileChunks,
   findTransaction,
   LogGapError,
@@ -146,11 +147,18 @@ async function continueBackup(
     });
     return { backup, isNew: false, bytes: sumOf(logs) - sumOf(manifest.logs), isCurrent };
   } catch (error) {
-    if (error instanceof LogGapError && error.coveredBy !== null) return error.gap.reason;
+    if (error instanceof DamagedDataError && (await hasSnapshotAfter(run.origin, after))) {
+      // Normally the gap of a SNAP sync. If the newest snapshot does not cover it, the new backup fails too.
+      return error instanceof LogGapError ? error.gap.reason : `${error.file}: ${error.problem}`;
+    }
     // The backup's own last log is damaged. A new backup is better than none until the operator reacts.
     if (error instanceof DamageError) return error.problem;
     throw error;
   }
+}
+
+async function hasSnapshotAfter({ disk, snapshots }: Origin, after: Zxid): Promise<boolean> {
+  return (await listSnapshots(disk, snapshots)).some(({ zxid }) => zxid > after);
 }
 
 /** See `Manifest.checkedMs`. A stopped or lagging member proves nothing about the time after its last transaction. */
@@ -178,7 +186,7 @@ async function fill(place: BackupPlace, before: Predecessor | undefined, run: Ru
     begunMs: 0,
     checkedMs: 0,
     clusterId: source.cluster?.id ?? null,
-    history: basename(place.path),
+    history: source.cluster?.id ?? "",
     committed: 0,
     snapshot: { name: "", bytes: 0, sha256: "", zxid: 0, wholeFrom: 0, latestMs: 0, znodes: 0 },
     logs: [],
@@ -205,7 +213,8 @@ async function fill(place: BackupPlace, before: Predecessor | undefined, run: Ru
   const last = parts.at(-1)?.last ?? known;
   const lastChangeMs = last?.timeMs ?? survey.lastChangeMs;
   const facts = { landmarks, end, lastChangeMs, isCurrent };
-  const history = (before && (await inheritedHistory(before, facts, run))) ?? empty.history;
+  const history =
+    before === undefined ? empty.history : ((await inheritedHistory(before, facts, run)) ?? basename(place.path));
   const logs = await storeLogs(backup, parts, run);
   // The earliest time at which the snapshot's state is known to have been reached.
   const latestMs = known?.timeMs ?? parts[0]?.earliestMs ?? (isCurrent ? source.askedMs : begunMs);
