@@ -13,7 +13,9 @@ test("a member confirms the latest committed zxid only while it can reach its le
   const servers = [leader, connected, partitioned].map(({ peer }) => peer.facts().server ?? assert.fail("not serving"));
   const latest = servers[0]?.lastProcessedZxid;
   let answers: (number | null)[] = [];
-  void Promise.all(servers.map((server) => server.latestCommitted())).then((all) => { answers = all; });
+  void Promise.all(servers.map((server) => server.latestCommitted())).then((all) => {
+    answers = all;
+  });
   await ensemble.until("all have answered", () => answers.length > 0);
   assert.deepEqual(answers, [latest, latest, null]);
 });

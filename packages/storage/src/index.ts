@@ -46,6 +46,7 @@ export {
   newHistoryEpoch,
   startNewHistory,
 } from "./new-history.ts";
+export { deleteFiles, findPurgeable, MIN_SNAP_RETAIN_COUNT } from "./purge.ts";
 export {
   listQuarantines,
   QUARANTINE_DIRECTORY,
@@ -83,4 +84,3 @@ export {
   type Watermark,
   watermarkPaths,
 } from "./watermark-file.ts";
-export { deleteFiles, findPurgeable, MIN_SNAP_RETAIN_COUNT } from "./purge.ts";

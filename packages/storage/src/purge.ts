@@ -25,7 +25,12 @@ export async function purge(disk: Disk, directories: DataDirectories, snapRetain
  * The files that `purge` deletes, oldest first.
  * @param isUsable whether a snapshot counts among those to keep. The default looks only at its first or last bytes.
  */
-export async function findPurgeable(disk: Disk, directories: DataDirectories, snapRetainCount: number, isUsable = isWhole): Promise<string[]> {
+export async function findPurgeable(
+  disk: Disk,
+  directories: DataDirectories,
+  snapRetainCount: number,
+  isUsable = isWhole,
+): Promise<string[]> {
   if (snapRetainCount < MIN_SNAP_RETAIN_COUNT) {
     throw new RangeError(`autopurge.snapRetainCount must be at least ${MIN_SNAP_RETAIN_COUNT}, not ${snapRetainCount}`);
   }

@@ -48,14 +48,26 @@ function readPlan(line: CommandLine) {
   return { place, keep: line.has("keep") ? wholeNumber(line, range) : undefined, isDryRun: line.has("dry-run") };
 }
 
-export async function purgeCommand({ words, terminal }: { words: readonly string[]; terminal: Terminal }): Promise<ExitCode> {
+export async function purgeCommand({
+  words,
+  terminal,
+}: {
+  words: readonly string[];
+  terminal: Terminal;
+}): Promise<ExitCode> {
   const plan = await planOf({ name: "purge", words, options, help, readPlan }, terminal);
   if (typeof plan === "number") return plan;
   const progress = new ProgressLine(terminal);
   try {
     const disk = new NodeDisk();
     const { dataDir, dataLogDir, snapRetainCount = MIN_SNAP_RETAIN_COUNT } = await readPlace(plan.place);
-    const directories = await DataDirectories.open({ disk, dataDir, dataLogDir, autoCreate: false, holder: "vivarium purge" });
+    const directories = await DataDirectories.open({
+      disk,
+      dataDir,
+      dataLogDir,
+      autoCreate: false,
+      holder: "vivarium purge",
+    });
     try {
       await requireRecoverable(disk, directories, (warning) => progress.note(warning));
       const keep = plan.keep ?? Math.max(snapRetainCount, MIN_SNAP_RETAIN_COUNT);
