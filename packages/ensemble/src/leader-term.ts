@@ -24,6 +24,7 @@ import { crc32, Housekeeping, LeaderPath, leaderCheck, SessionExpiry, SessionTra
 import type { WriteRequest } from "@vivarium/tree";
 import type { QuorumListener } from "@vivarium/wire";
 import { Leader, type LeaderInput, type LeaderOutput, type Link, reconfigured } from "@vivarium/zab";
+import { type Forwarded, ForwardedQueue } from "./forwarded-queue.ts";
 import { LeaderDigests } from "./leader-digests.ts";
 import { LearnerStreams, withOwnPacket } from "./learner-streams.ts";
 import { LifeSigns } from "./life-signs.ts";
@@ -37,6 +38,7 @@ import { releaseWatermark } from "./release-watermark.ts";
 import { ReportedSessions } from "./reported-sessions.ts";
 import { leaveIfDiskIsBehind } from "./slow-disk.ts";
 import { TermWork } from "./term-work.ts";
+import { TurnSlice } from "./turn-slice.ts";
 
 /** What learners forward and a leader decides; `sync` it answers. */
 const FORWARDED: ReadonlySet<number> = new Set([
@@ -53,6 +55,9 @@ const FORWARDED: ReadonlySet<number> = new Set([
   OpCode.createSession,
   OpCode.closeSession,
 ]);
+
+/** The requests of learners that may wait at a leader, as a multiple of what one of them has in flight at most. */
+const WAITING_LEARNERS = 4;
 
 const EMPTY = new Uint8Array(0);
 
@@ -77,6 +82,7 @@ export class LeaderTerm implements Term {
   #listener: QuorumListener | null = null;
   #server: ZooKeeperServer | null = null;
   #path: LeaderPath | null = null;
+  #forwarded: ForwardedQueue | null = null;
   #expiry: SessionExpiry | null = null;
   #housekeeping: Housekeeping | null = null;
   #nextSync = 1;
@@ -163,6 +169,7 @@ export class LeaderTerm implements Term {
     this.#driver.stop();
     this.#digests.end();
     this.#path?.stop();
+    this.#forwarded?.stop();
     this.#expiry?.stop();
     this.#housekeeping?.stop();
     this.#streams.end("this server leads no longer");
@@ -238,10 +245,10 @@ export class LeaderTerm implements Term {
       case "activate":
         return this.#activate(output.epoch);
       case "request":
+      case "revalidate":
+        return this.#forward(output);
       case "touch":
         return this.#heed(output);
-      case "revalidate":
-        return this.#revalidate(output);
       case "synced":
         return this.#synced(output.id);
       case "sendSnapshot":
@@ -254,10 +261,21 @@ export class LeaderTerm implements Term {
     }
   }
 
+  #forward(forwarded: Forwarded): void {
+    if (forwarded.type === "revalidate") {
+      // Its client was heard now, even if the revalidation has to wait.
+      const session = this.#sessions.get(forwarded.sessionId);
+      if (session !== undefined) this.#sessions.keepAlive(session, forwarded.timeOut, this.#nowMs);
+    }
+    if (this.#forwarded === null) this.#heed(forwarded);
+    else this.#forwarded.push(forwarded);
+  }
+
   /** What a learner says in its data is for us to understand; if we cannot, it goes. */
-  #heed(output: LeaderOutput & { type: "request" | "touch" }): void {
+  #heed(output: LeaderOutput & { type: "request" | "revalidate" | "touch" }): void {
     try {
       if (output.type === "request") this.#request(output.link, output.packet);
+      else if (output.type === "revalidate") this.#revalidate(output);
       else this.#touch(output.link, output.data);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
@@ -285,6 +303,14 @@ export class LeaderTerm implements Term {
       applied: (zxid) => this.#driver.inputFirst({ type: "applied", zxid }),
     });
     server.path = this.#path;
+    this.#forwarded = new ForwardedQueue({
+      clock: server.clock,
+      slice: new TurnSlice(server.clock, server.listener.turn),
+      limitBytes: WAITING_LEARNERS * server.config.globalOutstandingBytes,
+      handle: (forwarded) => this.#heed(forwarded),
+      isConnected: ({ link }) => this.#streams.get(link)?.closeReason === null,
+      endOfTurn: () => server.endOfTurn(),
+    });
     sessions.adopt(server.tree.sessions, this.#nowMs);
     server.tree.digests.settled();
     this.#digests.activate(epoch);

@@ -26,7 +26,7 @@ export class LearnerSessions implements SessionPolicy {
   /** Touched since the leader was last told, with their timeouts. */
   readonly #touches = new Map<bigint, number>();
   /** Who waits for the leader's answers about a session, in the order in which it was asked. */
-  readonly #questions = new Map<bigint, Answer[]>();
+  readonly #questions = new Map<bigint, { readonly timeoutMs: number; readonly answers: Answer[] }>();
 
   constructor(options: LearnerSessionsOptions) {
     this.#options = options;
@@ -65,17 +65,17 @@ export class LearnerSessions implements SessionPolicy {
 
   /** Whether a session lives: one that comes here, or to an observer that this server serves. */
   ask(id: bigint, timeoutMs: number, answer: Answer): void {
-    const questions = this.#questions.get(id);
-    if (questions === undefined) this.#questions.set(id, [answer]);
-    else questions.push(answer);
+    const answers = this.#questions.get(id)?.answers ?? [];
+    answers.push(answer);
+    this.#questions.set(id, { timeoutMs, answers });
     this.#options.askLeader(id, timeoutMs);
   }
 
   /** The leader's answer to the first question about this session that is still open. */
   revalidated(id: bigint, isAlive: boolean): void {
-    const questions = this.#questions.get(id);
-    const answer = questions?.shift();
-    if (questions?.length === 0) this.#questions.delete(id);
+    const answers = this.#questions.get(id)?.answers;
+    const answer = answers?.shift();
+    if (answers?.length === 0) this.#questions.delete(id);
     answer?.(isAlive);
   }
 
@@ -114,8 +114,12 @@ export class LearnerSessions implements SessionPolicy {
     return [];
   }
 
-  /** The sessions touched since this was last asked. */
+  /**
+   * The sessions touched since the last call, and those that wait for the leader's answer: their clients cannot ping
+   * before it comes, and it may be queued behind large transactions.
+   */
   takeTouches(): { sessionId: bigint; timeOut: number }[] {
+    for (const [id, { timeoutMs }] of this.#questions) this.touched(id, timeoutMs);
     const touches = Array.from(this.#touches, ([sessionId, timeOut]) => ({ sessionId, timeOut }));
     this.#touches.clear();
     return touches;

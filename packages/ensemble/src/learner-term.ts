@@ -46,6 +46,7 @@ import { proposedMembership } from "./proposed-membership.ts";
 import { NOTHING_RELEASED, releaseWatermark } from "./release-watermark.ts";
 import { leaveIfDiskIsBehind } from "./slow-disk.ts";
 import { TermWork } from "./term-work.ts";
+import { TurnSlice } from "./turn-slice.ts";
 
 export class LearnerTerm implements Term {
   readonly name: "follower" | "observer";
@@ -62,6 +63,9 @@ export class LearnerTerm implements Term {
   #observerPort: ObserverPort | null = null;
   #server: ZooKeeperServer | null = null;
   #path: LearnerPath | null = null;
+  /** Null until it serves clients. */
+  #slice: TurnSlice | null = null;
+  #isYielding = false;
   #digests: LearnerDigests | null = null;
   #sessions: LearnerSessions | null = null;
   #expiry: SessionExpiry | null = null;
@@ -235,12 +239,27 @@ export class LearnerTerm implements Term {
   /** A leader that sends what we cannot read is not followed. Nothing of it is in the log, which must be readable. */
   #learn(output: CommittedEntry | (LearnerOutput & { type: "append" })): void {
     try {
+      this.#slice?.begin();
       if (output.type === "append") this.#append(output);
       else this.#commit(output);
+      if (this.#slice?.isOverAfter(output.entry.length)) this.#yieldToClients();
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#peer.lookAgain({ reason: error.message, reload: this.#isBetweenHistories });
     }
+  }
+
+  /** Stops reading the leader for one turn of the event loop. That time is not the leader's silence. */
+  #yieldToClients(): void {
+    if (this.#isYielding) return;
+    this.#isYielding = true;
+    this.#stream?.pause();
+    this.#driver.input({ type: "alive" });
+    this.#peer.ports.clock.defer(() => {
+      this.#isYielding = false;
+      this.#driver.input({ type: "alive" });
+      this.#stream?.resume();
+    });
   }
 
   #append(entry: LogEntry): void {
@@ -368,6 +387,7 @@ export class LearnerTerm implements Term {
     };
     this.#path = new LearnerPath(server, forwarding, this.#peer.cxids);
     server.path = this.#path;
+    this.#slice = new TurnSlice(server.clock, server.listener.turn);
     this.#sessions = sessions;
     if (server.sessions.local !== null) {
       this.#expiry = new SessionExpiry(server);

@@ -15,6 +15,7 @@ export { Distribution } from "./figures/summary.ts";
 export { Housekeeping } from "./housekeeping.ts";
 export { Outcome } from "./outcome.ts";
 export { watchForPauses } from "./pause-monitor.ts";
+export { LIGHT_WRITE_BYTES } from "./requests/heavy-writes.ts";
 export { LeaderPath } from "./requests/leader-path.ts";
 export { ReadOnlyPath } from "./requests/read-only-path.ts";
 export { replyToWrite } from "./requests/reply-to-write.ts";

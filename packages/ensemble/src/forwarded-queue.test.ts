@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { QuorumPacketType, quorumPacket } from "@vivarium/protocol";
+import { LifeClock, TurnClock, VirtualClock } from "@vivarium/runtime";
+import { ForwardedQueue } from "./forwarded-queue.ts";
+import { TurnSlice } from "./turn-slice.ts";
+
+const REQUEST_BYTES = 20_000;
+
+/** Five requests, of links 1 and 2 in turn, arrive in one borrowed buffer. Each takes a whole slice. */
+function burst(limitBytes = Number.POSITIVE_INFINITY) {
+  const time = new VirtualClock();
+  const clock = new LifeClock(time);
+  clock.lookMs = 100;
+  const turn = new TurnClock(clock);
+  const handled: unknown[] = [];
+  const closed = new Set<number>();
+  const queue = new ForwardedQueue({
+    clock,
+    slice: new TurnSlice(clock, turn),
+    limitBytes,
+    handle: (forwarded) => handled.push(forwarded.type === "request" && forwarded.packet.data?.[0]),
+    isConnected: ({ link }) => !closed.has(link),
+    endOfTurn: () => turn.endTurn(),
+  });
+  const borrowed = new Uint8Array(REQUEST_BYTES);
+  for (let number = 1; number <= 5; number++) {
+    const packet = quorumPacket(QuorumPacketType.REQUEST, -1, borrowed.fill(number));
+    queue.push({ type: "request", link: 2 - (number % 2), serverId: 1, packet });
+  }
+  return { time, queue, handled, closed };
+}
+
+type Burst = ReturnType<typeof burst>;
+
+const cases: readonly {
+  title: string;
+  limitBytes?: number;
+  act?(given: Burst): void;
+  now: number[];
+  later: number[];
+}[] = [
+  { title: "requests beyond the slice are handled later, in order", now: [1], later: [1, 2, 3, 4, 5] },
+  {
+    title: "requests beyond the limit do not wait",
+    limitBytes: 2.5 * REQUEST_BYTES,
+    now: [1, 2, 3],
+    later: [1, 2, 3, 4, 5],
+  },
+  {
+    title: "the waiting requests of a closed link are dropped",
+    act: ({ closed }) => closed.add(1),
+    now: [1],
+    later: [1, 2, 4],
+  },
+  { title: "nothing is handled after the term", act: ({ queue }) => queue.stop(), now: [1], later: [1] },
+];
+
+for (const { title, limitBytes, act, now, later } of cases) {
+  test(title, () => {
+    const given = burst(limitBytes);
+    assert.deepEqual(given.handled, now);
+    act?.(given);
+    given.time.advance(0);
+    assert.deepEqual(given.handled, later);
+  });
+}

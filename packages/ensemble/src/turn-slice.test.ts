@@ -1,0 +1,46 @@
+/** A burst of large transactions from another server is cut into turns, so that clients are answered in between. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { brief, create, dataOf, getData, ping } from "@vivarium/probe";
+import { Ensemble } from "./testing/ensemble.ts";
+import type { Member } from "./testing/member.ts";
+
+const WRITES = 60;
+const dataFor = (index: number) => String(index).padEnd(17_000, "x");
+/** A slow member's clock runs ahead of the others'. That must not end its term. */
+const SETTINGS = { tickTime: 20_000 };
+
+const cases = [
+  { who: "leader", does: "proposes", progress: (member: Member) => member.peer.facts().stats.proposals },
+  { who: "follower", does: "logs", progress: (member: Member) => member.peer.facts().stats.proposalsReceived },
+  { who: "follower", does: "applies", progress: (member: Member) => member.tree.lastProcessedZxid },
+];
+
+for (const { who, does, progress } of cases) {
+  test(`a ${who} answers pings while it ${does} a burst of large writes, and keeps their order`, async () => {
+    const ensemble = await Ensemble.start({ settings: SETTINGS });
+    const [forwarding, other] = ensemble.followers as [Member, Member];
+    const slow = who === "leader" ? ensemble.leader : other;
+    const [writer, bystander] = [await ensemble.client(forwarding), await ensemble.client(slow)];
+    const before = progress(slow);
+    const seen = new Set<number>();
+    let pings = 0;
+    bystander.onPacket = () => {
+      seen.add(progress(slow) - before);
+      if (++pings < 300) bystander.send(ping);
+    };
+    slow.slowDown();
+    writer.sendTogether(...Array.from({ length: WRITES }, (_, i) => create(`/n${i}`, { data: dataFor(i) })));
+    bystander.send(ping);
+    await ensemble.run(100);
+    const inBetween = [...seen].filter((done) => done > 0 && done < WRITES);
+    assert.ok(inBetween.length >= 2, `pings were answered after ${[...seen]} writes`);
+    assert.deepEqual(
+      brief(writer.take()),
+      Array.from({ length: WRITES }, (_, i) => `#${i + 1} OK`),
+    );
+    assert.equal(dataOf(await writer.call(getData("/n40"))), dataFor(40));
+    await ensemble.agree();
+    await ensemble.end();
+  });
+}
