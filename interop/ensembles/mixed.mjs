@@ -3,6 +3,7 @@
 
 import { until } from "../lib/net.mjs";
 import { oracle } from "./oracle.mjs";
+import { repair } from "./repair.mjs";
 import { ran, Trial } from "./trial.mjs";
 
 const title = (what) => `mixed: ${what}`;
@@ -150,4 +151,5 @@ export const mixed = [
   behindFollowers("apache"),
   severalAddresses,
   oracle,
+  repair,
 ];

@@ -2,8 +2,10 @@
 import { internalSizes, isFault } from "@vivarium/foundation";
 import type { Zxid } from "@vivarium/protocol";
 import type { Database } from "@vivarium/server";
-import type { Storage } from "@vivarium/storage";
+import { Damage, DamagedDataError, type Storage } from "@vivarium/storage";
 import { CommittedLog, type LogEntry, MAX_CATCH_UP_BYTES } from "@vivarium/zab";
+
+type OnCorrupt = (error: DamagedDataError) => void;
 
 /**
  * Entries after `from`, up to and including `through`, preceded by one that stands at `from` itself when the log has it.
@@ -11,7 +13,7 @@ import { CommittedLog, type LogEntry, MAX_CATCH_UP_BYTES } from "@vivarium/zab";
  */
 async function readLogWindow(
   storage: Storage,
-  window: { from: Zxid; through: Zxid; limitBytes: number },
+  window: { from: Zxid; through: Zxid; limitBytes: number; onCorrupt?: OnCorrupt },
 ): Promise<LogEntry[] | null> {
   const entries: LogEntry[] = [];
   let bytes = 0;
@@ -27,6 +29,7 @@ async function readLogWindow(
     });
   } catch (error) {
     if (isFault(error)) throw error;
+    if (error instanceof DamagedDataError && error.damage === Damage.corrupt) window.onCorrupt?.(error);
     // A log that cannot be read that far back is no disaster: the learner gets a snapshot.
     return null;
   }
@@ -37,9 +40,10 @@ async function readLogWindow(
 export function readLogForLearner(
   { tree, storage }: Database,
   { from, through, snapshotSizeFactor }: { from: Zxid; through: Zxid; snapshotSizeFactor: number },
+  onCorrupt: OnCorrupt,
 ): Promise<LogEntry[] | null> {
   const worthBytes = Math.max(internalSizes.minLogWindowBytes, tree.nodes.approximateDataSize * snapshotSizeFactor);
-  return readLogWindow(storage, { from, through, limitBytes: Math.min(worthBytes, MAX_CATCH_UP_BYTES) });
+  return readLogWindow(storage, { from, through, limitBytes: Math.min(worthBytes, MAX_CATCH_UP_BYTES), onCorrupt });
 }
 
 /** The end of the log on disk, as the committed log in memory would hold it had this server not been restarted. */

@@ -1,9 +1,10 @@
 /** Repair from peers: what happens to the files, and that a member under repair is counted in no quorum. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { create } from "@vivarium/probe";
+import { create, reconfig } from "@vivarium/probe";
 import { DataDirectories, readRepairMarker, requestRepair, undoRepair } from "@vivarium/storage";
 import {
+  assertQuarantined,
   assertServes,
   corrupt,
   dataFiles,
@@ -18,7 +19,7 @@ import {
   write,
 } from "./testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
-import type { Member } from "./testing/member.ts";
+import { CLIENT_PORT, ELECTION_PORT, type Member, QUORUM_PORT } from "./testing/member.ts";
 
 /** Longer than initLimit and syncLimit of the test ensemble together. */
 const LONG_MS = 10_000;
@@ -37,6 +38,8 @@ describe("a damaged member keeps its files, copies the data and votes again", ()
   const cases: { name: string; damage(member: Member): void; options?: EnsembleOptions; id?: number }[] = [
     { name: "a flipped bit in the log", damage: (member) => corrupt(member, /^log\./) },
     { name: "no readable snapshot", damage: (member) => corrupt(member, /^snapshot\./) },
+    { name: "no snapshot", damage: (member) => remove(member, /^snapshot\./) },
+    { name: "no log", damage: (member) => remove(member, /^log\./) },
     { name: "nothing but the epoch files", damage: (member) => remove(member, /^(?!.*Epoch$)/) },
     { name: "no currentEpoch", damage: (member) => remove(member, /^currentEpoch$/) },
     { name: "no acceptedEpoch", damage: (member) => remove(member, /^acceptedEpoch$/) },
@@ -65,11 +68,7 @@ describe("a damaged member keeps its files, copies the data and votes again", ()
       const damaged = dataFiles(member);
       await member.start();
       assert.equal(repairState(member), "repairing");
-      const kept = quarantinedFiles(member);
-      assert.deepEqual([...kept.keys()].sort(), [...damaged.keys()].sort());
-      // Recovery updates the watermark before the epoch files are checked.
-      for (const files of [kept, damaged]) files.delete("/data/version-2/vivarium.watermark");
-      assert.deepEqual(kept, damaged);
+      assertQuarantined(member, damaged);
       await ensemble.agree({ excused: member });
       assert.deepEqual(member.peer.facts().ensemble?.repair, { state: "none", recentAttempts: 1 });
       assert.equal(await member.read(MARKER), null);
@@ -354,6 +353,62 @@ test("a damaged marker still keeps the member from voting", async () => {
   assert.deepEqual([repairState(damaged), other.role], ["repairing", null]);
   await leader.start();
   await ensemble.agree({ excused: damaged });
+  await ensemble.end();
+});
+
+test("damage that a running member finds after TRUNC is repaired without a restart", async () => {
+  const ensemble = await ensembleWithData();
+  const { leader } = ensemble;
+  const client = await ensemble.client(leader);
+  ensemble.isolate(leader);
+  client.send(create("/uncommitted"));
+  await ensemble.until("the leader has stepped down", () => leader.role === null);
+  await ensemble.serving(ensemble.members.filter((member) => member !== leader));
+  await write(ensemble, ["/later"]);
+  corrupt(leader, /^log\./);
+  ensemble.heal();
+  await ensemble.agree({ excused: leader });
+  assert.equal(leader.peer.facts().ensemble?.repair.recentAttempts, 1);
+  await ensemble.restart(leader);
+  await ensemble.agree({ excused: leader });
+  await ensemble.end();
+});
+
+test("a leader that finds its log corrupt sends a snapshot, and writes one for itself", async () => {
+  const ensemble = await ensembleWithData();
+  const [leader, behind] = roles(ensemble);
+  await behind.stop();
+  const client = await ensemble.client(leader);
+  const beyondMemory = Array.from({ length: 1500 }, (_, index) => create(`/more${index}`));
+  client.sendTogether(...beyondMemory);
+  await ensemble.until("all is written", () => client.packets.length === beyondMemory.length);
+  corrupt(leader, /^log\./);
+  await behind.start();
+  await ensemble.agree({ excused: leader });
+  assert.match(leader.said("error").join("\n"), /transaction log is corrupt/);
+  assert.equal(leader.peer.facts().lastSnapshot?.zxid, leader.tree.lastProcessedZxid);
+  await ensemble.end();
+});
+
+test("the membership changes while a member is under repair", async () => {
+  const ensemble = await ensembleWithData({ joiners: 1, settings: { reconfigEnabled: true, skipACL: "yes" } });
+  const [leader, damaged, leaving] = roles(ensemble);
+  const joiner = ensemble.member(4);
+  ensemble.isolate(damaged);
+  await restartDamaged(damaged);
+  joiner.settings = { joinExistingCluster: true };
+  await joiner.start();
+  await ensemble.serving([leader, leaving, joiner]);
+  const joiningServers = `server.4=${joiner.host}:${QUORUM_PORT}:${ELECTION_PORT};${CLIENT_PORT}`;
+  const client = await ensemble.client(leader);
+  assert.equal(await client.outcome(reconfig({ joiningServers, leavingServers: String(leaving.id) })), "OK");
+  await leaving.kill();
+  ensemble.heal();
+  await ensemble.agree({ excused: damaged });
+  await leader.kill();
+  await ensemble.restart(damaged);
+  await ensemble.serving([damaged, joiner]);
+  await assertServes(ensemble, damaged, PATHS);
   await ensemble.end();
 });
 

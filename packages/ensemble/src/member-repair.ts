@@ -68,6 +68,7 @@ export class MemberRepair {
   readonly #options: MemberRepairOptions;
   #marker: RepairMarker | null = null;
   #quarantines: readonly Quarantine[] = [];
+  readonly #corruptLogs = new Set<string>();
   #reminder: Timer | null = null;
   #isClosed = false;
 
@@ -161,6 +162,22 @@ export class MemberRepair {
     this.#cancelReminder();
     const fields = { epoch, zxid: `0x${zxidHex(database.tree.lastProcessedZxid)}` };
     logger.info(cause === "join" ? "joined the existing cluster" : "repair finished", fields);
+  }
+
+  /**
+   * A log turned out to be corrupt while it was read for a learner. The tree in memory is intact, so this member needs no
+   * peer: a new snapshot and a new log file replace what a restart would have read from that log.
+   */
+  foundCorruptLog({ file, problem }: DamagedDataError): void {
+    const { logger, database } = this.#options;
+    if (this.#isClosed || this.#corruptLogs.has(file)) return;
+    this.#corruptLogs.add(file);
+    logger.error("a transaction log is corrupt; writing a new snapshot from memory. Check this member's disk", {
+      file,
+      problem,
+    });
+    database.storage.rollLog();
+    database.snapshot();
   }
 
   close(): void {

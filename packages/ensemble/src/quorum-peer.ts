@@ -302,7 +302,10 @@ export class QuorumPeer implements RunningServer {
       listenForLearners: (onStream) => this.#connections.listen(onStream),
       listenForObservers: port === undefined ? port : (options) => this.#connections.listenForObservers(port, options),
       dialMaster: (leaderId) => this.#connections.dial(leaderId),
-      readLog: (from, through) => readLogForLearner(this.database, { from, through, ...settings }),
+      readLog: (from, through) =>
+        readLogForLearner(this.database, { from, through, ...settings }, (error) =>
+          this.#repair.foundCorruptLog(error),
+        ),
       newServer: (epoch, globalSessions) => this.#factory.forTerm(epoch, globalSessions),
       serve: (role, server, epoch) => {
         if (isCurrent()) this.#serve(role, server, epoch);

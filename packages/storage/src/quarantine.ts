@@ -21,7 +21,7 @@ import {
   removeRepairMarker,
   writeRepairMarker,
 } from "./repair-marker.ts";
-import { storageErrorFrom } from "./storage-error.ts";
+import { StorageError, storageErrorFrom } from "./storage-error.ts";
 
 export const QUARANTINE_DIRECTORY = "quarantine";
 
@@ -137,6 +137,11 @@ export async function undoRepair(
 ): Promise<void> {
   const original = quarantineDirectories(directories, marker.original ?? broken("there are files to move back"));
   if (marker.step === "quarantine") await quarantineFiles(disk, directories, marker);
+  for (const directory of [original.snapshots, original.logs]) {
+    if (await exists(disk, directory)) continue;
+    const advice = "Put that directory back, or let the member finish its repair. Nothing was changed.";
+    throw new StorageError(directory, "the quarantine with the files from before the repair is missing", advice);
+  }
   if (marker.step !== "undo") {
     const partial = quarantineDirectories(directories, await nextName(disk, directories, "undo", wallMs));
     await makeQuarantine(disk, partial);

@@ -9,8 +9,9 @@
  */
 import { invariant } from "@vivarium/foundation";
 import type { Reader } from "@vivarium/jute";
-import { assertEntryZxid, type SnapshotSource, type Zxid } from "@vivarium/protocol";
+import { assertEntryZxid, type SnapshotSource, type Zxid, zxidHex } from "@vivarium/protocol";
 import type { Clock, Disk, Random, Timer } from "@vivarium/runtime";
+import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import { DataDirectories } from "./data-directories.ts";
 import { directorySizeBytes } from "./directory-size.ts";
 import { EpochFiles } from "./epoch-files.ts";
@@ -243,14 +244,22 @@ export class Storage {
   async readLog(after: Zxid, visit: (entry: Reader, zxid: Zxid) => boolean): Promise<Zxid> {
     const { disk } = this.#options;
     const { lastFlushed } = this;
-    return readTxnLog({
+    let isStopped = false;
+    const last = await readTxnLog({
       disk,
       directory: this.directories.logs,
       after,
       through: lastFlushed === -1 ? Number.POSITIVE_INFINITY : lastFlushed,
       continuity: await LogContinuity.read(disk, this.directories),
-      visit,
+      visit: (entry, zxid) => {
+        isStopped = !visit(entry, zxid);
+        return !isStopped;
+      },
     });
+    if (isStopped || last >= lastFlushed) return last;
+    // The watermark file lags behind, but this process knows what it has flushed.
+    const problem = `the log can be read only up to 0x${zxidHex(last)}, but it was flushed up to 0x${zxidHex(lastFlushed)}`;
+    throw new DamagedDataError(Damage.corrupt, this.directories.logs, problem);
   }
 
   /** Forgets all transactions after `zxid` and the snapshots that have them; then `recover` again. @throws StorageError */

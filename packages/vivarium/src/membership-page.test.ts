@@ -107,7 +107,9 @@ test("what docs/membership.md shows", { skip: process.platform !== "linux" }, as
 
   await start(
     4,
-    here("server.2=zk2:2888:3888;2181\nserver.3=zk3:2888:3888;2181\nserver.4=zk4:2888:3888:observer;2181\n"),
+    here(
+      "joinExistingCluster=true\nserver.2=zk2:2888:3888;2181\nserver.3=zk3:2888:3888;2181\nserver.4=zk4:2888:3888:observer;2181\n",
+    ),
   );
   await run("Replacing a server");
   assert.equal(await voters(4), "2,3,4");

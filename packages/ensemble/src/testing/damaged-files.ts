@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { create, exists } from "@vivarium/probe";
+import { WATERMARK_FILE } from "@vivarium/storage";
 import { Ensemble, type EnsembleOptions } from "./ensemble.ts";
 import type { Member } from "./member.ts";
 
@@ -41,7 +42,15 @@ export function quarantinedFiles(member: Member): Map<string, Uint8Array> {
   return new Map(files.map(([path, content]) => [path.replace(first, ""), content]));
 }
 
-export function pathsOf(member: Member, name: RegExp): string[] {
+/** Asserts that the first quarantine holds exactly these files. */
+export function assertQuarantined(member: Member, files: ReadonlyMap<string, Uint8Array>, message?: string): void {
+  // Recovery updates the watermark before the epoch files are checked, so only its name is compared.
+  const comparable = (all: typeof files) =>
+    new Map([...all].map(([path, content]) => [path, basename(path) === WATERMARK_FILE ? null : content]));
+  assert.deepEqual(comparable(quarantinedFiles(member)), comparable(files), message);
+}
+
+function pathsOf(member: Member, name: RegExp): string[] {
   const paths = [...dataFiles(member).keys()].filter((path) => name.test(basename(path)));
   assert.notEqual(paths.length, 0, `server ${member.id} has no file like ${name}`);
   return paths;

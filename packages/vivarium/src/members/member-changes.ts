@@ -73,6 +73,17 @@ export function changeFor(wish: Wish, { config, members }: EnsembleConfig): Chan
   return { joining: [{ ...member, role }], leaving: [] };
 }
 
+/** The lines with which a new server copies the data and cannot start a cluster of its own. */
+export function joinInstructions(joining: EnsembleMember, { members }: EnsembleConfig): string {
+  const lines = [...members, { ...joining, role: Role.observer }].map(
+    (one) => `server.${one.id}=${formatServerLine(one)}`,
+  );
+  return `Server ${joining.id} does not serve this ensemble yet. It needs an empty data directory and these lines in its zoo.cfg:
+
+${["reconfigEnabled=true", "joinExistingCluster=true", ...lines].map((line) => `  ${line}\n`).join("")}
+`;
+}
+
 /** What is risky about it, as a sentence; undefined when no fewer servers may fail after it than before. */
 export async function riskOf(change: Change, view: AskedEnsemble): Promise<string | undefined> {
   const members = view.config?.members ?? [];

@@ -91,6 +91,7 @@ test("members come, go, vote and lead as they are told, and a risk is taken only
 
   const late = await change("add", `4=${servers.line(4)}`, "--when-ready", "--within", "1");
   assert.match(late.err, /Server 4 has not caught up within 1 s\. Nothing was changed/);
+  assert.match(late.err, /joinExistingCluster=true\n {2}server\.1=.*server\.4=\S+:observer;/s);
   const joined = change("add", `4=${servers.line(4)}`, "--when-ready");
   await servers.start(4);
   assert.match((await joined).out, /^Done\. Voters: 1, 2, 3, 4; version /);

@@ -23,6 +23,7 @@ import {
   type AskedEnsemble,
   ChangeRefused,
   changeFor,
+  joinInstructions,
   makeChange,
   riskOf,
   untilTheyServe,
@@ -58,7 +59,7 @@ const options: readonly OptionSpec[] = [
 const help = `Tells who belongs to an ensemble of ZooKeeper, Vivarium's or Apache's, and changes that while it serves.
 
   vivarium member list             each server with what it does, how far it is behind, and how fast it answered
-  vivarium member add SERVER       a server that runs already; SERVER: '4=zk4:2888:3888;2181', as in zoo.cfg
+  vivarium member add SERVER       a server started with joinExistingCluster=true; SERVER: '4=zk4:2888:3888;2181'
   vivarium member remove ID        one that leaves; it goes on running, without a vote
   vivarium member promote ID       an observer gets a vote
   vivarium member demote ID        a voter becomes an observer
@@ -136,6 +137,11 @@ async function change(
     return ExitCode.ok;
   }
   const planned = changeFor(wish, view.config);
+  if (wish.action === "add") {
+    const [joining] = await viewMembers([wish.member], view.asking);
+    if (joining?.isServing !== true || joining.state === "standalone")
+      terminal.complain(joinInstructions(wish.member, view.config));
+  }
   if (wish.action === "add" && readyWithinMs !== undefined) {
     await untilReady(wish.member, view, readyWithinMs, terminal);
   }
@@ -163,7 +169,7 @@ async function untilReady(
     const { state } = servers.at(-1) ?? {};
     if (state !== "leader" && state !== "standalone") return servers;
     throw new ChangeRefused(
-      `Server ${id} runs by itself (${state}) and learns from nobody: its zoo.cfg has to name the members, and itself as an observer.`,
+      `Server ${id} runs by itself (${state}) and learns from nobody: its zoo.cfg has to name the members, and itself as an observer, and set joinExistingCluster=true.`,
     );
   };
   const tell = (progress: string) => terminal.complain(`${progress}\n`);

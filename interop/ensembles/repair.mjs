@@ -1,0 +1,72 @@
+// Repair from peers and joinExistingCluster under an Apache leader, which knows nothing of either and counts by server ID.
+
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { sleep, until } from "../lib/net.mjs";
+import { ran, Trial } from "./trial.mjs";
+
+/** How long the remaining Apache server is watched. With a second vote, it would serve within a second or two. */
+const WITHOUT_QUORUM_MS = 5000;
+
+const markerOf = ({ dataDir }) => join(dataDir, "version-2", "repair");
+
+function corruptSnapshots({ dataDir }) {
+  const directory = join(dataDir, "version-2");
+  for (const name of readdirSync(directory).filter((each) => each.startsWith("snapshot."))) {
+    const content = readFileSync(join(directory, name));
+    content[content.length >> 1] ^= 0x40;
+    writeFileSync(join(directory, name), content);
+  }
+}
+
+async function expectRepaired(trial, member, quarantines) {
+  await member.serving();
+  if ((await trial.ensemble.leader()).kind !== "apache") throw new Error("expected an Apache leader");
+  if (existsSync(markerOf(member))) throw new Error("it serves, but the repair marker is still there");
+  const found = readdirSync(join(member.dataDir, "quarantine")).length;
+  if (found !== quarantines) throw new Error(`expected ${quarantines} quarantine directories, found ${found}`);
+}
+
+export const repair = {
+  title: "mixed: repair under an Apache leader",
+  async run(options) {
+    const trial = new Trial({ kinds: ["apache", "apache", "vivarium"], ...options });
+    return ran(trial, async () => {
+      await trial.begin([1, 2]);
+      const member = trial.ensemble.member(3);
+      await trial.step("a damaged member repairs itself while clients write", async () => {
+        await member.kill();
+        corruptSnapshots(member);
+        await trial.start(member);
+        await expectRepaired(trial, member, 1);
+      });
+      for (const absent of ["leader", "follower"]) {
+        await trial.step(`without the Apache ${absent}, a member under repair makes no quorum`, async () => {
+          const leader = await trial.ensemble.leader();
+          const follower = await trial.follower("apache");
+          const [gone, left] = absent === "leader" ? [leader, follower] : [follower, leader];
+          await member.kill();
+          await gone.kill();
+          corruptSnapshots(member);
+          await trial.start(member, { wait: false });
+          await until("the repair to begin", () => existsSync(markerOf(member)));
+          await until("the Apache server to lose its quorum", async () => (await left.mode()) === undefined);
+          await sleep(WITHOUT_QUORUM_MS);
+          if ((await left.mode()) !== undefined) throw new Error("the remaining Apache server serves");
+          if (!existsSync(markerOf(member))) throw new Error("the repair has ended without a quorum");
+          await trial.start(gone);
+          await expectRepaired(trial, member, absent === "leader" ? 2 : 3);
+        });
+      }
+      await trial.step("an empty server joins", async () => {
+        await member.kill();
+        member.wipe();
+        await trial.start(member, { config: { joinExistingCluster: true } });
+        await expectRepaired(trial, member, 3);
+      });
+      await trial.step("it votes again: the Apache leader dies", async () =>
+        trial.killAndRestart(await trial.ensemble.leader()),
+      );
+    });
+  },
+};

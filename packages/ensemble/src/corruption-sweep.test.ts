@@ -1,0 +1,89 @@
+/**
+ * The corruption sweep for one member of three: every 512-byte block of every file of a small data directory is zeroed, and
+ * has one bit flipped, and every file is removed. The member must end up with all acknowledged writes each time.
+ */
+import assert from "node:assert/strict";
+import { basename } from "node:path";
+import { test } from "node:test";
+import { SeededRandom } from "@vivarium/runtime";
+import { assertQuarantined, assertServes, dataFiles, repairState, write } from "./testing/damaged-files.ts";
+import { Ensemble } from "./testing/ensemble.ts";
+import type { Member } from "./testing/member.ts";
+
+const BLOCK_BYTES = 512;
+const SEED = 26;
+
+type Files = ReadonlyMap<string, Uint8Array>;
+
+interface Fault {
+  readonly title: string;
+  readonly path: string;
+  /** Null: the file is gone. */
+  readonly content: Uint8Array | null;
+}
+
+function* faultsOf(files: Files): Generator<Fault> {
+  const random = new SeededRandom(SEED);
+  for (const [path, intact] of files) {
+    yield { title: `${path} removed`, path, content: null };
+    for (let start = 0; start < intact.length; start += BLOCK_BYTES) {
+      const end = Math.min(start + BLOCK_BYTES, intact.length);
+      yield { title: `${path} zeroed from byte ${start}`, path, content: intact.slice().fill(0, start, end) };
+      const offset = start + random.int(end - start);
+      const bit = random.int(8);
+      const flipped = intact.slice();
+      flipped[offset] = (flipped[offset] as number) ^ (1 << bit);
+      yield { title: `${path} with bit ${bit} of byte ${offset} flipped`, path, content: flipped };
+    }
+  }
+}
+
+/** The files of three cleanly stopped members, with two epochs and several snapshots and logs. */
+async function prepare(): Promise<{ files: Files[]; paths: string[] }> {
+  const ensemble = await Ensemble.start({ settings: { snapCount: 20 } });
+  const paths = Array.from({ length: 40 }, (_, index) => `/node-${index}`);
+  await write(ensemble, paths.slice(0, 20));
+  await ensemble.restart(ensemble.leader);
+  await ensemble.serving();
+  await write(ensemble, paths.slice(20));
+  await ensemble.agree();
+  for (const member of ensemble.members) await member.stop();
+  return { files: ensemble.members.map(dataFiles), paths };
+}
+
+test("one of three members serves every acknowledged write after any block or file is damaged", async (t) => {
+  const { files, paths } = await prepare();
+  const names = [...(files[0] as Files).keys()].map((path) => basename(path));
+  for (const kind of ["log.", "snapshot."]) assert.ok(names.filter((name) => name.startsWith(kind)).length > 1, kind);
+  const outcomes = { repaired: 0, unaffected: 0 };
+  for (const { title, path, content } of faultsOf(files[0] as Files)) {
+    const ensemble = new Ensemble();
+    for (const [index, member] of ensemble.members.entries()) {
+      for (const [each, intact] of files[index] as Files) member.disk.setContent(each, intact);
+    }
+    const [member, ...others] = ensemble.members as [Member, Member, Member];
+    member.disk.setContent(path, content);
+    const damaged = dataFiles(member);
+    await member.start();
+    if (repairState(member) === "repairing") {
+      outcomes.repaired++;
+      assertQuarantined(member, damaged, title);
+      assert.match(member.peer.facts().outOfService ?? "", /under repair/, title);
+    } else {
+      // It may vote, so it must have every write before any other member could send it one.
+      outcomes.unaffected++;
+      const lost = paths.filter((each) => member.tree.nodes.findPath(each) < 0);
+      assert.deepEqual(lost, [], title);
+    }
+    try {
+      for (const other of others) await other.start();
+      await ensemble.agree({ excused: member });
+      await assertServes(ensemble, member, paths.slice(-1));
+    } catch (cause) {
+      throw new Error(title, { cause });
+    }
+    await ensemble.end();
+  }
+  t.diagnostic(`seed ${SEED}, files ${names.join(" ")}: ${JSON.stringify(outcomes)}`);
+  assert.ok(outcomes.repaired > 0 && outcomes.unaffected > 0);
+});

@@ -1,0 +1,88 @@
+// `vivarium repair` on the files of a stopped member. The repair itself is tested in ensemble/member-repair.test.ts.
+
+import assert from "node:assert/strict";
+import { cp, readdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { loadConfig, recoverMember, startServer } from "@vivarium/ensemble";
+import { NodeDisk, silentLogger } from "@vivarium/runtime";
+import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { MemberProcesses } from "../testing/member-processes.ts";
+import { repairCommand } from "./repair-command.ts";
+
+const DATA = new URL("../../../storage/src/testdata/apache-3.9.5/rolled/version-2", import.meta.url);
+
+async function repair(...words: string[]): Promise<{ code: number; said: string }> {
+  const terminal = new FakeTerminal();
+  const code = await repairCommand({ words, terminal });
+  return { code, said: terminal.printed + terminal.complaints };
+}
+
+/** Server 1 of an ensemble of that many voters, with data. No server runs. */
+async function stoppedMember(t: TestContext, voters: number) {
+  const ids = Array.from({ length: voters }, (_, index) => index + 1);
+  const servers = await MemberProcesses.prepare(t, ids);
+  await servers.configure(1, Object.fromEntries(ids.map((id) => [id, "participant"])));
+  const dataDir = servers.dataDirectory(1);
+  const directory = join(dataDir, "version-2");
+  await cp(DATA, directory, { recursive: true });
+  const file = servers.configFile(1);
+  const { config } = await loadConfig({ file });
+  const files = async () => {
+    const names = (await readdir(directory)).filter((name) => /^(log\.|snapshot\.|repair$)/.test(name));
+    return new Map(
+      await Promise.all(names.map(async (name) => [name, await readFile(join(directory, name))] as const)),
+    );
+  };
+  return { file, config, dataDir, files };
+}
+
+test("the commands of docs/repair.md start a repair and undo it", async (t) => {
+  const page = await readFile(new URL("../../../../docs/repair.md", import.meta.url), "utf8");
+  const { file, config, dataDir, files } = await stoppedMember(t, 3);
+  const [asked = [], confirmed = [], undone = []] = [...page.matchAll(/^vivarium repair zoo\.cfg(.*)$/gm)].map(
+    ([, options = ""]) => [file, ...options.split(" ").filter(Boolean)],
+  );
+  const before = await files();
+  assert.equal((await repair(...asked)).code, 1);
+  assert.deepEqual(await files(), before);
+
+  assert.equal((await repair(...confirmed)).code, 0);
+  await assert.rejects(recoverMember({ config, logger: silentLogger }), /the data is incomplete/);
+  const standalone = { ...config, isDistributed: false };
+  await assert.rejects(startServer({ config: standalone, logger: silentLogger }), /the data is incomplete/);
+  const server = await startServer({ config, logger: silentLogger });
+  const { outOfService } = server.facts();
+  await server.stop();
+  assert.match(outOfService ?? "", /under repair.*waiting for a leader/);
+  assert.deepEqual([...(await files()).keys()], ["repair"]);
+  assert.match((await readdir(join(dataDir, "quarantine"))).join(), /^1-\d{8}T\d{6}Z-operator$/);
+
+  assert.equal((await repair(...undone)).code, 0);
+  assert.deepEqual(await files(), before);
+});
+
+const refusals = [
+  { name: "a standalone server", voters: 1, options: [], says: /no quorum exists without it/ },
+  { name: "one of two voters", voters: 2, options: [], says: /no quorum exists without it/ },
+  { name: "--undo without a repair", voters: 3, options: ["--undo"], says: /has no unfinished repair/ },
+];
+
+for (const { name, voters, options, says } of refusals) {
+  test(`it refuses ${name} and changes nothing`, async (t) => {
+    const { file, files } = await stoppedMember(t, voters);
+    const before = await files();
+    const { code, said } = await repair(file, "--yes", ...options);
+    assert.equal(code, 1);
+    assert.match(said, says);
+    assert.deepEqual(await files(), before);
+  });
+}
+
+test("it refuses a data directory that is in use", async (t) => {
+  const { file, dataDir } = await stoppedMember(t, 3);
+  const lock = await new NodeDisk().lock(dataDir, "a server");
+  const { code } = await repair(file, "--yes");
+  await lock.release();
+  assert.equal(code, 3);
+});
