@@ -7,7 +7,7 @@ export { endText, isDamaged, type LogRecord, readLogFile, recordOf } from "./log
 export { type Rewritten, rewriteLog } from "./logs/rewrite-log.ts";
 export { isBelow, isSelected, type Selection } from "./logs/selection.ts";
 export { timeText, txnFields, txnText } from "./logs/txn-text.ts";
-export { type LogReport, verifyLogs } from "./logs/verify-log.ts";
+export { type LogFindings, type LogReport, verifyLogs, verifyWithoutLogs } from "./logs/verify-log.ts";
 export { compareSnapshots, type Difference } from "./snapshots/compare.ts";
 export { type NodeEntry, readEntries, type SnapshotFacts, snapshotFileAt } from "./snapshots/read-nodes.ts";
 export { type Summary, summarize } from "./snapshots/summary.ts";

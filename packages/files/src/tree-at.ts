@@ -8,9 +8,22 @@
 import { Reader } from "@vivarium/jute";
 import { readTxn, type SnapshotNode, STAT_PERSISTED_BYTES, StatPersisted, type Zxid } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
-import { listLogs, listSnapshots, readSnapshot, readTxnLog, type SnapshotFile, StorageError } from "@vivarium/storage";
+import {
+  entryTimeMs,
+  LogContinuity,
+  type LogFileEnd,
+  type LogGap,
+  LogGapError,
+  listLogs,
+  listSnapshots,
+  readSnapshot,
+  readTxnLog,
+  type SnapshotFile,
+  StorageError,
+} from "@vivarium/storage";
 import { type DataTree, type DataTreeOptions, NONE, SnapshotLoader } from "@vivarium/tree";
-import { readLogFile, recordOf } from "./logs/read-log.ts";
+import { LogWalk } from "./logs/log-walk.ts";
+import { readLogFile } from "./logs/read-log.ts";
 import { described, type NodeEntry } from "./snapshots/read-nodes.ts";
 import { zxidText } from "./texts.ts";
 
@@ -25,7 +38,7 @@ const TREE_OPTIONS: DataTreeOptions = { extendedTypes: true, emulate353Ttl: fals
 
 export class PastTree {
   readonly #files: DataFiles;
-  readonly #tree: DataTree;
+  #tree: DataTree;
 
   private constructor(files: DataFiles, tree: DataTree) {
     this.#files = files;
@@ -40,7 +53,7 @@ export class PastTree {
       const tree = await loadSnapshot(disk, snapshot, zxid);
       if (tree === undefined) continue;
       const past = new PastTree(files, tree);
-      await past.goOn(zxid);
+      await past.#replay(zxid);
       return past;
     }
     throw new StorageError(
@@ -50,8 +63,17 @@ export class PastTree {
     );
   }
 
-  /** Carries out what the log has up to and with this transaction. */
+  /** Advances to this transaction: through the log, or from a later snapshot if the log has a gap. @throws StorageError */
   async goOn(zxid: Zxid): Promise<void> {
+    try {
+      await this.#replay(zxid);
+    } catch (error) {
+      if (!(error instanceof LogGapError) || error.coveredBy === null || error.coveredBy > zxid) throw error;
+      this.#tree = (await PastTree.load(this.#files, zxid)).#tree;
+    }
+  }
+
+  async #replay(zxid: Zxid): Promise<void> {
     const { disk, logs } = this.#files;
     const tree = this.#tree;
     const after = tree.lastProcessedZxid;
@@ -60,8 +82,11 @@ export class PastTree {
       tree.apply(readTxn(entry));
       return true;
     };
-    const last = await readTxnLog({ disk, directory: logs, after, through: zxid, visit });
+    const continuity = await LogContinuity.read(disk, this.#files);
+    const last = await readTxnLog({ disk, directory: logs, after, through: zxid, continuity, visit });
     if (last >= zxid) return;
+    const gap = continuity.gapAtEnd(last);
+    if (gap !== null && zxid < gap.through) throw gapError(logs, gap, continuity);
     throw new StorageError(
       logs,
       `the log ends with ${zxidText(last)}, before ${zxidText(zxid)}`,
@@ -114,17 +139,34 @@ async function loadSnapshot(disk: Disk, snapshot: SnapshotFile, zxid: Zxid): Pro
   }
 }
 
-/** The last transaction at a time, by the clocks of the leaders. @throws StorageError when the log begins later */
-export async function zxidAt({ disk, logs }: DataFiles, wallMs: number): Promise<Zxid> {
-  let found: Zxid | undefined;
+/**
+ * The last transaction at a time, by the clocks of the leaders. Infinity gives the latest state, which may be a snapshot.
+ * @throws StorageError if the log begins later, or lacks the transactions that may have come just before that time
+ */
+export async function zxidAt(files: DataFiles, wallMs: number): Promise<Zxid> {
+  const { disk, logs } = files;
+  const continuity = await LogContinuity.read(disk, files);
+  const walk = new LogWalk(continuity);
+  const found: { zxid?: Zxid; gapAfter?: LogGap | undefined } = {};
+  const keep = (entry: Reader, zxid: Zxid): undefined => {
+    const step = walk.record(entry, zxid);
+    if (entryTimeMs(entry.view, entry.offset) <= wallMs) {
+      found.zxid = zxid;
+      found.gapAfter = undefined;
+    } else if (step?.kind === "gap" && step.gap.after === found.zxid) found.gapAfter = step.gap;
+  };
   for (const { path } of await listLogs(disk, logs)) {
-    const keep = (entry: Reader, zxid: Zxid, offset: number): undefined => {
-      const time = recordOf(entry, zxid, offset).txn?.header.time;
-      if (time !== undefined && time <= wallMs) found = zxid;
-    };
-    await readLogFile({ disk, path, keep }).next();
+    await walk.fileEnded(disk, path, (await readLogFile({ disk, path, keep }).next()).value as LogFileEnd);
   }
-  if (found !== undefined) return found;
+  if (found.gapAfter !== undefined) throw gapError(logs, found.gapAfter, continuity);
+  if (found.zxid === (walk.last ?? undefined)) {
+    const gap = continuity.gapAtEnd(found.zxid ?? 0);
+    const damage = walk.damageAtEnd(logs);
+    if (damage !== null) throw damage;
+    if (gap !== null && !Number.isFinite(wallMs)) return gap.through;
+    if (gap !== null) throw gapError(logs, gap, continuity);
+  }
+  if (found.zxid !== undefined) return found.zxid;
   if (!Number.isFinite(wallMs))
     throw new StorageError(
       logs,
@@ -132,4 +174,8 @@ export async function zxidAt({ disk, logs }: DataFiles, wallMs: number): Promise
       "Is there a dataLogDir in zoo.cfg? Name it with --log-dir.",
     );
   throw new StorageError(logs, `no transaction is as old as ${new Date(wallMs).toISOString()}`, "Name a later time.");
+}
+
+function gapError(logs: string, gap: LogGap, continuity: LogContinuity): LogGapError {
+  return new LogGapError(logs, gap, continuity.coveringSnapshot(gap));
 }

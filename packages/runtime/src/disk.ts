@@ -38,6 +38,8 @@ export interface FileInfo {
 }
 
 export interface DiskLock {
+  /** Set if the lock is weaker than it should be: a message for the operator. */
+  readonly warning?: string;
   release(): Promise<void>;
 }
 

@@ -1,32 +1,84 @@
 /** A lock dies with its process, however that dies. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { NodeDisk } from "./index.ts";
+import { lockDirectory } from "./node-directory-lock.ts";
+import { flockDirectory } from "./node-flock.ts";
 
-test("a directory locked by another process is refused until that process is killed", async (t) => {
+const notLinux = process.platform !== "linux";
+const UNSHARE = ["unshare", "--user", "--map-root-user", "--net"];
+const canUnshare = spawnSync("unshare", [...UNSHARE.slice(1), "true"]).status === 0;
+
+function scratch(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-lock-"));
   t.after(() => rmSync(directory, { recursive: true }));
-  const program = `
-    const { NodeDisk } = await import(${JSON.stringify(new URL("./index.js", import.meta.url).href)});
-    await new NodeDisk().lock(${JSON.stringify(directory)}, "vivarium server, port 2181");
-    console.log("locked");
-    setInterval(() => {}, 1000);`;
-  const other = spawn(process.execPath, ["--input-type=module", "-e", program], {
-    stdio: ["ignore", "pipe", "inherit"],
+  return directory;
+}
+
+for (const [where, prefix, skip] of [
+  ["another process", [], false],
+  ["a process in another network namespace", UNSHARE, !canUnshare],
+] as const) {
+  test(`a directory locked by ${where} is refused until that process is killed`, { skip }, async (t) => {
+    const directory = scratch(t);
+    const program = `
+      const { NodeDisk } = await import(${JSON.stringify(new URL("./index.js", import.meta.url).href)});
+      await new NodeDisk().lock(${JSON.stringify(directory)}, "vivarium server, port 2181");
+      console.log("locked");
+      setInterval(() => {}, 1000);`;
+    const [command = "", ...words] = [...prefix, process.execPath, "--input-type=module", "-e", program];
+    const other = spawn(command, words, { stdio: ["ignore", "pipe", "inherit"] });
+    t.after(() => other.kill("SIGKILL"));
+    await once(other.stdout, "data");
+    const disk = new NodeDisk();
+    await assert.rejects(disk.lock(directory, "us"), {
+      name: "DirectoryLockedError",
+      holder: `process ${other.pid}: vivarium server, port 2181`,
+    });
+    other.kill("SIGKILL");
+    await once(other, "exit");
+    await (await disk.lock(directory, "us")).release();
   });
-  t.after(() => other.kill("SIGKILL"));
-  await once(other.stdout, "data");
-  const disk = new NodeDisk();
-  await assert.rejects(disk.lock(directory, "us"), {
-    name: "DirectoryLockedError",
-    holder: `process ${other.pid}: vivarium server, port 2181`,
-  });
-  other.kill("SIGKILL");
-  await once(other, "exit");
-  await (await disk.lock(directory, "us")).release();
+}
+
+test("the flock alone excludes a server, as it does between containers", { skip: notLinux }, async (t) => {
+  const directory = scratch(t);
+  const flock = await flockDirectory(directory);
+  assert.ok(flock.kind === "locked");
+  await assert.rejects(lockDirectory(directory, "us"), { name: "DirectoryLockedError" });
+  await flock.release();
+  await (await lockDirectory(directory, "us")).release();
+});
+
+test("the socket of an older version alone excludes a server", { skip: notLinux }, async (t) => {
+  const directory = scratch(t);
+  const { dev, ino, birthtimeNs } = statSync(directory, { bigint: true });
+  const older = net.createServer().listen(`\0vivarium/${dev}/${ino}/${birthtimeNs}`);
+  await once(older, "listening");
+  await assert.rejects(lockDirectory(directory, "us"), { name: "DirectoryLockedError" });
+  await once(older.close(), "close");
+  await (await lockDirectory(directory, "us")).release();
+});
+
+test("a locked directory can be copied, and the copy is not locked", { skip: notLinux }, async (t) => {
+  const [directory, copy] = [scratch(t), scratch(t)];
+  const lock = await lockDirectory(directory, "us");
+  cpSync(directory, copy, { recursive: true });
+  await (await lockDirectory(copy, "another")).release();
+  assert.equal(lock.warning, undefined);
+  await lock.release();
+});
+
+test("without the flock program, the lock warns and holds within the namespace", { skip: notLinux }, async (t) => {
+  const directory = scratch(t);
+  const lock = await lockDirectory(directory, "us", "no-such-program");
+  assert.match(lock.warning ?? "", /does not exclude servers in other containers.*ENOENT/);
+  await assert.rejects(lockDirectory(directory, "another"), { name: "DirectoryLockedError" });
+  await lock.release();
 });

@@ -1,10 +1,12 @@
 /**
  * One process per data directory, held by the operating system so that a killed process leaves no lock behind.
  *
- * Node.js offers no flock. Linux: a listening socket in the abstract namespace, named after the directory's identity
- * (device, inode, birth), which needs no file and vanishes with the process; it is known within one network namespace.
- * macOS and Windows: the lock file is opened with the exclusive flag that libuv passes on. In both cases the file
- * vivarium.lock only says who has the directory; Apache ZooKeeper does not look at it.
+ * Linux takes two locks. An flock on the directory holds across network and PID namespaces, so between containers. A
+ * listening socket in the abstract namespace, named after the directory's identity (device, inode, birth), holds within one
+ * network namespace: it excludes older versions of Vivarium, and `holderOf` can test it without taking it.
+ * macOS and Windows open the lock file with the exclusive flag that libuv passes on.
+ *
+ * The file vivarium.lock only says who holds the directory; Apache ZooKeeper does not look at it.
  */
 import { once } from "node:events";
 import fs from "node:fs";
@@ -12,6 +14,7 @@ import { open, readFile, stat, unlink, writeFile } from "node:fs/promises";
 import net from "node:net";
 import path from "node:path";
 import { DirectoryLockedError, type DiskLock } from "./disk.ts";
+import { flockDirectory } from "./node-flock.ts";
 
 export const LOCK_FILE = "vivarium.lock";
 
@@ -22,19 +25,45 @@ const EXCLUSIVE: Partial<Record<NodeJS.Platform, number>> = {
   win32: 0x1000_0000,
 };
 
-export async function lockDirectory(directory: string, holder: string): Promise<DiskLock> {
+/** @param flockProgram see `flockDirectory`. @throws DirectoryLockedError */
+export async function lockDirectory(directory: string, holder: string, flockProgram?: string): Promise<DiskLock> {
   const file = path.join(directory, LOCK_FILE);
   const text = `process ${process.pid}: ${holder}`;
   const exclusive = EXCLUSIVE[process.platform];
   try {
     return exclusive === undefined
-      ? await lockBySocket(directory, file, text)
+      ? await lockByFlockAndSocket(directory, file, text, flockProgram)
       : await lockByFlag(file, exclusive, text);
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     if (code !== "EADDRINUSE" && code !== "EAGAIN" && code !== "EWOULDBLOCK" && code !== "EBUSY") throw error;
-    const other = await readFile(file, "utf8").catch(() => "");
-    throw new DirectoryLockedError(directory, other.trim() || "another process");
+    throw await inUse(directory, file);
+  }
+}
+
+async function inUse(directory: string, file: string): Promise<DirectoryLockedError> {
+  const other = await readFile(file, "utf8").catch(() => "");
+  return new DirectoryLockedError(directory, other.trim() || "another process");
+}
+
+async function lockByFlockAndSocket(
+  directory: string,
+  file: string,
+  text: string,
+  program?: string,
+): Promise<DiskLock> {
+  const flock = await flockDirectory(directory, program);
+  if (flock.kind === "in use") throw await inUse(directory, file);
+  if (flock.kind === "unavailable") {
+    const warning = `${directory}: the lock does not exclude servers in other containers or network namespaces, because flock failed (${flock.reason}). Install util-linux or BusyBox, and use a file system that supports flock.`;
+    return { ...(await lockBySocket(directory, file, text)), warning };
+  }
+  try {
+    const socket = await lockBySocket(directory, file, text);
+    return { release: () => socket.release().finally(flock.release) };
+  } catch (error) {
+    await flock.release();
+    throw error;
   }
 }
 

@@ -8,11 +8,19 @@ import { lockDirectory } from "./node-directory-lock.ts";
 const FLAGS: Record<OpenMode, string> = { read: "r", create: "w+", update: "r+" };
 
 export class NodeDisk implements Disk {
+  readonly #hasDurableWrites: boolean;
+
+  /** @param options.platform decides how writes are made durable. Default: the platform of this process. */
+  constructor({ platform = process.platform }: { platform?: NodeJS.Platform } = {}) {
+    // On macOS, O_DSYNC leaves the data in the drive's cache. Node's fdatasync uses F_FULLFSYNC there, which flushes it.
+    this.#hasDurableWrites = platform !== "darwin" && fs.constants.O_DSYNC !== undefined;
+  }
+
   async open(path: string, mode: OpenMode, rightsOf?: string): Promise<DiskFile> {
     const rights = rightsOf === undefined ? undefined : (await stat(rightsOf).catch(() => undefined))?.mode;
     return new Promise((resolve, reject) => {
       const opened = (error: Error | null, fd: number): void =>
-        error === null ? resolve(new NodeFile(path, fd)) : reject(error);
+        error === null ? resolve(new NodeFile(path, fd, this.#hasDurableWrites)) : reject(error);
       fs.open(path, FLAGS[mode], rights === undefined ? 0o666 : rights & 0o666, opened);
     });
   }
@@ -92,7 +100,11 @@ class NodeFile implements DiskFile {
   /** A second descriptor, on which every write is durable by itself: one trip to the disk instead of two. */
   #durableFd: number | null = null;
 
-  constructor(path: string, fd: number) {
+  /** Whether a write with O_DSYNC survives a power failure. */
+  readonly #hasDurableWrites: boolean;
+
+  constructor(path: string, fd: number, hasDurableWrites: boolean) {
+    this.#hasDurableWrites = hasDurableWrites;
     this.path = path;
     this.#fd = fd;
   }
@@ -103,7 +115,7 @@ class NodeFile implements DiskFile {
 
   async writeDurably(bytes: Uint8Array, position: number): Promise<void> {
     const { O_DSYNC, O_WRONLY } = fs.constants;
-    if (O_DSYNC === undefined) {
+    if (!this.#hasDurableWrites) {
       await this.write(bytes, position);
       return this.datasync();
     }

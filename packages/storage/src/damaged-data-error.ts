@@ -36,6 +36,8 @@ export class DamagedDataError extends StorageError {
   }
 }
 
+const COVERED_GAP_ADVICE = `If that snapshot is intact, nothing is lost: use a point at or after it. If it is damaged: ${DAMAGE_ADVICE}`;
+
 /** A range of the history that the log does not have. */
 export interface LogGap {
   /** The last transaction before the gap. */
@@ -57,7 +59,7 @@ export class LogGapError extends DamagedDataError {
 
   constructor(file: string, gap: LogGap, coveredBy: Zxid | null) {
     const cover = coveredBy === null ? "" : `; only a snapshot at 0x${zxidHex(coveredBy)} or later has them`;
-    super(Damage.gap, file, `${gap.reason}${cover}`);
+    super(Damage.gap, file, `${gap.reason}${cover}`, coveredBy === null ? DAMAGE_ADVICE : COVERED_GAP_ADVICE);
     this.gap = gap;
     this.coveredBy = coveredBy;
   }

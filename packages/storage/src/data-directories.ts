@@ -54,6 +54,11 @@ export class DataDirectories {
     }
   }
 
+  /** Messages for the operator about locks that are weaker than they should be. */
+  get lockWarnings(): string[] {
+    return this.#locks.flatMap(({ warning }) => warning ?? []);
+  }
+
   async release(): Promise<void> {
     for (const held of this.#locks.splice(0)) await held.release();
   }

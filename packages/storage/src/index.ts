@@ -37,7 +37,7 @@ export {
   logHeader,
   logPartChunks,
 } from "./log-parts.ts";
-export { damageAtEnd, type TornTail, tailOf, tailText } from "./log-tail.ts";
+export { damageAtEnd, intactText, type TornTail, tailOf, tailText } from "./log-tail.ts";
 export {
   clusterIdOf,
   DEFAULT_EPOCH_INCREMENT,
@@ -68,13 +68,13 @@ export {
 export { SnapshotContentParser } from "./snapshot-content-parser.ts";
 export { writeContent } from "./snapshot-content-writer.ts";
 export { SnapshotParser } from "./snapshot-parser.ts";
-export { loadNewestSnapshot, readSnapshot, readSnapshotFile } from "./snapshot-reader.ts";
+export { isBadContent, loadNewestSnapshot, readSnapshot, readSnapshotFile } from "./snapshot-reader.ts";
 export { writeSnapshot } from "./snapshot-writer.ts";
 export { Storage, type StorageOptions } from "./storage.ts";
 export { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
 export { StorageError } from "./storage-error.ts";
 export { findRecord } from "./torn-tail.ts";
-export { writeLogHeader, writeRecord } from "./txn-log-format.ts";
+export { entryTimeMs, writeLogHeader, writeRecord } from "./txn-log-format.ts";
 export { type EpochBoundary, readTxnLog } from "./txn-log-reader.ts";
 export { TxnLogWriter, type TxnLogWriterOptions } from "./txn-log-writer.ts";
 export {
@@ -84,3 +84,4 @@ export {
   type Watermark,
   watermarkPaths,
 } from "./watermark-file.ts";
+export { lowerWatermark } from "./watermark-keeper.ts";

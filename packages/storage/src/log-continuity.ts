@@ -81,7 +81,7 @@ export class LogContinuity {
     if (next === last + 1 && !this.replacedAt.includes(next)) return CONTINUOUS;
     const expected = expectedSuccessor(last, next);
     if (next > expected) {
-      return gap(last, next - 1, `transactions ${zxidHex(expected)} to ${zxidHex(next - 1)} are missing`);
+      return gap(last, next - 1, `transactions 0x${zxidHex(expected)} to 0x${zxidHex(next - 1)} are missing`);
     }
     const replaced = this.replacedAt.findLast((zxid) => zxid > last && zxid <= next);
     if (replaced !== undefined) return gap(last, replaced, snapshotReason(last, replaced));

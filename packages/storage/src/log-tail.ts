@@ -42,9 +42,15 @@ const SEARCHED_BYTES = 32 * 1024 * 1024;
 /** @returns null if the scan of the file found nothing unreadable. @throws StorageError on an I/O error */
 export async function tailOf(disk: Disk, path: string, end: LogFileEnd): Promise<TornTail | null> {
   if (end.kind === "whole" || end.kind === "stopped") return null;
+  if (await hasGrown(disk, path, end.goodBytes)) return null;
   const looksInterrupted = end.kind === "torn" || end.kind === "unbegun";
   const intact = await findIntactRecords(disk, path, end.goodBytes);
   return { path, offset: end.goodBytes, reason: reasonOf(end), looksInterrupted, intact };
+}
+
+/** Whether a running server has completed the record at `offset` since the scan. */
+async function hasGrown(disk: Disk, path: string, offset: number): Promise<boolean> {
+  return (await scanFile(disk, path, () => false, offset)).kind === "stopped";
 }
 
 function reasonOf(end: Exclude<LogFileEnd, { kind: "whole" | "stopped" }>): string {
@@ -93,9 +99,14 @@ async function nextRecordOffset(disk: Disk, path: string, damagedAt: number): Pr
 
 /** What is wrong with a tail and what survives after it, as a sentence without a full stop. */
 export function tailText({ reason, intact }: TornTail): string {
-  if (intact === null) return `${reason}; no intact transaction follows`;
+  return `${reason}; ${intactText(intact)}`;
+}
+
+/** A sentence without a full stop. */
+export function intactText(intact: IntactRecords | null): string {
+  if (intact === null) return "no intact transaction follows";
   const { from, count, first, last } = intact;
-  return `${reason}; intact transactions follow from offset ${from}: ${count}, from 0x${zxidHex(first)} to 0x${zxidHex(last)}`;
+  return `intact transactions follow from offset ${from}: ${count}, from 0x${zxidHex(first)} to 0x${zxidHex(last)}`;
 }
 
 /** How a log ends. */

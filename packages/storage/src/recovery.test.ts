@@ -99,10 +99,14 @@ test("snapshot and the log after it, across files and into a new epoch", async (
 
 test("missing transactions are named: between snapshot and log, between files, within a file", async () => {
   for (const [what, logs, message] of [
-    ["after the snapshot", [[5, 6]], /log\.5: transactions 4 to 4 are missing before the record at offset 16/],
-    ["between files", [[4, 5], [8]], /log\.8: transactions 6 to 7 are missing/],
-    ["at the beginning of an epoch", [[4, makeZxid(1, 3)]], /log\.4: transactions 100000001 to 100000002 are missing/],
-    ["within a file", [[4, 6]], /log\.4: transactions 5 to 5 are missing before the record at offset \d\d\d/],
+    ["after the snapshot", [[5, 6]], /log\.5: transactions 0x4 to 0x4 are missing before the record at offset 16/],
+    ["between files", [[4, 5], [8]], /log\.8: transactions 0x6 to 0x7 are missing/],
+    [
+      "at the beginning of an epoch",
+      [[4, makeZxid(1, 3)]],
+      /log\.4: transactions 0x100000001 to 0x100000002 are missing/,
+    ],
+    ["within a file", [[4, 6]], /log\.4: transactions 0x5 to 0x5 are missing before the record at offset \d\d\d/],
   ] as const) {
     const world = makeWorld();
     await putSnapshot(world, 3);

@@ -129,7 +129,7 @@ async function holds(file: ReadableFile, position: number, expected: Uint8Array)
 }
 
 /** Bad content can be passed over; a disk that fails cannot. */
-function isBadContent(error: unknown): boolean {
+export function isBadContent(error: unknown): boolean {
   if (error instanceof ProtocolError) return true;
   const { code } = error as { code?: string };
   return typeof code === "string" && code.startsWith("Z_");

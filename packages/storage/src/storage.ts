@@ -85,6 +85,7 @@ export class Storage {
       autoCreate: config.dataDirAutoCreate,
       holder,
     });
+    for (const warning of directories.lockWarnings) options.onWarning(warning);
     return new Storage(options, config, directories);
   }
 

@@ -167,7 +167,7 @@ test("a torn end of an earlier file is fine if the next file goes on from there,
     else
       await assert.rejects(
         readAll(world),
-        /log\.5: transactions 4 to 4 are missing .*; \/log\.1 ends in a torn record/,
+        /log\.5: transactions 0x4 to 0x4 are missing .*; \/log\.1 ends in a torn record/,
       );
   }
 });

@@ -97,7 +97,7 @@ test("roll: the next entry begins a file named after it, though the last group i
   await settle(writer.drained());
   assert.deepEqual(flushed, [2, 3, 31]);
   assert.deepEqual(await names(), ["log.1", "log.3", "log.1f"]);
-  await assert.rejects(readBack(), /transactions 4 to 1e are missing/);
+  await assert.rejects(readBack(), /transactions 0x4 to 0x1e are missing/);
 });
 
 test("a file that grew past its limit is the last of its kind, entries already waiting go to the next", async () => {

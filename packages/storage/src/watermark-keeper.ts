@@ -85,11 +85,9 @@ export class WatermarkKeeper {
     return this.#enqueue(async () => {
       await this.#followLog();
       this.#log = null;
-      const current = this.#state ?? (await readWatermark(disk, directories)).watermark;
-      if (current === null) return;
-      const lowered = { ...withoutHistoryAfter(current, zxid), zxid: Math.min(current.zxid, zxid) };
-      if (this.#state !== null) this.#state = lowered;
-      await writeWatermark(disk, directories, lowered);
+      if (this.#state === null) return lowerWatermark(disk, directories, zxid);
+      this.#state = lowered(this.#state, zxid);
+      await writeWatermark(disk, directories, this.#state);
     });
   }
 
@@ -154,6 +152,20 @@ export class WatermarkKeeper {
     this.#queue = done.catch(() => {});
     return done;
   }
+}
+
+/**
+ * Makes the watermark file say nothing beyond `zxid`, for a tool that gives up the transactions after it. The caller holds
+ * the lock of the directory.
+ * @throws StorageError
+ */
+export async function lowerWatermark(disk: Disk, directories: VersionDirectories, zxid: Zxid): Promise<void> {
+  const { watermark } = await readWatermark(disk, directories);
+  if (watermark !== null) await writeWatermark(disk, directories, lowered(watermark, zxid));
+}
+
+function lowered(watermark: Watermark, zxid: Zxid): Watermark {
+  return { ...withoutHistoryAfter(watermark, zxid), zxid: Math.min(watermark.zxid, zxid) };
 }
 
 type History = Pick<Watermark, "epochStarts" | "replacedAt">;

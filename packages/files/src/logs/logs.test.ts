@@ -45,7 +45,10 @@ const damages: readonly [about: string, plant: (folder: string) => Promise<void>
   [
     "a bit that has turned",
     (folder) => spoil(join(folder, "log.11"), flip("/all/null")),
-    [/damaged at byte \d+: its checksum is wrong/, /there are whole transactions again: \d+, from 0x\w+ to 0x20/],
+    [
+      /damaged at byte \d+: its checksum is wrong/,
+      /intact transactions follow from offset \d+: \d+, from 0x\w+ to 0x20/,
+    ],
   ],
   ["a file that is gone", (folder) => rm(join(folder, "log.11")), [/transactions 0x11 to 0x20 are missing/]],
   [

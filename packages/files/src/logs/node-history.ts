@@ -3,11 +3,12 @@
  * first of them comes from a snapshot, where one is old enough.
  */
 import { OpCode, type Txn, type TxnBody, type TxnHeader, type Zxid } from "@vivarium/protocol";
-import { listSnapshots } from "@vivarium/storage";
+import { LogContinuity, listSnapshots, tailText } from "@vivarium/storage";
 import { readEntries } from "../snapshots/read-nodes.ts";
 import { aclText, dataFields, dataText, sessionText, zxidText } from "../texts.ts";
 import type { DataFiles } from "../tree-at.ts";
 import { logFilesAt } from "./log-files.ts";
+import { LogWalk } from "./log-walk.ts";
 import { endText, isDamaged, readLogFile, recordOf } from "./read-log.ts";
 import { timeText } from "./txn-text.ts";
 
@@ -29,18 +30,24 @@ export interface KnownNode {
 }
 
 /**
- * All that the files of a server still tell of a node, oldest first, as it is found; also while the server runs. Returns
- * a sentence without its full stop for each log that is damaged: what was behind that is not told.
+ * Yields the changes of a node that the logs still have, oldest first; also while the server runs.
+ * @returns a sentence without a full stop for each damaged part and each gap of the log, where changes may be missing
  * @throws StorageError when there is no log
  */
 export async function* historyOf(files: DataFiles, path: string): AsyncGenerator<NodeChange[], string[], undefined> {
   const { disk, logs } = files;
-  const history = new NodeHistory(path, await oldestKnown(files, path));
+  const walk = new LogWalk(await LogContinuity.read(disk, files));
+  let history = new NodeHistory(path, await oldestKnown(files, path));
   const damages: string[] = [];
   for (const log of await logFilesAt(disk, [logs])) {
     const reading = readLogFile({
       ...{ disk, path: log },
       keep(entry, zxid, offset) {
+        const step = walk.record(entry, zxid);
+        if (step?.kind === "gap") {
+          damages.push(`${log}: ${step.gap.reason} before the record at byte ${offset}; ${INCOMPLETE}`);
+          history = new NodeHistory(path);
+        }
         const { txn } = recordOf(entry, zxid, offset);
         const changes = txn === undefined ? [] : history.apply(txn);
         return changes.length === 0 ? undefined : changes;
@@ -49,14 +56,21 @@ export async function* historyOf(files: DataFiles, path: string): AsyncGenerator
     try {
       let next = await reading.next();
       for (; next.done !== true; next = await reading.next()) yield next.value.flat();
+      const tail = await walk.fileEnded(disk, log, next.value);
       if (isDamaged(next.value)) damages.push(`${log}: ${endText(next.value)}`);
+      else if (tail?.intact) damages.push(`${log}: ${tailText(tail)}; ${INCOMPLETE}`);
     } finally {
       // Its reader may have gone.
       await reading.return({ kind: "stopped", goodBytes: 0 });
     }
   }
+  const isEndReported = walk.tails.some((tail) => tail.intact !== null || !tail.looksInterrupted);
+  const lost = walk.damageAtEnd(logs)?.problem ?? walk.continuity.gapAtEnd(walk.last ?? 0)?.reason;
+  if (lost !== undefined && !isEndReported) damages.push(`${logs}: ${lost}; ${INCOMPLETE}`);
   return damages;
 }
+
+const INCOMPLETE = "changes in that range are not listed";
 
 /** What the node was before the first change that the logs tell of, if a snapshot is that old. */
 async function oldestKnown({ disk, snapshots }: DataFiles, path: string): Promise<KnownNode | undefined> {

@@ -66,11 +66,11 @@ export function endText(end: LogFileEnd): string {
     case "stopped":
       return "read in part";
     case "unbegun":
-      return "empty: its server stopped before anything was written to it. It may be removed";
+      return "it has no header, as when the server stopped before its first write was durable";
     case "not a log":
       return "this is no transaction log: it does not begin with ZKLG. Snapshots are for vivarium snapshot";
     case "torn":
-      return `the write at byte ${end.goodBytes} was cut off (${end.reason}). After a power failure that is normal: nobody was told that it succeeded, and a server leaves it out`;
+      return `the write at byte ${end.goodBytes} was cut off (${end.reason}). A power failure can cause this; a server truncates the log here unless the watermark shows that later transactions were durable`;
     case "corrupt":
       return `damaged at byte ${end.goodBytes}: ${end.reason}. What follows cannot be trusted`;
   }

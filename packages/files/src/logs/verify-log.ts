@@ -1,22 +1,43 @@
 /**
- * What is wrong with log files, and what a server would make of them: damage with its place and with what is whole behind
- * it, transactions that are missing or out of order, names that lie, types that nobody knows.
+ * Verifies log files: checksums, continuity, file names, transaction types, and the end of the log against the watermark.
+ * The evidence for continuity comes from the directory of each file.
  */
-import { makeZxid, type Zxid, zxidEpoch } from "@vivarium/protocol";
+import { basename, dirname, resolve } from "node:path";
+import type { Zxid } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
-import { findRecord, type LogFileEnd } from "@vivarium/storage";
+import {
+  intactText,
+  LogContinuity,
+  type LogFile,
+  type LogFileEnd,
+  type LogGap,
+  listLogs,
+  listSnapshots,
+  type Succession,
+  type TornTail,
+} from "@vivarium/storage";
 import { zxidText } from "../texts.ts";
+import { LogWalk } from "./log-walk.ts";
 import { endText, isDamaged, readLogFile, recordOf } from "./read-log.ts";
+import { SnapshotCover } from "./snapshot-cover.ts";
 
-export interface LogReport {
+/** Sentences without a full stop. */
+export interface LogFindings {
+  /** Damage. */
+  readonly problems: string[];
+  /** What may or may not be damage. */
+  readonly unchecked: string[];
+  /** What is healthy but worth knowing, such as the gap of a SNAP sync. */
+  readonly notes: string[];
+}
+
+export interface LogReport extends LogFindings {
   readonly file: string;
   readonly records: number;
   /** Null when there is no record. */
   readonly first: Landmark | null;
   readonly last: Landmark | null;
   readonly end: LogFileEnd;
-  /** Sentences without a full stop. */
-  readonly problems: readonly string[];
 }
 
 export interface Landmark {
@@ -25,119 +46,201 @@ export interface Landmark {
   readonly wallMs: number | undefined;
 }
 
-/** How much behind a damage is looked through for the next whole record. */
-const SEARCHED_BYTES = 32 * 1024 * 1024;
-/** Problems of one kind that are told one by one. */
-const TOLD = 10;
+export interface VerifyLogsOptions {
+  /** The version-2 directory with the snapshots. Default: the directory of each log file. */
+  readonly snapshots?: string | undefined;
+}
 
-/** A report for each file, in their order: each must go on where the one before it ends. */
-export async function* verifyLogs(disk: Disk, files: readonly string[]): AsyncGenerator<LogReport, void, undefined> {
-  let before: Zxid | null = null;
-  for (const file of files) {
-    const { report, reached }: Verified = await verifyLog(disk, file, before);
-    yield report;
-    before = reached;
+/** At most this many problems of one kind are listed for a file. */
+const LISTED = 10;
+
+/**
+ * Yields a report for each file, in their order. A file must continue the one before it if both are in one directory.
+ * @throws StorageError, or the error of the operating system, if a file cannot be read
+ */
+export async function* verifyLogs(
+  disk: Disk,
+  files: readonly string[],
+  options: VerifyLogsOptions = {},
+): AsyncGenerator<LogReport, void, undefined> {
+  let verifier: DirectoryVerifier | null = null;
+  for (const [index, file] of files.entries()) {
+    const directory = dirname(resolve(file));
+    if (verifier?.directory !== directory) verifier = await DirectoryVerifier.open(disk, directory, options);
+    yield await verifier.verify(file, files[index + 1]);
   }
 }
 
-interface Verified {
-  readonly report: LogReport;
-  /** The last transaction so far, also behind a damage: the next file goes on there. */
-  readonly reached: Zxid | null;
+/** Verifies a log directory that has no log files: has it lost them? */
+export async function verifyWithoutLogs(
+  disk: Disk,
+  directory: string,
+  options: VerifyLogsOptions,
+): Promise<LogFindings> {
+  const findings = noFindings();
+  await (await DirectoryVerifier.open(disk, directory, options)).checkEnd(directory, findings);
+  return findings;
 }
 
-async function verifyLog(disk: Disk, file: string, before: Zxid | null): Promise<Verified> {
-  const problems: string[] = [];
-  const unread = { count: 0 };
-  let records = 0;
-  let first: Landmark | null = null;
-  let last: Landmark | null = null;
-  let reached = before;
-  const reading = readLogFile({
-    disk,
-    path: file,
-    keep(entry, zxid, offset) {
-      const { txn, problem } = recordOf(entry, zxid, offset);
-      const place = `at byte ${offset}`;
-      if (problem !== undefined && unread.count++ < TOLD) {
-        problems.push(
-          `transaction ${zxidText(zxid)} ${place} makes no sense here, though its checksum is right: ${problem}`,
+const noFindings = (): LogFindings => ({ problems: [], unchecked: [], notes: [] });
+
+/** A record that does not simply follow the one before it. */
+interface Break {
+  readonly step: Succession;
+  readonly last: Zxid;
+  readonly next: Zxid;
+  /** Where `next` is, as the end of a sentence. */
+  readonly place: string;
+  /** The unreadable bytes between the two. */
+  readonly tails: readonly TornTail[];
+}
+
+class DirectoryVerifier {
+  readonly directory: string;
+  readonly #disk: Disk;
+  readonly #logs: readonly LogFile[];
+  readonly #cover: SnapshotCover;
+  readonly #walk: LogWalk;
+
+  static async open(disk: Disk, logs: string, { snapshots = logs }: VerifyLogsOptions): Promise<DirectoryVerifier> {
+    const walk = new LogWalk(await LogContinuity.read(disk, { logs, snapshots }));
+    const cover = new SnapshotCover(disk, await listSnapshots(disk, snapshots));
+    return new DirectoryVerifier(disk, logs, await listLogs(disk, logs), cover, walk);
+  }
+
+  private constructor(disk: Disk, directory: string, logs: readonly LogFile[], cover: SnapshotCover, walk: LogWalk) {
+    this.#disk = disk;
+    this.directory = directory;
+    this.#logs = logs;
+    this.#cover = cover;
+    this.#walk = walk;
+  }
+
+  /** @param following the file that is verified next */
+  async verify(file: string, following: string | undefined): Promise<LogReport> {
+    const { report, breaks } = await this.#read(file);
+    const { first, end, problems } = report;
+    for (const each of breaks) await this.#checkBreak(each, report);
+    const position = this.#logs.findIndex(({ path }) => path === resolve(file));
+    if (position === 0 && first !== null) await this.#checkStart(first.zxid, report);
+    const tail = await this.#walk.fileEnded(this.#disk, file, end);
+    if (tail !== null && isDamaged(end)) {
+      problems.push(endText(end));
+      if (end.kind === "corrupt") problems.push(intactText(tail.intact));
+      // The damage is reported, so it must not show again as a gap before the next file.
+      this.#walk.last = tail.intact?.last ?? this.#walk.last;
+    } else {
+      if (position !== -1) await this.#checkWhatFollows(position, following, report);
+      if (tail !== null && tail.intact !== null && problems.length === 0) {
+        report.unchecked.push(
+          `${tail.reason}; ${intactText(tail.intact)}; a power failure during a write leaves this, but so does a zeroed sector in acknowledged data`,
         );
       }
-      const gap = reached === null ? undefined : gapBetween(reached, zxid);
-      if (gap !== undefined && problems.length < TOLD) problems.push(`${gap} ${place}`);
-      reached = zxid;
-      last = { zxid, wallMs: txn?.header.time };
-      first ??= last;
-      records++;
-      return undefined;
-    },
-  });
-  const end = (await reading.next()).value as LogFileEnd;
-  if (isDamaged(end)) problems.push(endText(end));
-  if (end.kind === "corrupt") {
-    const behind = await readBehind(disk, file, end.goodBytes);
-    problems.push(behindText(behind));
-    reached = behind?.last ?? reached;
+    }
+    const name = /^log\.([0-9a-f]+)$/i.exec(basename(file))?.[1];
+    if (name !== undefined && first !== null && Number.parseInt(name, 16) !== first.zxid) {
+      problems.push(
+        `its name says that it begins with 0x${name}, but it begins with ${zxidText(first.zxid)}: a server looks for transactions by the names`,
+      );
+    }
+    return report;
   }
-  const name = /\blog\.([0-9a-f]+)$/i.exec(file)?.[1];
-  const found = (first as Landmark | null)?.zxid;
-  if (name !== undefined && found !== undefined && Number.parseInt(name, 16) !== found) {
-    problems.push(
-      `its name says that it begins with 0x${name}, but it begins with ${zxidText(found)}: a server looks for transactions by the names`,
-    );
+
+  async #read(file: string): Promise<{ report: LogReport; breaks: Break[] }> {
+    const walk = this.#walk;
+    const findings = noFindings();
+    const breaks: Break[] = [];
+    let records = 0;
+    let first: Landmark | null = null;
+    let last: Landmark | null = null;
+    const reading = readLogFile({
+      disk: this.#disk,
+      path: file,
+      keep(entry, zxid, offset) {
+        const { last: previous, tails } = walk;
+        const step = walk.record(entry, zxid);
+        if (previous !== null && step !== null && step.kind !== "continuous") {
+          breaks.push({ step, last: previous, next: zxid, place: `the record at byte ${offset}`, tails });
+        }
+        const { txn, problem } = recordOf(entry, zxid, offset);
+        if (problem !== undefined && findings.problems.length < LISTED) {
+          findings.problems.push(
+            `transaction ${zxidText(zxid)} at byte ${offset} has a correct checksum but is malformed: ${problem}`,
+          );
+        }
+        last = { zxid, wallMs: txn?.header.time };
+        first ??= last;
+        records++;
+        return undefined;
+      },
+    });
+    const end = (await reading.next()).value as LogFileEnd;
+    return { report: { file, records, first, last, end, ...findings }, breaks };
   }
-  return { report: { file, records, first, last, end, problems }, reached };
-}
 
-/** What is wrong about `zxid` behind `last`; an epoch begins with 1. */
-function gapBetween(last: Zxid, zxid: Zxid): string | undefined {
-  if (zxid <= last) return `transaction ${zxidText(zxid)} comes after ${zxidText(last)}`;
-  const expected = zxidEpoch(zxid) > zxidEpoch(last) ? makeZxid(zxidEpoch(zxid), 1) : last + 1;
-  if (zxid === expected) return undefined;
-  return `transactions ${zxidText(expected)} to ${zxidText(zxid - 1)} are missing before the record`;
-}
+  /** After the last file comes the watermark. A torn file that is verified alone is checked against the next file's name. */
+  async #checkWhatFollows(position: number, following: string | undefined, report: LogReport): Promise<void> {
+    const next = this.#logs[position + 1];
+    const { last, tails, continuity } = this.#walk;
+    if (next === undefined) return this.checkEnd(report.file, report);
+    if (last === null || tails.length === 0 || (following !== undefined && resolve(following) === next.path)) return;
+    const step = continuity.between(last, next.zxid);
+    await this.#checkBreak({ step, last, next: next.zxid, place: basename(next.path), tails }, report);
+  }
 
-/** Whole transactions behind a damage. */
-interface Behind {
-  /** Where in the file they begin. */
-  readonly from: number;
-  readonly count: number;
-  readonly first: Zxid;
-  readonly last: Zxid;
-}
+  async checkEnd(path: string, findings: LogFindings): Promise<void> {
+    const { last, tails, continuity } = this.#walk;
+    const damage = this.#walk.damageAtEnd(path);
+    if (damage !== null) {
+      findings.problems.push(`${damage.problem}${await this.#coverText(continuity.watermark?.zxid ?? -1)}`);
+      return;
+    }
+    const gap = continuity.gapAtEnd(last ?? 0);
+    if (gap !== null) await this.#checkGap(gap, `${gap.reason} after the last record`, tails, findings);
+  }
 
-async function readBehind(disk: Disk, path: string, damagedAt: number): Promise<Behind | undefined> {
-  const from = await nextWholeRecord(disk, path, damagedAt);
-  if (from === undefined) return undefined;
-  let count = 0;
-  let first = 0;
-  let last = 0;
-  const reading = readLogFile({
-    ...{ disk, path, from },
-    keep(_, zxid) {
-      if (count++ === 0) first = zxid;
-      last = zxid;
-      return undefined;
-    },
-  });
-  await reading.next();
-  return { from, count, first, last };
-}
+  /** The log must reach back to an intact snapshot. */
+  async #checkStart(first: Zxid, findings: LogFindings): Promise<void> {
+    const oldest = this.#cover.files.at(-1);
+    const step = oldest === undefined ? null : this.#walk.continuity.between(oldest.zxid, first);
+    if (step?.kind !== "gap" || (await this.#cover.of(step.gap.through)) !== null) return;
+    findings.problems.push(`${step.gap.reason} before the first record of the log, and no intact snapshot has them`);
+  }
 
-function behindText(behind: Behind | undefined): string {
-  if (behind === undefined) return "behind the damage no whole transaction was found";
-  const { from, count, first, last } = behind;
-  return `behind the damage, from byte ${from} on, there are whole transactions again: ${count}, from ${zxidText(first)} to ${zxidText(last)}`;
-}
+  async #checkBreak({ step, last, next, place, tails }: Break, findings: LogFindings): Promise<void> {
+    if (findings.problems.length >= LISTED) return;
+    if (step.kind === "gap") await this.#checkGap(step.gap, `${step.gap.reason} before ${place}`, tails, findings);
+    if (step.kind === "out of order") {
+      findings.problems.push(`transaction ${zxidText(next)} comes after ${zxidText(last)}, in ${place}`);
+    }
+    if (step.kind === "unproven") {
+      findings.notes.push(
+        `an epoch starts at ${zxidText(next)}, and the log cannot show that ${zxidText(last)} was the last transaction before it; vivarium doctor compares the digests`,
+      );
+    }
+  }
 
-async function nextWholeRecord(disk: Disk, path: string, damagedAt: number): Promise<number | undefined> {
-  const file = await disk.open(path, "read");
-  try {
-    const bytes = new Uint8Array(Math.min(SEARCHED_BYTES, (await file.size()) - damagedAt));
-    const at = findRecord(bytes.subarray(0, await file.read(bytes, damagedAt)));
-    return at === -1 ? undefined : damagedAt + at;
-  } finally {
-    await file.close();
+  /** A gap is healthy if the server continued from a snapshot there, and an intact snapshot covers it. */
+  async #checkGap(gap: LogGap, text: string, tails: readonly TornTail[], findings: LogFindings): Promise<void> {
+    const { files } = this.#cover;
+    const isRecorded = this.#walk.continuity.replacedAt.includes(gap.through);
+    if (files.length === 0) {
+      const advice = "there is no snapshot here that could have them; if dataDir is elsewhere, name it with --data-dir";
+      (isRecorded ? findings.unchecked : findings.problems).push(`${text}; ${advice}`);
+      return;
+    }
+    const cover = await this.#cover.of(gap.through);
+    const isSnapshotName = files.some(({ zxid }) => zxid === gap.through);
+    // The snapshot that explained the gap may have been purged.
+    const isBeforeAllSnapshots = files.every(({ zxid }) => zxid > gap.through);
+    const isExplained = (isRecorded || isSnapshotName || isBeforeAllSnapshots) && tails.every((tail) => !tail.intact);
+    if (cover === null) findings.problems.push(`${text}, and no intact snapshot has them`);
+    else if (isExplained) findings.notes.push(`${text}; ${basename(cover.path)} has them, so nothing is lost`);
+    else findings.problems.push(`${text}${await this.#coverText(gap.through)}`);
+  }
+
+  async #coverText(zxid: Zxid): Promise<string> {
+    const cover = await this.#cover.of(zxid);
+    return cover === null ? "" : `; ${basename(cover.path)} has these transactions, so a server does not need them`;
   }
 }

@@ -31,7 +31,7 @@ const POINTS: Readonly<Record<string, Point>> = {
     operation: "write",
     file: /log\./,
     provoke: (stage) => stage.writeMany(stage.leader, "/append", 5),
-    deaf: { ...LOG_GOES_ON, fails: /transactions [0-9a-f]+ to [0-9a-f]+ are missing/ },
+    deaf: { ...LOG_GOES_ON, fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/ },
   },
   "when space is reserved for the log": {
     operation: "truncate",
@@ -40,7 +40,7 @@ const POINTS: Readonly<Record<string, Point>> = {
       await stage.write(stage.leader, "/large", "x".repeat(10_000));
       await stage.write(stage.leader, "/next");
     },
-    deaf: { ...LOG_GOES_ON, fails: /transactions [0-9a-f]+ to [0-9a-f]+ are missing/ },
+    deaf: { ...LOG_GOES_ON, fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/ },
   },
   "at the leader's snapshot": {
     operation: "write",
@@ -54,7 +54,7 @@ const POINTS: Readonly<Record<string, Point>> = {
       file: "storage/snapshot-writer.ts",
       from: 'throw storageErrorFrom(error, path, "writing a snapshot");',
       to: "return { path, zxid: source.zxid, compression };",
-      fails: /transactions [0-9a-f]+ to [0-9a-f]+ are missing/,
+      fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/,
     },
   },
   "at the file of an epoch": {

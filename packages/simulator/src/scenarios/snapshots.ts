@@ -151,7 +151,7 @@ export const scenarios: readonly Scenario[] = [
         file: "storage/snapshot-writer.ts",
         from: "await file.write(gathered.written(), position); await file.datasync();",
         to: "await file.write(gathered.written(), position);",
-        fails: /transactions 100000001 to 100000006 are missing/,
+        fails: /transactions 0x100000001 to 0x100000006 are missing/,
       },
     ],
   },

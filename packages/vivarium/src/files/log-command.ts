@@ -6,19 +6,17 @@ import {
   isDamaged,
   isSelected,
   LineBuffer,
-  type LogReport,
   logFilesAt,
   readLogFile,
   recordOf,
   type Selection,
-  timeText,
   txnFields,
   txnText,
-  verifyLogs,
   versionDirectory,
   zxidText,
 } from "@vivarium/files";
 import { NodeClock, NodeDisk } from "@vivarium/runtime";
+import { intactText, tailOf } from "@vivarium/storage";
 import { type CommandLine, type OptionSpec, UsageError } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Terminal } from "../terminal.ts";
@@ -26,6 +24,7 @@ import { pastTools } from "./past-tools.ts";
 import { readSelection, selectionOptions } from "./points.ts";
 import { repairTools } from "./repair-tools.ts";
 import { jsonLine, operandsOf, pour, runToolBox, type Tool, type ToolCommandOptions } from "./tool.ts";
+import { verifyTool } from "./verify-tool.ts";
 
 const json: OptionSpec = { name: "json", doc: "One JSON value a line" };
 const LOGS = "FILE|DIR ...";
@@ -83,24 +82,7 @@ const follow: Tool = {
   },
 };
 
-const verify: Tool = {
-  name: "verify",
-  operands: LOGS,
-  does: "Tells whether logs are whole, and what is missing or damaged",
-  options: [json],
-  async run(line, terminal) {
-    const disk = new NodeDisk();
-    const files = await logFilesAt(disk, operandsOf(line, "FILE|DIR"));
-    let isGood = true;
-    for await (const report of verifyLogs(disk, files)) {
-      terminal.print(line.has("json") ? jsonLine(reportFields(report)) : reportText(report));
-      isGood &&= report.problems.length === 0;
-    }
-    return isGood ? ExitCode.ok : ExitCode.unexpected;
-  },
-};
-
-const tools: readonly Tool[] = [dump, verify, ...repairTools, grep, follow, ...pastTools];
+const tools: readonly Tool[] = [dump, verifyTool, ...repairTools, grep, follow, ...pastTools];
 
 export const logCommand = (options: ToolCommandOptions): Promise<ExitCode> =>
   runToolBox(
@@ -134,8 +116,10 @@ async function list(
     const end = await pour(reading, terminal, (bytes) => bytes);
     if (end === undefined || !(await terminal.pour(lines.take() ?? ""))) return ExitCode.ok;
     if (end.kind !== "whole") terminal.complain(`${path}: ${endText(end)}.\n`);
+    const tail = await tailOf(disk, path, end);
+    if (tail?.intact) terminal.complain(`${path}: ${intactText(tail.intact)}. They are not listed.\n`);
     if (isDamaged(end)) terminal.complain(`vivarium log verify ${path} tells what is behind it.\n`);
-    isGood &&= !isDamaged(end);
+    isGood &&= !isDamaged(end) && !tail?.intact;
     // Ctrl-C has its turn between two files.
     await setImmediate();
   }
@@ -162,20 +146,4 @@ function patternOf(text: string, ignoresCase: boolean): RegExp {
   } catch (error) {
     throw new UsageError(`${(error as Error).message}.`);
   }
-}
-
-function reportText({ file, records, first, last, end, problems }: LogReport): string {
-  const when = (wallMs: number | undefined): string => (wallMs === undefined ? "" : ` (${timeText(wallMs)})`);
-  const span =
-    first === null || last === null
-      ? ""
-      : `, ${zxidText(first.zxid)}${when(first.wallMs)} to ${zxidText(last.zxid)}${when(last.wallMs)}`;
-  const verdict = problems.length === 0 ? `; ${endText(end)}` : problems.map((problem) => `\n  ! ${problem}`).join("");
-  return `${file}: ${records} transactions${span}${verdict}\n`;
-}
-
-function reportFields({ first, last, end, ...report }: LogReport): object {
-  const landmark = (it: LogReport["first"]) =>
-    it === null ? null : { zxid: zxidText(it.zxid), ...(it.wallMs === undefined ? {} : { time: timeText(it.wallMs) }) };
-  return { ...report, first: landmark(first), last: landmark(last), end: { ...end, text: endText(end) } };
 }

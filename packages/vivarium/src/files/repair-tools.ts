@@ -1,8 +1,18 @@
 /** `vivarium log repair` and `chop`: a log with less in it. What was there before is always kept, and it is said where. */
 import { chmod, chown, constants, copyFile, stat } from "node:fs/promises";
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { endText, logFilesAt, type Rewritten, rewriteLog, zxidText } from "@vivarium/files";
 import { type DiskLock, NodeDisk } from "@vivarium/runtime";
+import {
+  intactText,
+  LogContinuity,
+  listLogs,
+  listSnapshots,
+  lowerWatermark,
+  type TornTail,
+  tailOf,
+  WATERMARK_FILE,
+} from "@vivarium/storage";
 import { type CommandLine, UsageError } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Terminal } from "../terminal.ts";
@@ -61,11 +71,12 @@ async function repairFile(line: CommandLine, terminal: Terminal): Promise<ExitCo
     throw new UsageError(`${from} is a directory. vivarium log verify ${from} tells which file is damaged.`);
   const believesContent = line.has("fix-checksums");
   const planned = await rewriteLog({ disk, from, to: undefined, believesContent });
-  if (planned.end.kind === "whole" && planned.believed.length === 0) {
+  const loss = await durableLoss(disk, from, planned);
+  if (planned.end.kind === "whole" && planned.believed.length === 0 && loss === null) {
     terminal.print(`${from} is whole: there is nothing to repair.\n`);
     return ExitCode.ok;
   }
-  terminal.print(outlook(from, planned));
+  terminal.print(outlook(from, planned, await tailOf(disk, from, planned.end), loss));
   const to = line.value("out");
   if (to !== undefined) {
     await rewriteLog({ disk, from, to, believesContent });
@@ -81,6 +92,7 @@ async function repairFile(line: CommandLine, terminal: Terminal): Promise<ExitCo
   const lock = await lockOf(disk, from);
   try {
     const kept = await replace(disk, from, believesContent);
+    if (loss !== null) await acceptLoss(disk, dirname(from), loss);
     terminal.print(`\nDone. The file as it was is ${kept}.\n`);
     return ExitCode.ok;
   } finally {
@@ -88,14 +100,51 @@ async function repairFile(line: CommandLine, terminal: Terminal): Promise<ExitCo
   }
 }
 
-function outlook(file: string, { records, last, believed, end }: Rewritten): string {
+/** Transactions that the watermark calls durable, and that the repaired log will not have. */
+interface Loss {
+  /** The last zxid that remains; -1 if the file keeps no transaction. */
+  readonly kept: number;
+  readonly durable: number;
+}
+
+async function durableLoss(disk: NodeDisk, file: string, { last }: Rewritten): Promise<Loss | null> {
+  const directory = dirname(resolve(file));
+  if ((await listLogs(disk, directory)).at(-1)?.path !== resolve(file)) return null;
+  const continuity = await LogContinuity.read(disk, { logs: directory, snapshots: directory });
+  const kept = last ?? -1;
+  const durable = continuity.durableBeyond({ zxid: kept, timeMs: 0, isIntact: false });
+  if (durable === null) return null;
+  // After a SNAP sync the watermark is at the received snapshot, which this directory need not show.
+  const hasSnapshots = (await listSnapshots(disk, directory)).length > 0;
+  return !hasSnapshots && continuity.replacedAt.includes(durable) ? null : { kept, durable };
+}
+
+/** Lowers the watermark, without which the server would go on refusing the shorter log. */
+async function acceptLoss(disk: NodeDisk, directory: string, { kept }: Loss): Promise<void> {
+  const path = join(directory, WATERMARK_FILE);
+  const { uid, gid } = await stat(path);
+  await lowerWatermark(disk, { logs: directory, snapshots: directory }, kept);
+  if (process.getuid?.() === 0) await chown(path, uid, gid);
+}
+
+function outlook(
+  file: string,
+  { records, last, believed, end }: Rewritten,
+  tail: TornTail | null,
+  loss: Loss | null,
+): string {
   const upTo = last === null ? "" : `, the last ${zxidText(last)}`;
   const believing =
     believed.length === 0 ? "" : `- Believed though their checksums are wrong: ${believed.map(zxidText).join(", ")}.\n`;
   const losing = end.kind === "whole" ? "" : `- Left out is all that follows: ${endText(end)}.\n`;
+  const intact = tail?.intact ? `- Also left out: ${intactText(tail.intact)}.\n` : "";
+  const lost =
+    loss === null
+      ? ""
+      : `- Transactions up to ${zxidText(loss.durable)} were durable. The server will start without the missing ones.\n`;
   return `${file}
 - Kept are ${records} transactions${upTo}.
-${believing}${losing}- In an ensemble do not repair a member's log: empty its data directories, and it copies all from the leader.
+${believing}${losing}${intact}${lost}- In an ensemble do not repair a member's log: run vivarium repair, which keeps the files and syncs from the leader.
 `;
 }
 

@@ -1,0 +1,97 @@
+/** `vivarium log verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
+
+import {
+  endText,
+  type LogFindings,
+  type LogReport,
+  timeText,
+  verifyLogs,
+  verifyWithoutLogs,
+  versionDirectory,
+  zxidText,
+} from "@vivarium/files";
+import { isFault } from "@vivarium/foundation";
+import { NodeDisk } from "@vivarium/runtime";
+import { listLogs, StorageError } from "@vivarium/storage";
+import { type CommandLine, UsageError } from "../command-line.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { Terminal } from "../terminal.ts";
+import { jsonLine, operandsOf, type Tool } from "./tool.ts";
+
+export const verifyTool: Tool = {
+  name: "verify",
+  operands: "FILE|DIR ...",
+  does: "Checks logs for damage and gaps (exit code 0 healthy, 1 damaged, 5 could not check)",
+  options: [
+    { name: "data-dir", value: "DIR", doc: "Where the snapshots are, if dataLogDir is not dataDir" },
+    { name: "json", doc: "One JSON value a line" },
+  ],
+  async run(line, terminal) {
+    const places = operandsOf(line, "FILE|DIR");
+    let isDamaged = false;
+    let isChecked = true;
+    try {
+      for await (const { problems, unchecked } of verify(places, line, terminal)) {
+        isDamaged ||= problems.length > 0;
+        isChecked &&= unchecked.length === 0;
+      }
+    } catch (error) {
+      const isUnreadable = error instanceof StorageError || (error instanceof Error && "syscall" in error);
+      if (!isUnreadable || isFault(error)) throw error;
+      terminal.complain(`vivarium log verify: could not check: ${error.message}\n`);
+      isChecked = false;
+    }
+    if (isDamaged) return ExitCode.unexpected;
+    return isChecked ? ExitCode.ok : ExitCode.couldNotCheck;
+  },
+};
+
+/** Prints each report and yields its findings. */
+async function* verify(places: readonly string[], line: CommandLine, terminal: Terminal): AsyncGenerator<LogFindings> {
+  const disk = new NodeDisk();
+  const dataDir = line.value("data-dir");
+  const snapshots = dataDir === undefined ? undefined : await versionDirectory(disk, dataDir);
+  if (dataDir !== undefined && snapshots === undefined)
+    throw new UsageError(`--data-dir ${dataDir} is not a directory.`);
+  const files: string[] = [];
+  for (const place of places) {
+    const directory = await versionDirectory(disk, place);
+    const logs = directory === undefined ? [place] : (await listLogs(disk, directory)).map(({ path }) => path);
+    files.push(...logs);
+    if (directory === undefined || logs.length > 0) continue;
+    const findings = await verifyWithoutLogs(disk, directory, { snapshots });
+    findings.unchecked.push("there is no transaction log; if zoo.cfg has a dataLogDir, name that directory");
+    const text = `${directory}: no log files${findingsText(findings)}\n`;
+    terminal.print(line.has("json") ? jsonLine({ file: directory, records: 0, ...findings }) : text);
+    yield findings;
+  }
+  for await (const report of verifyLogs(disk, files, { snapshots })) {
+    terminal.print(line.has("json") ? jsonLine(reportFields(report)) : reportText(report));
+    yield report;
+  }
+}
+
+function reportText(report: LogReport): string {
+  const { file, records, first, last, end, problems, unchecked } = report;
+  const when = (wallMs: number | undefined): string => (wallMs === undefined ? "" : ` (${timeText(wallMs)})`);
+  const span =
+    first === null || last === null
+      ? ""
+      : `, ${zxidText(first.zxid)}${when(first.wallMs)} to ${zxidText(last.zxid)}${when(last.wallMs)}`;
+  const ending = problems.length + unchecked.length === 0 ? `; ${endText(end)}` : "";
+  return `${file}: ${records} transactions${span}${ending}${findingsText(report)}\n`;
+}
+
+function findingsText({ problems, unchecked, notes }: LogFindings): string {
+  return [
+    ...problems.map((text) => `\n  ! ${text}`),
+    ...unchecked.map((text) => `\n  ? could not check: ${text}`),
+    ...notes.map((text) => `\n  note: ${text}`),
+  ].join("");
+}
+
+function reportFields({ first, last, end, ...report }: LogReport): object {
+  const landmark = (it: LogReport["first"]) =>
+    it === null ? null : { zxid: zxidText(it.zxid), ...(it.wallMs === undefined ? {} : { time: timeText(it.wallMs) }) };
+  return { ...report, first: landmark(first), last: landmark(last), end: { ...end, text: endText(end) } };
+}
