@@ -15,7 +15,7 @@ const owners = {
   "@vivarium/recipes": /^docs\/recipes/,
   "@vivarium/shell": /^docs\/shell/,
   vivarium:
-    /^docs\/(operate|deploy|troubleshooting|doctor|backup|files|migrate|configuration|compatibility|sessions|membership|security|tls|metrics|http)\.md$/,
+    /^docs\/(operate|deploy|troubleshooting|doctor|digests|backup|files|migrate|configuration|compatibility|sessions|membership|security|tls|metrics|http)\.md$/,
 };
 const ownerOf = (path) => Object.keys(owners).find((name) => owners[name].test(path));
 

@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { create } from "@vivarium/probe";
 import { OpCode } from "@vivarium/protocol";
+import { DataDirectories, requestRepair } from "@vivarium/storage";
+import { dataFiles, remove } from "./testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
@@ -206,4 +208,39 @@ test("digest.onMismatch=log only logs, and releases a quarantined member", async
   assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
   assert.ok(victim.peer.facts().stats.digestMismatches > 0);
   assert.equal(await victim.read(ALARM_FILE), null);
+});
+
+test("the operator's repair ends a quarantine", async (t) => {
+  const ensemble = await start(t);
+  const [victim] = ensemble.followers as [Member];
+  diverge(victim);
+  await write(ensemble, "/b");
+  await ensemble.until("it is quarantined", () => alarmOf(victim) === "quarantined");
+  await victim.stop();
+  const request = { cause: "operator", reason: "a test", epochsLost: false, wallMs: 0 } as const;
+  await ensemble.clock.runUntil(requestRepair(victim.disk, new DataDirectories({ dataDir: "/data" }), request));
+  await victim.start();
+  await ensemble.agree({ excused: victim });
+  assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
+});
+
+test("a member whose replay crossed a gap that only the digests reveal is quarantined without any peer", async (t) => {
+  const ensemble = await start(t);
+  const victim = ensemble.member(1);
+  const firstLog = "/data/version-2/log.100000001";
+  const shorter = dataFiles(victim).get(firstLog) as Uint8Array;
+  await write(ensemble, "/lost");
+  for (const member of ensemble.members) await member.stop();
+  for (const member of ensemble.members) await member.start();
+  await ensemble.serving();
+  await write(ensemble, "/next-epoch");
+  for (const member of ensemble.members) await member.stop();
+
+  // What remains is what Apache would have written, without the end of the first epoch.
+  remove(victim, /^(?!log\.|snapshot\.|.*Epoch$)/);
+  victim.disk.setContent(firstLog, shorter);
+  await victim.start();
+  await ensemble.run(5 * INTERVAL_MS);
+  assert.equal(victim.peer.facts().server, null);
+  assert.match(victim.peer.facts().outOfService ?? "", /its replay crossed a gap in the log at zxid 0x200000001/);
 });

@@ -49,6 +49,7 @@ export async function recoverMember(options: RecoverMemberOptions): Promise<Reco
   try {
     await refuseUnfinishedRepair(disk, storage.directories);
     const { lastProcessedZxid } = await database.load();
+    database.digestAlarm.refuseIfQuarantined();
     await storage.epochs.load(lastProcessedZxid);
     const history = await startNewHistory({
       disk,

@@ -13,3 +13,4 @@ export { type NodeEntry, readEntries, type SnapshotFacts, snapshotFileAt } from 
 export { type Summary, summarize } from "./snapshots/summary.ts";
 export { aclText, dataFields, dataText, pathText, quoted, sessionText, zxidText } from "./texts.ts";
 export { type DataFiles, PastTree, zxidAt } from "./tree-at.ts";
+export { DigestReplay, type Verification, verifyLogDigests, verifySnapshot } from "./verify-digests.ts";

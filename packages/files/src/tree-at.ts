@@ -45,6 +45,11 @@ export class PastTree {
     this.#tree = tree;
   }
 
+  /** Wraps a tree that has been loaded from these files already. */
+  static of(files: DataFiles, tree: DataTree): PastTree {
+    return new PastTree(files, tree);
+  }
+
   /** @throws StorageError when the files do not reach back so far, or not so far on */
   static async load(files: DataFiles, zxid: Zxid): Promise<PastTree> {
     const { disk, snapshots } = files;

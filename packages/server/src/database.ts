@@ -9,7 +9,14 @@ import { ProtocolError } from "@vivarium/jute";
 import { type Txn, type Zxid, zxidHex } from "@vivarium/protocol";
 import { type Logger, LogThrottle } from "@vivarium/runtime";
 import { type SnapshotFile, SnapshotParser, Storage } from "@vivarium/storage";
-import { type Crc32, DataTree, type DataTreeOptions, crc32 as ownCrc32, SnapshotLoader } from "@vivarium/tree";
+import {
+  type Crc32,
+  DataTree,
+  type DataTreeOptions,
+  crc32 as ownCrc32,
+  ReplayMismatches,
+  SnapshotLoader,
+} from "@vivarium/tree";
 import { DigestAlarm } from "./digest-alarm.ts";
 import type { ServerStats } from "./figures/server-stats.ts";
 import { storageConfig } from "./server-limits.ts";
@@ -48,6 +55,8 @@ export class Database {
   lastSnapshot: { readonly zxid: Zxid; readonly wallMs: number } | null = null;
   readonly #options: DatabaseOptions;
   readonly #treeOptions: DataTreeOptions;
+  /** The mismatches since the latest `load` began. */
+  #mismatches = new ReplayMismatches();
 
   /** Makes, locks and checks the directories. @throws StorageError, DirectoryLockedError */
   static async open(options: DatabaseOptions): Promise<Database> {
@@ -106,6 +115,7 @@ export class Database {
       },
       onDigestMismatch: (zxid, expected, actual) => {
         stats.digestMismatches++;
+        this.#mismatches.add(zxid, expected, actual);
         const fields = { zxid: `0x${zxidHex(zxid)}`, expected: expected.toString(16), actual: actual.toString(16) };
         differences.error(
           "the tree differs from what the log says it should be; compare this server with others",
@@ -138,6 +148,7 @@ export class Database {
     const startMs = ports.clock.monotonicMs();
     let txnsMs = 0;
     await this.digestAlarm.load();
+    this.#mismatches = new ReplayMismatches();
     const recovered = await this.storage.recover({
       createEmpty: () => new DataTree(this.#treeOptions),
       createSink: (zxid) => this.loader(zxid),
@@ -152,6 +163,8 @@ export class Database {
     stats.startupSnapLoad.add(tookMs - txnsTookMs);
     stats.startupTxnsLoad.add(txnsTookMs);
     stats.startupTxns.add(recovered.replayed);
+    const afterGap = this.#mismatches.gapBefore(recovered.state, recovered.unprovenBoundaries);
+    if (afterGap !== undefined) this.digestAlarm.quarantine("gap", afterGap);
     await this.digestAlarm.saved();
     this.tree = recovered.state;
     this.lastSnapshot = recovered.snapshot;

@@ -1,6 +1,14 @@
+import { join } from "node:path";
 import { type Zxid, zxidHex } from "@vivarium/protocol";
 import type { Disk, Logger } from "@vivarium/runtime";
-import { type DigestAlarmRecord, digestAlarmText, readDigestAlarm, writeDigestAlarm } from "@vivarium/storage";
+import {
+  DIGEST_ALARM_FILE,
+  type DigestAlarmRecord,
+  digestAlarmText,
+  readDigestAlarm,
+  StorageError,
+  writeDigestAlarm,
+} from "@vivarium/storage";
 
 export interface DigestAlarmOptions {
   readonly disk: Disk;
@@ -42,6 +50,17 @@ export class DigestAlarm {
   get quarantineReason(): string | undefined {
     if (this.#record?.state !== "quarantined") return undefined;
     return digestAlarmText(this.#record);
+  }
+
+  /** For a server that is to be the only copy of its data. @throws StorageError if it is quarantined */
+  refuseIfQuarantined(): void {
+    const reason = this.quarantineReason;
+    if (reason === undefined) return;
+    throw new StorageError(
+      join(this.#options.directory, DIGEST_ALARM_FILE),
+      `this server's data is not used: ${reason}`,
+      "Keep these files, and use another member or restore a backup into a new directory. To accept this data as it is, set digest.onMismatch=log for one start.",
+    );
   }
 
   /** Reads the alarm from disk. Call it before the log is replayed. @throws StorageError */

@@ -3,12 +3,11 @@
  * back. Nothing is acknowledged after the log has failed: the server stops, and its `stopped` promise says why.
  */
 
-import { join } from "node:path";
 import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
 import { firstSessionId, type Zxid } from "@vivarium/protocol";
 import type { Logger } from "@vivarium/runtime";
-import { DIGEST_ALARM_FILE, refuseUnfinishedRepair, StorageError } from "@vivarium/storage";
+import { refuseUnfinishedRepair } from "@vivarium/storage";
 import { type Address, ClientPort } from "./clients/client-port.ts";
 import { crc32, Database } from "./database.ts";
 import { ServerStats } from "./figures/server-stats.ts";
@@ -107,14 +106,7 @@ export class StandaloneServer implements RunningServer {
     this.#database = database;
     await refuseUnfinishedRepair(ports.disk, database.storage.directories);
     const { needsSnapshot } = await database.load();
-    const { quarantineReason } = database.digestAlarm;
-    if (quarantineReason !== undefined) {
-      throw new StorageError(
-        join(database.storage.directories.snapshots, DIGEST_ALARM_FILE),
-        `this server does not start: ${quarantineReason}`,
-        "Keep these files, and restore a backup into a new directory. To serve this data nevertheless, start once with digest.onMismatch=log.",
-      );
-    }
+    database.digestAlarm.refuseIfQuarantined();
     database.tree.digests.settled();
     if (needsSnapshot) await database.takeSnapshot();
     const auth = await buildAuth({ config, ports, logger });

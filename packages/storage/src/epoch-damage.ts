@@ -1,10 +1,12 @@
 /** Damage that only the epoch files of an ensemble member reveal, and how a repair replaces unusable epoch files. */
 import { join } from "node:path";
+import { type Zxid, zxidEpoch } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
 import { listLogs, listSnapshots } from "./file-names.ts";
+import type { VersionDirectories } from "./watermark-file.ts";
 
 export const CURRENT_EPOCH_FILE = "currentEpoch";
 export const ACCEPTED_EPOCH_FILE = "acceptedEpoch";
@@ -26,7 +28,7 @@ async function readStoredEpochs(
 const orZero = (epoch: StoredEpoch): number => (typeof epoch === "number" ? epoch : 0);
 
 /** Whether the directories hold neither a snapshot nor a log. @throws StorageError */
-export async function hasNoData(disk: Disk, { snapshots, logs }: DataDirectories): Promise<boolean> {
+export async function hasNoData(disk: Disk, { snapshots, logs }: VersionDirectories): Promise<boolean> {
   return (await listSnapshots(disk, snapshots)).length === 0 && (await listLogs(disk, logs)).length === 0;
 }
 
@@ -44,7 +46,7 @@ export async function areEpochsLost(disk: Disk, { snapshots }: DataDirectories):
  */
 export async function checkForMissingFiles(
   disk: Disk,
-  directories: DataDirectories,
+  directories: VersionDirectories,
   { mayBeEmpty }: { mayBeEmpty: boolean },
 ): Promise<void> {
   const { snapshots } = directories;
@@ -67,6 +69,24 @@ export async function checkForMissingFiles(
     join(snapshots, "snapshot.*"),
     `there is no snapshot and no log, although ${CURRENT_EPOCH_FILE} says that this member had the data of epoch ${current} (to start empty on purpose, remove both epoch files as well)`,
   );
+}
+
+/**
+ * Finds, without changing anything, the epoch files for which a member would refuse its data.
+ * @param lastZxid the last zxid of the data
+ * @throws DamagedDataError
+ */
+export async function checkEpochFiles(disk: Disk, directories: VersionDirectories, lastZxid: Zxid): Promise<void> {
+  await checkForMissingFiles(disk, directories, { mayBeEmpty: false });
+  const { current, accepted } = await readStoredEpochs(disk, directories.snapshots);
+  const damage = (name: string, problem: string) =>
+    new DamagedDataError(Damage.epoch, join(directories.snapshots, name), problem);
+  if (current === "invalid") throw damage(CURRENT_EPOCH_FILE, "it does not hold a decimal number");
+  if (accepted === "invalid") throw damage(ACCEPTED_EPOCH_FILE, "it does not hold a decimal number");
+  const reached = Math.max(orZero(current), zxidEpoch(Math.max(lastZxid, 0)));
+  if (accepted !== "missing" && accepted < reached) {
+    throw damage(ACCEPTED_EPOCH_FILE, `it says ${accepted}, but this member has reached epoch ${reached}`);
+  }
 }
 
 /** Makes both epoch files readable and consistent. No readable value is lowered. @throws StorageError */

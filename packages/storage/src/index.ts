@@ -10,7 +10,7 @@ export {
   readDigestAlarm,
   writeDigestAlarm,
 } from "./digest-alarm-file.ts";
-export { areEpochsLost, checkForMissingFiles, hasNoData } from "./epoch-damage.ts";
+export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData } from "./epoch-damage.ts";
 export { EpochFiles, readEpochs } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";

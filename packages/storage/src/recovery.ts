@@ -39,7 +39,7 @@ export interface StateBuilder<State> {
 
 export interface CheckOptions<State> {
   disk: Disk;
-  directories: DataDirectories;
+  directories: Pick<DataDirectories, "snapshots" | "logs" | "dataLogDir">;
   state: StateBuilder<State>;
   /** `snapshot.trust.empty`: logs without any snapshot are replayed from an empty state. Default false. */
   trustEmptySnapshot?: boolean;

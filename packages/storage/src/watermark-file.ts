@@ -43,6 +43,8 @@ export interface StoredWatermark {
   readonly watermark: Watermark | null;
   /** The watermark files that exist but are corrupt. That alone loses no data. */
   readonly corruptFiles: readonly string[];
+  /** True if the server keeps its logs and its snapshots in different directories. */
+  readonly isSplit: boolean;
 }
 
 export function watermarkPaths({ logs, snapshots }: VersionDirectories): string[] {
@@ -52,6 +54,7 @@ export function watermarkPaths({ logs, snapshots }: VersionDirectories): string[
 /** @throws StorageError on an I/O error */
 export async function readWatermark(disk: Disk, directories: VersionDirectories): Promise<StoredWatermark> {
   let watermark: Watermark | null = null;
+  let isSplit = false;
   const corruptFiles: string[] = [];
   for (const path of watermarkPaths(directories)) {
     const text = await readSmallFile(disk, path);
@@ -61,15 +64,17 @@ export async function readWatermark(disk: Disk, directories: VersionDirectories)
       corruptFiles.push(path);
       continue;
     }
-    const { format, ...content } = JSON.parse(line) as Watermark & { format: number };
+    const { format, split, ...content } = JSON.parse(line) as Watermark & { format: number; split?: boolean };
+    isSplit ||= split === true;
     if (format === FORMAT) watermark ??= content;
   }
-  return { watermark, corruptFiles };
+  return { watermark, corruptFiles, isSplit };
 }
 
 /** Resolves once the watermark is durable. @throws StorageError */
 export async function writeWatermark(disk: Disk, directories: VersionDirectories, watermark: Watermark): Promise<void> {
-  const text = withChecksum(JSON.stringify({ format: FORMAT, ...watermark }));
+  const split = directories.logs === directories.snapshots ? {} : { split: true };
+  const text = withChecksum(JSON.stringify({ format: FORMAT, ...split, ...watermark }));
   for (const path of watermarkPaths(directories)) await writeFileAtomically(disk, path, text);
 }
 

@@ -151,7 +151,8 @@ export class DataTree {
     this.#peakSize.bytes = this.peakSizeBytes;
     const result = this.#applyBody(txn.body, header, hints);
     if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
-    if (this.digestEnabled) this.digests.applied(header.zxid, txn.digest);
+    // Apache can leave the digest of an earlier request behind an error record.
+    if (this.digestEnabled) this.digests.applied(header.zxid, txn.body.type === OpCode.error ? null : txn.digest);
     if (this.#onApplied !== undefined) this.#onApplied(txn, this);
     return result;
   }

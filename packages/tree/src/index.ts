@@ -20,6 +20,7 @@ export { Prepare, type PrepareOptions } from "./prepare.ts";
 export { type QuotaChange, quotaExceeded } from "./quota.ts";
 export { PARSED_BYTE_WEIGHT, readWeight } from "./read-weight.ts";
 export { type Caller, type ReadableTree, Reads } from "./reads.ts";
+export { type Mismatch, ReplayMismatches } from "./replay-mismatches.ts";
 export { SnapshotLoader } from "./snapshot-loader.ts";
 export { TreeDigest } from "./tree-digest.ts";
 export type { Prepared } from "./txn-draft.ts";

@@ -63,8 +63,8 @@ export const scenes = {
     given: "for n in 1 2 3; do cp zoo.cfg member$n.cfg; done",
     // Whether it finds something, and ends with 1, depends on this machine's disk.
     rules: [
-      { when: /zk1\.cfg.*/, as: "member?.cfg", until: /Nothing is wrong|\d trouble/ },
-      { when: /^vivarium doctor/, until: /Nothing is wrong|\d trouble/ },
+      { when: /zk1\.cfg.*/, as: "member?.cfg", until: /Nothing is wrong|\d trouble|could not check/ },
+      { when: /^vivarium doctor/, until: /Nothing is wrong|\d trouble|could not check/ },
     ],
   },
   "docs/files.md": { testedBy: shownCommands },

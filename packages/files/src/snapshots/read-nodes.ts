@@ -12,7 +12,14 @@ import {
   type ZxidDigest,
 } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
-import { compressionOf, listSnapshots, readSnapshotFile, StorageError } from "@vivarium/storage";
+import {
+  compressionOf,
+  Damage,
+  DamagedDataError,
+  listSnapshots,
+  readSnapshotFile,
+  StorageError,
+} from "@vivarium/storage";
 import { inBatches } from "../in-batches.ts";
 import { versionDirectory } from "../logs/log-files.ts";
 import { isBelow } from "../logs/selection.ts";
@@ -69,7 +76,7 @@ export function readNodes<T>({ disk, path, keep }: ReadNodesOptions<T>): AsyncGe
       return { nodeCount, sessions, aclCount: acls.size, digest, lastZxid: lastProcessedZxid };
     } catch (error) {
       throw isBadContent(error)
-        ? new StorageError(path, `it cannot be read as a snapshot: ${error.message}`, ADVICE)
+        ? new DamagedDataError(Damage.corrupt, path, `it cannot be read as a snapshot: ${error.message}`, ADVICE)
         : error;
     } finally {
       await file.close();
@@ -88,7 +95,8 @@ export async function snapshotFileAt(disk: Disk, place: string): Promise<string>
 
 const ADVICE = "A server passes over such a file and takes the one before. Logs are for vivarium log.";
 
-function isBadContent(error: unknown): error is Error {
+/** Whether an error of reading a snapshot is about its content, not about the disk. */
+export function isBadContent(error: unknown): error is Error {
   return error instanceof ProtocolError || String((error as { code?: unknown }).code).startsWith("Z_");
 }
 

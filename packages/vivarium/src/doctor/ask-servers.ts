@@ -7,6 +7,8 @@ export interface ServerFacts {
   readonly name: string;
   /** Of `mntr`, without "zk_"; empty when it is not answered, as are the others. */
   readonly figures: ReadonlyMap<string, number>;
+  /** From `mntr`; undefined if the server has none, or only a provisional one. */
+  readonly clusterId?: string | undefined;
   /** Of `conf`. */
   readonly settings: ReadonlyMap<string, string>;
   /** Of `envi`. */
@@ -41,6 +43,7 @@ export async function askServer(view: ServerView, options: Omit<ViewOptions, "ho
     ...{ view, refused, clock, dump: answers.dump },
     name: view.id === null ? String(view.client) : `server ${view.id} (${view.client ?? "no client port"})`,
     figures: new Map(pairs(answers.mntr, /^zk_(\S+)\t(-?[\d.]+)$/gm).map(([name, value]) => [name, Number(value)])),
+    clusterId: /^zk_cluster_id\t(\S+)\nzk_cluster_id_state\tconfirmed$/m.exec(answers.mntr)?.[1],
     settings: new Map(pairs(answers.conf, /^([\w.]+)=(.*)$/gm)),
     environment: new Map(pairs(answers.envi, /^([\w.]+)=(.*)$/gm)),
     clients: [...answers.cons.matchAll(/^ \/(.+):\d+\[/gm)].map(([, host = ""]) => host),

@@ -91,10 +91,12 @@ async function placeOf(word: string): Promise<Place> {
   const found = await stat(word).catch(() => undefined);
   if (found === undefined) return { kind: "servers", place: hostsOf(word) };
   if (found.isFile()) return { kind: "configuration", place: word };
-  const place = (await versionDirectory(new NodeDisk(), word)) ?? word;
-  // Of one that cannot be read, the examination says so.
+  // If the directory cannot be read, the examination reports that it could not be checked.
+  const place = (await versionDirectory(new NodeDisk(), word).catch(() => undefined)) ?? word;
   const isData = await readdir(place).then(
-    (names) => names.length === 0 || names.some((name) => /^(log\.|snapshot\.|myid)/.test(name)),
+    (names) =>
+      names.length === 0 ||
+      names.some((name) => /^(log\.|snapshot\.|myid|vivarium\.watermark$|repair$|\w+Epoch$)/.test(name)),
     () => true,
   );
   if (!isData) throw new UsageError(`${word} has neither snapshots nor logs. Name a server's dataDir, or its zoo.cfg.`);
@@ -126,7 +128,13 @@ async function examine(plan: Plan): Promise<Diagnosis> {
 async function examineServerOf({ file, config }: NamedConfig, plan: Plan): Promise<Diagnosis> {
   const { snapshots, logs } = new DataDirectories(config);
   const isPurged = config.autopurgePurgeIntervalHours > 0;
-  const files = await examineFiles({ snapshots, logs, isPurged, maxBufferBytes: config.maxBufferBytes });
+  const files = await examineFiles({
+    snapshots,
+    logs,
+    isPurged,
+    maxBufferBytes: config.maxBufferBytes,
+    trustEmptySnapshot: config.snapshotTrustEmpty,
+  });
   const { clientPort, clientPortAddress: address } = config;
   const own = config.membership.members.find(({ id }) => id === config.id)?.client;
   const port = own?.port ?? clientPort;

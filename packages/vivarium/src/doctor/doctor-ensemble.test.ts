@@ -141,3 +141,45 @@ test("a healthy ensemble has no trouble, and each that is planted is found", onL
     assert.match(String(unequal?.evidence), /They differ in \/app\b/);
   });
 });
+
+test(
+  "busy members are healthy, one without digests is not checked, and a quarantined one is named",
+  onLinux,
+  async (t) => {
+    const start = await starter(t);
+    const [, , third] = await Promise.all([start(1), start(2), start(3)]);
+    const zk = await connect(hosts[0] as string);
+    t.after(() => zk.close());
+    for (const host of hosts) await (await connect(host)).close();
+    await zk.create("/app", "well");
+
+    let isBusy = true;
+    const writing = (async () => {
+      for (let count = 0; isBusy; count++) await Promise.all([zk.setData("/app", `${count}`), zk.setData("/app", "")]);
+    })();
+    for (let version = 0; version < 256; ) version = (await zk.getData("/app")).stat.version;
+    const busy = await examine(hosts.join());
+    isBusy = false;
+    await writing;
+    assert.deepEqual([kindsOf(busy).filter((kind) => kind !== "lag"), busy.unchecked], [[], undefined]);
+
+    await third.stop();
+    const withoutDigests = await start(3, "syncLimit=10\nforceSync=no\ndigest.enabled=false\n");
+    await (await connect(hosts[2] as string)).close();
+    const unknown = await examine(hosts.join());
+    assert.deepEqual([unknown.code, unknown.findings], [5, []]);
+    assert.match(String(unknown.unchecked), /server 3 .* has no digest/);
+
+    await withoutDigests.stop();
+    const diverged = await start(3);
+    await (await connect(hosts[2] as string)).close();
+    const { tree } = diverged.server;
+    tree.apply({
+      header: { clientId: 0n, cxid: 0, zxid: tree.lastProcessedZxid, time: 1, type: OpCode.setData },
+      body: { type: OpCode.setData, path: "/app", data: Buffer.from("ill"), version: 9 },
+      digest: null,
+    });
+    while (diverged.facts().digestAlarm !== "quarantined") await zk.setData("/", "next");
+    assert.deepEqual(kindsOf(await examine(hosts.join())), ["quarantined"]);
+  },
+);

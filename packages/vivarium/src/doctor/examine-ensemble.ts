@@ -13,7 +13,7 @@ import { inspectLocks } from "@vivarium/recipes";
 import { askServer, type ServerFacts } from "./ask-servers.ts";
 import { compareMembers } from "./compare-members.ts";
 import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding } from "./finding.ts";
-import { digestAlarms, severalLeaders } from "./integrity-findings.ts";
+import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
 import { sampleMembers } from "./member-states.ts";
 import { serverChecks } from "./server-findings.ts";
 import { sessionFindings } from "./session-findings.ts";
@@ -50,7 +50,7 @@ export async function examineEnsemble(options: ExamineOptions): Promise<Diagnosi
     );
     const serving = servers.filter(({ view }) => view.isServing);
     const states = await sampleMembers(serving, asking);
-    findings.push(...severalLeaders(states));
+    findings.push(...severalLeaders(states), ...differentClusters(serving));
     const parts = [{ findings, notes }, digestAlarms(servers)];
     parts.push(await compareMembers(states, { identity, most: mostNodes }));
     if (config === undefined) return diagnosisOf(parts);

@@ -1,10 +1,30 @@
-/** What is wrong with a server's files. Nothing is changed, and the server may run. */
+/** Checks a server's files. Nothing is changed, and the server may be running. */
 import { statfs } from "node:fs/promises";
-import { PastTree, summarize, verifyLogs, zxidAt } from "@vivarium/files";
+import { basename, dirname } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { DigestReplay, PastTree, summarize, verifyLogs, zxidText } from "@vivarium/files";
 import { NodeDisk } from "@vivarium/runtime";
-import { listLogs, listSnapshots, StorageError } from "@vivarium/storage";
+import {
+  checkDataDirectory,
+  checkEpochFiles,
+  DamagedDataError,
+  digestAlarmText,
+  listLogs,
+  listSnapshots,
+  readDigestAlarm,
+  readRepairMarker,
+  readWatermark,
+  StorageError,
+} from "@vivarium/storage";
 import { type DirectoryFacts, diskFindings } from "./disk-space.ts";
-import type { Diagnosis, Finding } from "./finding.ts";
+import {
+  couldNotCheck,
+  type Diagnosis,
+  diagnosisOf,
+  type Finding,
+  OUT_OF_SERVICE_ADVICE,
+  REPAIR_ADVICE,
+} from "./finding.ts";
 import { stuckEphemerals, TreeSurvey } from "./tree-survey.ts";
 
 export interface ExaminedFiles {
@@ -15,25 +35,195 @@ export interface ExaminedFiles {
   readonly isPurged: boolean | undefined;
   /** `jute.maxbuffer` */
   readonly maxBufferBytes?: number | undefined;
+  /** `snapshot.trust.empty` */
+  readonly trustEmptySnapshot?: boolean;
 }
 
+/** How long an unreadable snapshot is watched, to see whether it is still being written. */
+const GROWTH_WAIT_MS = 200;
+
+const disk = new NodeDisk();
+
 export async function examineFiles(files: ExaminedFiles): Promise<Diagnosis> {
-  const { snapshots, logs, isPurged } = files;
-  const disk = new NodeDisk();
-  const missing = (await Promise.all([snapshots, logs].map((path) => disk.stat(path)))).includes(null);
-  const logFiles = missing ? [] : await listLogs(disk, logs);
-  if (missing || (logFiles.length === 0 && (await listSnapshots(disk, snapshots)).length === 0)) {
-    return { findings: [], notes: [`There is no data in ${snapshots} yet.`] };
+  const obstacle = await attempt(() => findObstacle(files));
+  if (obstacle.findings.length > 0 || obstacle.unchecked !== undefined) return obstacle;
+  const parts: Diagnosis[] = [];
+  for (const check of [digestAlarm, damagedLogs, damagedSnapshots, recovery, diskSpace]) {
+    parts.push(await attempt(() => check(files)));
   }
-  const findings = await damagedLogs(
+  const diagnosis = diagnosisOf(parts);
+  // The check of single files and the recovery may both report the same log.
+  const { findings } = diagnosis;
+  const isRepeated = ({ kind, where }: Finding, index: number) =>
+    kind === "damaged-log" && findings.slice(0, index).some((other) => other.kind === kind && other.where === where);
+  return { ...diagnosis, findings: findings.filter((finding, index) => !isRepeated(finding, index)) };
+}
+
+/** Runs one check. Damaged data becomes a finding; any other error of the files says nothing about the data. */
+async function attempt(check: () => Promise<Diagnosis>): Promise<Diagnosis> {
+  try {
+    return await check();
+  } catch (error) {
+    if (error instanceof DamagedDataError) return found(damageFinding(error));
+    if (error instanceof StorageError || "syscall" in Object(error)) return couldNotCheck((error as Error).message);
+    throw error;
+  }
+}
+
+const found = (...findings: Finding[]): Diagnosis => ({ findings, notes: [] });
+
+/** Finds the reasons for which the directories do not hold one server's complete data. */
+async function findObstacle(files: ExaminedFiles): Promise<Diagnosis> {
+  const { snapshots, logs } = files;
+  const marker = await readRepairMarker(disk, files);
+  if (marker !== null) {
+    return found({
+      kind: "out-of-service",
+      severity: "error",
+      where: snapshots,
+      cause: "The data is incomplete, because this member has not finished copying it from a leader.",
+      evidence: [`${marker.reason}.`],
+      remedy: OUT_OF_SERVICE_ADVICE,
+    });
+  }
+  const { watermark, isSplit } = await readWatermark(disk, files);
+  const hadData = (watermark?.zxid ?? -1) > 0;
+  if (isSplit && snapshots === logs && files.isPurged === undefined) {
+    return couldNotCheck(`${snapshots} is only one of the server's two data directories. Name its zoo.cfg instead.`);
+  }
+  for (const directory of [snapshots, logs]) {
+    if ((await disk.stat(directory)) !== null) continue;
+    if (!hadData) return couldNotCheck(`There is no data in ${directory} yet.`);
+    throw new DamagedDataError("missing", directory, "the directory is missing, although the server has stored data");
+  }
+  const count = (await listLogs(disk, logs)).length + (await listSnapshots(disk, snapshots)).length;
+  if (count > 0 || hadData) return found();
+  await checkEpochFiles(disk, files, 0);
+  return couldNotCheck(`There is no data in ${snapshots} yet.`);
+}
+
+async function digestAlarm({ snapshots }: ExaminedFiles): Promise<Diagnosis> {
+  const alarm = await readDigestAlarm(disk, snapshots);
+  if (alarm === null) return found();
+  const isQuarantined = alarm.state === "quarantined";
+  return found({
+    kind: isQuarantined ? "quarantined" : "digest-mismatch",
+    severity: "error",
+    where: snapshots,
+    cause: isQuarantined
+      ? "This server does not serve, because its data is wrong."
+      : "This server's digest alarm is open.",
+    evidence: [`${digestAlarmText(alarm)}.`],
+    remedy: `See docs/digests.md. ${REPAIR_ADVICE}`,
+  });
+}
+
+async function damagedLogs({ logs, snapshots }: ExaminedFiles): Promise<Diagnosis> {
+  const findings: Finding[] = [];
+  const unchecked: string[] = [];
+  const notes: string[] = [];
+  const paths = (await listLogs(disk, logs)).map(({ path }) => path);
+  for await (const { file, problems, ...report } of verifyLogs(disk, paths, { snapshots })) {
+    unchecked.push(...report.unchecked.map((text) => `${file}: ${text}.`));
+    notes.push(...report.notes.map((text) => `${file}: ${text}.`));
+    if (problems.length === 0) continue;
+    findings.push({
+      kind: "damaged-log",
+      severity: "error",
+      where: file,
+      cause: "Transactions in this log are lost or cannot be trusted.",
+      evidence: problems.map((problem) => `${problem}.`),
+      remedy: REPAIR_ADVICE,
+    });
+  }
+  return { findings, notes, unchecked };
+}
+
+/** Checks every snapshot, because the older ones are what a server falls back on. */
+async function damagedSnapshots({ snapshots }: ExaminedFiles): Promise<Diagnosis> {
+  const parts: Diagnosis[] = [];
+  for (const [index, { path }] of (await listSnapshots(disk, snapshots)).entries()) {
+    parts.push(await attempt(() => damagedSnapshot(path, index === 0)));
+  }
+  return diagnosisOf(parts);
+}
+
+async function damagedSnapshot(path: string, isNewest: boolean): Promise<Diagnosis> {
+  const before = await disk.stat(path);
+  try {
+    await summarize({ disk, path, depth: 0 });
+    return found();
+  } catch (error) {
+    if (!(error instanceof DamagedDataError)) throw error;
+    // Apache writes a snapshot under its final name.
+    if (isNewest) await delay(GROWTH_WAIT_MS);
+    if ((await disk.stat(path))?.sizeBytes !== before?.sizeBytes) {
+      return { findings: [], notes: [`${path} is still being written, so the snapshot before it was checked.`] };
+    }
+    return found({
+      kind: "damaged-snapshot",
+      severity: isNewest ? "error" : "warning",
+      where: path,
+      cause: isNewest ? "The newest snapshot cannot be read." : "An older snapshot cannot be read.",
+      evidence: [`${error.problem}.`],
+      remedy:
+        "Keep this file and all logs, and check the disk. A server uses another snapshot if its log continues from there; if not, a further finding says so.",
+    });
+  }
+}
+
+/** Loads the data exactly as a starting server does, and compares every digest on the way. */
+async function recovery(files: ExaminedFiles): Promise<Diagnosis> {
+  const { snapshots, logs, trustEmptySnapshot = false } = files;
+  const replay = new DigestReplay();
+  const recovered = await checkDataDirectory({
     disk,
-    logFiles.map(({ path }) => path),
-  );
-  findings.push(...(await damagedSnapshots(disk, snapshots)));
+    directories: { snapshots, logs, dataLogDir: dirname(logs) },
+    state: replay,
+    trustEmptySnapshot,
+    // The checks of single files report the same.
+    onWarning: () => {},
+  });
+  const parts = [found(...examineTree(PastTree.of({ disk, ...files }, recovered.state), files))];
+  parts.push(await attempt(() => checkEpochFiles(disk, files, recovered.lastProcessedZxid).then(() => found())));
+  const { outcome, detail } = replay.result(recovered.state);
+  const afterGap = replay.gapBefore(recovered);
+  if (outcome === "could not check") parts.push(couldNotCheck(`${snapshots}: ${detail}.`));
+  if (outcome === "damaged") {
+    parts.push(
+      found({
+        kind: "digest-mismatch",
+        severity: "error",
+        where: logs,
+        cause:
+          afterGap === undefined
+            ? "The tree that these files rebuild does not have the digest that they record."
+            : `The digests show that transactions are missing before ${zxidText(afterGap)}.`,
+        evidence: [`${detail}.`],
+        remedy: `See docs/digests.md. ${REPAIR_ADVICE}`,
+      }),
+    );
+  }
+  return diagnosisOf(parts);
+}
+
+async function diskSpace({ snapshots, logs, isPurged }: ExaminedFiles): Promise<Diagnosis> {
+  const findings: Finding[] = [];
   for (const directory of new Set([snapshots, logs]))
-    findings.push(...diskFindings(await factsOf(disk, directory, isPurged)));
-  if (findings.some(({ severity }) => severity === "error")) return { findings, notes: [] };
-  return { findings: [...findings, ...(await examineTree(disk, files).catch(cannotStart))], notes: [] };
+    findings.push(...diskFindings(await factsOf(directory, isPurged)));
+  return found(...findings);
+}
+
+function damageFinding({ file, problem, damage }: DamagedDataError): Finding {
+  const kind = damage === "missing" ? undefined : /^(log|snapshot)\./.exec(basename(file))?.[1];
+  return {
+    kind: `damaged-${kind ?? "files"}`,
+    severity: "error",
+    where: file,
+    cause: "A server cannot start from these files.",
+    evidence: [`${problem}.`],
+    remedy: REPAIR_ADVICE,
+  };
 }
 
 /** What keeps the tree from being read keeps a server from starting. */
@@ -50,43 +240,7 @@ export function cannotStart(error: unknown): Finding[] {
   ];
 }
 
-async function damagedLogs(disk: NodeDisk, paths: readonly string[]): Promise<Finding[]> {
-  const findings: Finding[] = [];
-  for await (const { file, problems } of verifyLogs(disk, paths)) {
-    if (problems.length === 0) continue;
-    findings.push({
-      ...{ kind: "damaged-log", severity: "error", where: file },
-      cause: "Transactions in this log are lost or cannot be trusted.",
-      evidence: problems.map((problem) => `${problem}.`),
-      remedy:
-        "In an ensemble, stop this server, empty its data directories but for myid, and start it: it copies from the leader. One that is alone needs its backup, or vivarium log repair.",
-    });
-  }
-  return findings;
-}
-
-async function damagedSnapshots(disk: NodeDisk, directory: string): Promise<Finding[]> {
-  const findings: Finding[] = [];
-  const [newest, ...older] = await listSnapshots(disk, directory);
-  if (newest === undefined) return [];
-  try {
-    await summarize({ disk, path: newest.path, depth: 0 });
-  } catch (error) {
-    if (!(error instanceof StorageError)) throw error;
-    findings.push({
-      ...{ kind: "damaged-snapshot", severity: "error", where: newest.path },
-      cause: "The newest snapshot cannot be read.",
-      evidence: [error.message],
-      remedy:
-        older.length === 0
-          ? "There is no other: restore a backup, or let the server copy from the leader."
-          : "A server takes the one before, and more of the log. Delete this file, and keep the logs.",
-    });
-  }
-  return findings;
-}
-
-async function factsOf(disk: NodeDisk, directory: string, isPurged: boolean | undefined): Promise<DirectoryFacts> {
+async function factsOf(directory: string, isPurged: boolean | undefined): Promise<DirectoryFacts> {
   const files = [...(await listLogs(disk, directory)), ...(await listSnapshots(disk, directory))];
   const stats = await Promise.all(files.map(({ path }) => disk.stat(path)));
   const { bavail, blocks, bsize } = await statfs(directory);
@@ -97,10 +251,7 @@ async function factsOf(disk: NodeDisk, directory: string, isPurged: boolean | un
   };
 }
 
-async function examineTree(disk: NodeDisk, files: ExaminedFiles): Promise<Finding[]> {
-  const last = await zxidAt({ disk, ...files }, Number.POSITIVE_INFINITY).catch(() => undefined);
-  const [newest] = await listSnapshots(disk, files.snapshots);
-  const past = await PastTree.load({ disk, ...files }, Math.max(last ?? 0, newest?.zxid ?? 0));
+function examineTree(past: PastTree, files: ExaminedFiles): Finding[] {
   const survey = new TreeSurvey(files.maxBufferBytes);
   const owners = new Map<string, string[]>();
   for (const [path, { data, stat, kind }] of past.subtree("/")) {

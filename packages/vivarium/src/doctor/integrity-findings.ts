@@ -65,5 +65,21 @@ export function severalLeaders(members: readonly MemberState[]): Finding[] {
   ];
 }
 
+/** Servers with different cluster IDs have separate histories. */
+export function differentClusters(servers: readonly ServerFacts[]): Finding[] {
+  const known = servers.filter(({ clusterId }) => clusterId !== undefined);
+  if (new Set(known.map(({ clusterId }) => clusterId)).size < 2) return [];
+  return [
+    {
+      kind: "split-brain",
+      severity: "error",
+      where: known.map(({ name }) => name).join(", "),
+      cause: "These servers have different cluster IDs, so they do not share one history.",
+      evidence: known.map(({ name, clusterId }) => `${name}: ${clusterId}`),
+      remedy: FORK_ADVICE,
+    },
+  ];
+}
+
 const FORK_ADVICE =
   "Stop the clients and back up both sides: each may hold the only copy of some writes. Choose the history to keep, give all members the same server lines, and run vivarium repair on the members of the other side.";

@@ -1,6 +1,6 @@
 /** What the figures of servers say, each by itself and beside the others'. Each row is one trouble. */
 import type { ServerFacts } from "./ask-servers.ts";
-import { bytesText, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
+import { bytesText, type Finding, OUT_OF_SERVICE_ADVICE, plural, REPAIR_ADVICE } from "./finding.ts";
 
 type Check = (servers: readonly ServerFacts[]) => Finding[];
 
@@ -23,13 +23,14 @@ const notServing: Check = each(({ name, view }) => {
   if (view.isServing) return undefined;
   const reason = /^Reason: (.*)$/m.exec(view.problem ?? "")?.[1];
   if (reason !== undefined) {
+    const isQuarantined = reason.startsWith("it is quarantined");
     return {
-      kind: reason.includes("quarantined") ? "quarantined" : "out-of-service",
+      kind: isQuarantined ? "quarantined" : "out-of-service",
       severity: "error",
       where: name,
-      cause: "This server deliberately does not serve, because its data cannot be trusted.",
+      cause: "This server deliberately does not serve, because its data is incomplete or cannot be trusted.",
       evidence: [`${reason}.`],
-      remedy: REPAIR_ADVICE,
+      remedy: isQuarantined ? REPAIR_ADVICE : OUT_OF_SERVICE_ADVICE,
     };
   }
   return {

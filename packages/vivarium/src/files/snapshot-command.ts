@@ -20,6 +20,7 @@ import { ExitCode } from "../exit-code.ts";
 import { tableText } from "../members/table-text.ts";
 import { differenceFields, differenceText, nodeFields } from "./differences.ts";
 import { readPath } from "./points.ts";
+import { verifySnapshots } from "./snapshot-verify.ts";
 import { jsonLine, operandsOf, pour, runToolBox, type Tool, type ToolCommandOptions } from "./tool.ts";
 
 const json: OptionSpec = { name: "json", doc: "One JSON value a line" };
@@ -135,7 +136,7 @@ const summary: Tool = {
   },
 };
 
-const tools: readonly Tool[] = [info, tree, summary, diff, exportTree];
+const tools: readonly Tool[] = [info, verifySnapshots, tree, summary, diff, exportTree];
 
 export const snapshotCommand = (options: ToolCommandOptions): Promise<ExitCode> =>
   runToolBox(

@@ -1,10 +1,12 @@
 /** `vivarium log verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
 
 import {
+  type DataFiles,
   endText,
   type LogFindings,
   type LogReport,
   timeText,
+  verifyLogDigests,
   verifyLogs,
   verifyWithoutLogs,
   versionDirectory,
@@ -12,7 +14,7 @@ import {
 } from "@vivarium/files";
 import { isFault } from "@vivarium/foundation";
 import { NodeDisk } from "@vivarium/runtime";
-import { listLogs, StorageError } from "@vivarium/storage";
+import { listLogs, listSnapshots, readWatermark, StorageError } from "@vivarium/storage";
 import { type CommandLine, UsageError } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Terminal } from "../terminal.ts";
@@ -21,7 +23,7 @@ import { jsonLine, operandsOf, type Tool } from "./tool.ts";
 export const verifyTool: Tool = {
   name: "verify",
   operands: "FILE|DIR ...",
-  does: "Checks logs for damage and gaps (exit code 0 healthy, 1 damaged, 5 could not check)",
+  does: "Checks logs for damage, gaps and digest mismatches (exit code 0 healthy, 1 damaged, 5 could not check)",
   options: [
     { name: "data-dir", value: "DIR", doc: "Where the snapshots are, if dataLogDir is not dataDir" },
     { name: "json", doc: "One JSON value a line" },
@@ -54,21 +56,48 @@ async function* verify(places: readonly string[], line: CommandLine, terminal: T
   if (dataDir !== undefined && snapshots === undefined)
     throw new UsageError(`--data-dir ${dataDir} is not a directory.`);
   const files: string[] = [];
+  const directories: string[] = [];
   for (const place of places) {
     const directory = await versionDirectory(disk, place);
     const logs = directory === undefined ? [place] : (await listLogs(disk, directory)).map(({ path }) => path);
     files.push(...logs);
+    if (directory !== undefined && logs.length > 0) directories.push(directory);
     if (directory === undefined || logs.length > 0) continue;
-    const findings = await verifyWithoutLogs(disk, directory, { snapshots });
+    // The dataDir of a server with a separate dataLogDir has no logs to lose.
+    const { isSplit } = await readWatermark(disk, { logs: directory, snapshots: directory });
+    const isDataDir = isSplit && (await listSnapshots(disk, directory)).length > 0;
+    const findings: LogFindings = isDataDir
+      ? { problems: [], unchecked: [], notes: [] }
+      : await verifyWithoutLogs(disk, directory, { snapshots });
     findings.unchecked.push("there is no transaction log; if zoo.cfg has a dataLogDir, name that directory");
     const text = `${directory}: no log files${findingsText(findings)}\n`;
     terminal.print(line.has("json") ? jsonLine({ file: directory, records: 0, ...findings }) : text);
     yield findings;
   }
+  let isIntact = true;
   for await (const report of verifyLogs(disk, files, { snapshots })) {
+    isIntact &&= report.problems.length === 0;
     terminal.print(line.has("json") ? jsonLine(reportFields(report)) : reportText(report));
     yield report;
   }
+  // A replay would only stumble over the damage that has been reported.
+  for (const logs of isIntact ? directories : []) {
+    const findings = await digestFindings({ disk, logs, snapshots: snapshots ?? logs });
+    if (findings === null) continue;
+    const text = `${logs}: digests${findingsText(findings)}\n`;
+    terminal.print(line.has("json") ? jsonLine({ file: logs, records: 0, ...findings }) : text);
+    yield findings;
+  }
+}
+
+/** Null if the digests match, or if there is no snapshot to replay the logs onto. */
+async function digestFindings(files: DataFiles): Promise<LogFindings | null> {
+  if ((await listSnapshots(files.disk, files.snapshots)).length === 0) return null;
+  const { outcome, detail } = await verifyLogDigests(files);
+  if (outcome === "healthy") return null;
+  return outcome === "damaged"
+    ? { problems: [detail], unchecked: [], notes: [] }
+    : { problems: [], unchecked: [detail], notes: [] };
 }
 
 function reportText(report: LogReport): string {

@@ -1,0 +1,193 @@
+/** Compares the digests stored in snapshots and transactions with the tree that the files rebuild. */
+import { basename } from "node:path";
+import { ProtocolError } from "@vivarium/jute";
+import { OpCode, readTxn, type Txn, type Zxid } from "@vivarium/protocol";
+import {
+  Damage,
+  DamagedDataError,
+  LogContinuity,
+  LogGapError,
+  listSnapshots,
+  type Recovered,
+  readSnapshot,
+  readTxnLog,
+  type SnapshotFile,
+  type StateBuilder,
+  StorageError,
+} from "@vivarium/storage";
+import { DataTree, type DataTreeOptions, ReplayMismatches, SnapshotLoader } from "@vivarium/tree";
+import { isBadContent } from "./snapshots/read-nodes.ts";
+import { zxidText } from "./texts.ts";
+import type { DataFiles } from "./tree-at.ts";
+
+/** The result of a check. `detail` is a sentence without its full stop. */
+export interface Verification {
+  readonly outcome: "healthy" | "damaged" | "could not check";
+  readonly detail: string;
+}
+
+/** Builds a tree from files and records how their digests compare with it. Use one instance for one replay. */
+export class DigestReplay implements StateBuilder<DataTree> {
+  #mismatches = new ReplayMismatches();
+  /** The digest in the snapshot. It also counts if it is filed under an earlier zxid, as Apache's leaders do. */
+  #snapshotDigest: bigint | undefined;
+  #isSnapshotConfirmed = false;
+  /** The last transaction that should have had a digest and had none. A later match makes up for it. */
+  #undigestedZxid: Zxid = -1;
+
+  get #treeOptions(): DataTreeOptions {
+    return { extendedTypes: true, emulate353Ttl: false, digest: true, onDigestMismatch: this.#mismatches.add };
+  }
+
+  createEmpty(): DataTree {
+    return new DataTree(this.#treeOptions);
+  }
+
+  createSink(zxid: Zxid): ReturnType<StateBuilder<DataTree>["createSink"]> {
+    // A snapshot that turned out to be unreadable must leave nothing behind.
+    this.#mismatches = new ReplayMismatches();
+    this.#snapshotDigest = zxid === 0 ? this.createEmpty().digest() : undefined;
+    const loader = new SnapshotLoader(this.#treeOptions, zxid);
+    return {
+      expect: (count) => loader.expect(count),
+      session: (id, timeoutMs) => loader.session(id, timeoutMs),
+      acl: (id, acl) => loader.acl(id, acl),
+      node: (node) => loader.node(node),
+      digest: (digest) => {
+        this.#snapshotDigest = BigInt.asIntN(64, digest.treeDigest);
+        loader.digest(digest);
+      },
+      finish: () => {
+        const tree = loader.finish();
+        this.#isSnapshotConfirmed = tree.digest() === this.#snapshotDigest;
+        // The tree is known to be exact, so the digests of the following transactions count.
+        if (this.#isSnapshotConfirmed) tree.digests.settled();
+        return tree;
+      },
+    };
+  }
+
+  apply(tree: DataTree, txn: Txn): void {
+    if (txn.digest === null && txn.body.type !== OpCode.error) this.#undigestedZxid = txn.header.zxid;
+    tree.apply(txn);
+  }
+
+  /** The first zxid after a gap that only the digests reveal; see {@link ReplayMismatches.gapBefore}. */
+  gapBefore({ state, unprovenBoundaries }: Recovered<DataTree>): Zxid | undefined {
+    return this.#mismatches.gapBefore(state, unprovenBoundaries);
+  }
+
+  /** How the digests that have been replayed into `tree` so far compare with it. */
+  result(tree: DataTree): Verification {
+    const { first, count } = this.#mismatches;
+    if (first !== null) {
+      const values = `expected ${first.expected.toString(16)}, got ${first.actual.toString(16)}`;
+      const more = count === 1 ? "" : `, and at ${count - 1} later transactions`;
+      return { outcome: "damaged", detail: `digest mismatch at ${zxidText(first.zxid)} (${values})${more}` };
+    }
+    if (this.#undigestedZxid > tree.digests.matchedZxid) {
+      return { outcome: "could not check", detail: "the transactions have no digests (digest.enabled=false)" };
+    }
+    if (this.#isSnapshotConfirmed || tree.digests.matchedZxid !== -1) {
+      return { outcome: "healthy", detail: "the digests match" };
+    }
+    const { awaited } = tree.digests;
+    const detail =
+      awaited === undefined
+        ? "neither the snapshot nor a later transaction has a digest that confirms the tree"
+        : `the snapshot was written during writes, and its digest needs the log up to ${zxidText(awaited.zxid)}`;
+    return { outcome: "could not check", detail };
+  }
+}
+
+/**
+ * Checks a snapshot's checksums, structure and digest. The log is replayed only as far as the first digest that
+ * applies. A problem of the log is not the snapshot's, and gives "could not check".
+ */
+export async function verifySnapshot(files: DataFiles, snapshot: SnapshotFile): Promise<Verification> {
+  const replay = new DigestReplay();
+  let tree: DataTree;
+  try {
+    tree = await load(files, snapshot, replay);
+  } catch (error) {
+    return failed(error, error instanceof DamagedDataError ? "damaged" : "could not check");
+  }
+  const isUndecided = () => replay.result(tree).outcome === "could not check";
+  try {
+    if (isUndecided()) await replayLog(files, tree, replay, isUndecided);
+  } catch (error) {
+    return failed(error, "could not check");
+  }
+  return replay.result(tree);
+}
+
+/**
+ * Compares the digest of every logged transaction that follows a snapshot. After a gap that a later snapshot covers,
+ * the replay continues from that snapshot.
+ */
+export async function verifyLogDigests(files: DataFiles): Promise<Verification> {
+  let result: Verification = { outcome: "could not check", detail: "no snapshot could be read to replay the log from" };
+  let from = 0;
+  try {
+    for (const snapshot of (await listSnapshots(files.disk, files.snapshots)).toReversed()) {
+      if (snapshot.zxid < from) continue;
+      const replay = new DigestReplay();
+      const tree = await load(files, snapshot, replay).catch((error: unknown) => {
+        if (!(error instanceof DamagedDataError)) throw error;
+      });
+      if (tree === undefined) continue;
+      const coveredBy = await replayLog(files, tree, replay, () => true).then(() => null, coveringSnapshot);
+      const part = replay.result(tree);
+      // A snapshot without a digest and without later transactions leaves nothing in the log unchecked.
+      if (coveredBy === null && part.outcome !== "damaged" && tree.lastProcessedZxid === snapshot.zxid) {
+        return { outcome: "healthy", detail: "no transaction follows the snapshot" };
+      }
+      if (coveredBy === null || part.outcome === "damaged") return part;
+      from = coveredBy;
+      result = { outcome: "could not check", detail: `no snapshot at or after ${zxidText(from)} could be read` };
+    }
+  } catch (error) {
+    return failed(error, error instanceof DamagedDataError ? "damaged" : "could not check");
+  }
+  return result;
+}
+
+/** Returns the zxid of the snapshot that covers a gap, and rethrows any other error. */
+function coveringSnapshot(error: unknown): Zxid {
+  if (error instanceof LogGapError && error.coveredBy !== null) return error.coveredBy;
+  throw error;
+}
+
+/** @throws DamagedDataError if the content is invalid */
+async function load({ disk }: DataFiles, snapshot: SnapshotFile, replay: DigestReplay): Promise<DataTree> {
+  try {
+    const sink = replay.createSink(snapshot.zxid);
+    await readSnapshot(disk, snapshot, sink);
+    return sink.finish();
+  } catch (error) {
+    if (!isBadContent(error)) throw error;
+    throw new DamagedDataError(Damage.corrupt, snapshot.path, `it cannot be read as a snapshot: ${error.message}`);
+  }
+}
+
+async function replayLog(files: DataFiles, tree: DataTree, replay: DigestReplay, goesOn: () => boolean): Promise<void> {
+  const { disk, logs } = files;
+  await readTxnLog({
+    disk,
+    directory: logs,
+    after: tree.lastProcessedZxid,
+    continuity: await LogContinuity.read(disk, files),
+    visit(entry) {
+      replay.apply(tree, readTxn(entry));
+      return goesOn();
+    },
+  });
+}
+
+/** Turns an error of the files or the operating system into a result, and rethrows any other. */
+function failed(error: unknown, outcome: Verification["outcome"]): Verification {
+  if (error instanceof DamagedDataError) return { outcome, detail: `${basename(error.file)}: ${error.problem}` };
+  const isExpected = error instanceof StorageError || error instanceof ProtocolError || "syscall" in Object(error);
+  if (!isExpected) throw error;
+  return { outcome, detail: (error as Error).message.replace(/\.$/, "") };
+}

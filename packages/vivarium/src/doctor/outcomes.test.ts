@@ -1,0 +1,155 @@
+// The three outcomes of `doctor`, `snapshot verify` and the digests of `log verify`, on the same data directories.
+
+import assert from "node:assert/strict";
+import { cp, mkdir, mkdtemp, readdir, rm, symlink, truncate, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { connect } from "@vivarium/client";
+import { loadConfig, startServer } from "@vivarium/ensemble";
+import { NodeDisk, silentLogger } from "@vivarium/runtime";
+import { writeDigestAlarm } from "@vivarium/storage";
+import { ExitCode } from "../exit-code.ts";
+import { logCommand } from "../files/log-command.ts";
+import { snapshotCommand } from "../files/snapshot-command.ts";
+import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { tamperWithLogDigest, tamperWithSnapshotData } from "../testing/tampered-files.ts";
+import { doctorCommand } from "./doctor-command.ts";
+import type { Diagnosis } from "./finding.ts";
+
+const [HEALTHY, DAMAGED, UNCHECKED] = [ExitCode.ok, ExitCode.unexpected, ExitCode.couldNotCheck];
+
+async function folderOf(t: TestContext): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), "vivarium-outcomes-"));
+  t.after(() => rm(folder, { recursive: true }));
+  return folder;
+}
+
+/** The kinds of findings, and "unchecked" if the data could not be checked. */
+async function doctor(...words: string[]): Promise<string[]> {
+  const terminal = new FakeTerminal();
+  const code = await doctorCommand({ words: [...words, "--json"], terminal });
+  const { findings, unchecked } = JSON.parse(terminal.printed) as Diagnosis;
+  assert.equal(code, findings.length > 0 ? DAMAGED : unchecked === undefined ? HEALTHY : UNCHECKED);
+  for (const { remedy } of findings) assert.doesNotMatch(remedy, /\bempty (its|the)|\bDelete th/);
+  // How full this machine's disk is, is not for a test to say.
+  const kinds = findings.map(({ kind }) => kind).filter((kind) => kind !== "disk-full");
+  return [...kinds, ...(unchecked === undefined ? [] : ["unchecked"])].sort();
+}
+
+const verify = (command: typeof logCommand, place: string) =>
+  command({ words: ["verify", place], terminal: new FakeTerminal() });
+
+interface Case {
+  readonly about: string;
+  /** A directory that Apache wrote. Default: "rolled". */
+  readonly sample?: string;
+  plant?(path: (name: string) => string): Promise<void>;
+  readonly doctor: readonly string[];
+  readonly snapshots: ExitCode;
+  readonly logs?: ExitCode;
+}
+
+const cases: readonly Case[] = [
+  ...["rolled", "ensemble", "standalone", "snapshot-gz", "snapshot-snappy"].map((sample) => ({
+    about: `Apache's intact files (${sample})`,
+    sample,
+    doctor: [],
+    snapshots: HEALTHY,
+    logs: HEALTHY,
+  })),
+  { about: "files without digests", sample: "no-digest", doctor: ["unchecked"], snapshots: UNCHECKED, logs: UNCHECKED },
+  {
+    about: "changed data in a snapshot with valid checksums",
+    plant: (path) => tamperWithSnapshotData(path("snapshot.1f"), "secret"),
+    doctor: ["digest-mismatch"],
+    snapshots: DAMAGED,
+    logs: HEALTHY,
+  },
+  {
+    about: "a wrong digest in a log with valid checksums",
+    plant: (path) => tamperWithLogDigest(path("log.21")),
+    doctor: ["digest-mismatch"],
+    snapshots: HEALTHY,
+    logs: DAMAGED,
+  },
+  {
+    about: "a truncated older snapshot",
+    plant: (path) => truncate(path("snapshot.f"), 500),
+    doctor: ["damaged-snapshot"],
+    snapshots: DAMAGED,
+  },
+  {
+    about: "a snapshot that cannot be opened",
+    plant: async (path) => {
+      await rm(path("snapshot.1f"));
+      await symlink("snapshot.1f", path("snapshot.1f"));
+    },
+    doctor: ["unchecked"],
+    snapshots: UNCHECKED,
+  },
+  {
+    about: "an invalid epoch file",
+    sample: "ensemble",
+    plant: (path) => writeFile(path("acceptedEpoch"), "x"),
+    doctor: ["damaged-files"],
+    snapshots: HEALTHY,
+  },
+  {
+    about: "an open digest alarm",
+    plant: (path) => writeDigestAlarm(new NodeDisk(), path(""), { state: "mismatch", zxid: 3 }),
+    doctor: ["digest-mismatch"],
+    snapshots: HEALTHY,
+  },
+  {
+    about: "an unfinished repair",
+    plant: (path) => writeFile(path("repair"), ""),
+    doctor: ["out-of-service"],
+    snapshots: HEALTHY,
+  },
+  {
+    about: "no files",
+    plant: async (path) => {
+      for (const name of await readdir(path(""))) await rm(path(name));
+    },
+    doctor: ["unchecked"],
+    snapshots: UNCHECKED,
+  },
+];
+
+for (const { about, sample = "rolled", plant, ...expected } of cases) {
+  test(`the outcomes for ${about}`, async (t) => {
+    const data = await folderOf(t);
+    await cp(new URL(`../../../storage/src/testdata/apache-3.9.5/${sample}`, import.meta.url), data, {
+      recursive: true,
+    });
+    await plant?.((name) => join(data, "version-2", name));
+    assert.deepEqual(await doctor(data), expected.doctor);
+    assert.equal(await verify(snapshotCommand, data), expected.snapshots, "snapshot verify");
+    if (expected.logs !== undefined) assert.equal(await verify(logCommand, data), expected.logs, "log verify");
+  });
+}
+
+test("a separate log directory is not taken for lost logs, but its loss is found", async (t) => {
+  const folder = await folderOf(t);
+  const [file, data, logs] = ["zoo.cfg", "data", "logs"].map((name) => join(folder, name)) as [string, string, string];
+  const settings = `dataDir=${data}\ndataLogDir=${logs}\nclientPortAddress=127.0.0.1\nautopurge.purgeInterval=1\npreAllocSize=0\n`;
+  await writeFile(file, `${settings}clientPort=0`);
+  const server = await startServer({ config: (await loadConfig({ file })).config, logger: silentLogger });
+  const zk = await connect(`127.0.0.1:${server.address.port}`);
+  await zk.create("/a");
+  await zk.close();
+  await server.stop();
+  // Nothing listens on port 1.
+  await writeFile(file, `${settings}clientPort=1`);
+  assert.deepEqual([await doctor(file), await doctor(data), await doctor(logs)], [[], ["unchecked"], ["unchecked"]]);
+  assert.equal(await verify(logCommand, data), UNCHECKED);
+  await rm(logs, { recursive: true });
+  assert.deepEqual(await doctor(file), ["damaged-files"]);
+  await mkdir(join(logs, "version-2"), { recursive: true });
+  assert.deepEqual(await doctor(file), ["damaged-files"]);
+});
+
+test("servers that do not answer could not be checked", async () => {
+  assert.deepEqual(await doctor("127.0.0.1:1", "--timeout", "100"), ["unchecked"]);
+});

@@ -1,0 +1,53 @@
+import { dirname, resolve } from "node:path";
+import { type Verification, verifySnapshot, versionDirectory } from "@vivarium/files";
+import { NodeDisk } from "@vivarium/runtime";
+import { listSnapshots, StorageError } from "@vivarium/storage";
+import { ExitCode } from "../exit-code.ts";
+import { jsonLine, operandsOf, type Tool } from "./tool.ts";
+
+type FileVerification = Verification & { readonly file: string };
+
+/** `vivarium snapshot verify` */
+export const verifySnapshots: Tool = {
+  name: "verify",
+  operands: "FILE|DIR ...",
+  does: "Checks the checksums and digests of snapshots. Exit codes: 0 healthy, 1 damaged, 5 could not check",
+  options: [
+    { name: "log-dir", value: "DIR", doc: "Where the logs are, if dataLogDir says another place" },
+    { name: "json", doc: "One JSON value a line" },
+  ],
+  async run(line, terminal) {
+    const outcomes = new Set<Verification["outcome"]>();
+    for (const place of operandsOf(line, "FILE|DIR")) {
+      for (const result of await verifyPlace(place, line.value("log-dir"))) {
+        outcomes.add(result.outcome);
+        terminal.print(line.has("json") ? jsonLine(result) : `${result.file}: ${result.outcome}: ${result.detail}\n`);
+      }
+    }
+    if (outcomes.has("damaged")) return ExitCode.unexpected;
+    return outcomes.has("could not check") ? ExitCode.couldNotCheck : ExitCode.ok;
+  },
+};
+
+/** Verifies one snapshot, or all in a data directory, oldest first. */
+async function verifyPlace(place: string, logDir: string | undefined): Promise<FileVerification[]> {
+  const disk = new NodeDisk();
+  const unchecked = (detail: string): FileVerification[] => [{ file: place, outcome: "could not check", detail }];
+  try {
+    const directory = await versionDirectory(disk, place);
+    const snapshots = directory ?? dirname(place);
+    const logs = logDir === undefined ? snapshots : ((await versionDirectory(disk, logDir)) ?? dirname(logDir));
+    const all = (await listSnapshots(disk, snapshots)).toReversed();
+    const chosen = directory === undefined ? all.filter(({ path }) => resolve(path) === resolve(place)) : all;
+    if (chosen.length === 0)
+      return unchecked("there is no file named snapshot.ZXID; the name says where the log resumes");
+    const results: FileVerification[] = [];
+    for (const snapshot of chosen) {
+      results.push({ file: snapshot.path, ...(await verifySnapshot({ disk, snapshots, logs }, snapshot)) });
+    }
+    return results;
+  } catch (error) {
+    if (!(error instanceof StorageError || "syscall" in Object(error))) throw error;
+    return unchecked((error as Error).message);
+  }
+}

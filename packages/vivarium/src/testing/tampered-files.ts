@@ -1,0 +1,33 @@
+/** Changes to data files that keep their checksums valid, so that only a digest can reveal them. */
+import assert from "node:assert/strict";
+import { readFile, writeFile } from "node:fs/promises";
+import { adler32 } from "@vivarium/storage";
+
+const LOG_HEADER_BYTES = 16;
+/** A checksum of 8 bytes and a length of 4 precede each log entry, and one byte follows it. */
+const RECORD_HEAD_BYTES = 12;
+/** How far the three seals of a snapshot are from its end. Each is the checksum of all bytes before it. */
+const SEALS_FROM_END = [67, 34, 13];
+
+/** Changes the digest of the first transaction in a log. */
+export async function tamperWithLogDigest(path: string): Promise<void> {
+  const bytes = await readFile(path);
+  const start = LOG_HEADER_BYTES + RECORD_HEAD_BYTES;
+  const end = start + bytes.readInt32BE(start - 4);
+  bytes.writeUInt8(bytes.readUInt8(end - 1) ^ 1, end - 1);
+  bytes.writeBigUInt64BE(BigInt(adler32(bytes.subarray(start, end))), LOG_HEADER_BYTES);
+  await writeFile(path, bytes);
+}
+
+/** Changes the first byte of `data`, which is a node's data in an uncompressed snapshot. */
+export async function tamperWithSnapshotData(path: string, data: string): Promise<void> {
+  const bytes = await readFile(path);
+  const at = bytes.indexOf(data);
+  assert.notEqual(at, -1, `${path} does not contain ${data}`);
+  bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
+  for (const fromEnd of SEALS_FROM_END) {
+    const sealAt = bytes.length - fromEnd;
+    bytes.writeBigUInt64BE(BigInt(adler32(bytes.subarray(0, sealAt))), sealAt);
+  }
+  await writeFile(path, bytes);
+}
