@@ -8,12 +8,15 @@ import { cutLinks } from "./cut-links.mjs";
 import { prepareLoad } from "./load.mjs";
 import { migration } from "./migration.mjs";
 import { mixed } from "./mixed.mjs";
+import { rollingUpgrade, roundTrip } from "./upgrade.mjs";
 
 /** @param {{title?: string, long?: boolean, verbose?: boolean}} options `title`: only rows whose title has it */
 async function runRows({ title: part = "", long = false, verbose = false }) {
   await prepareLoad();
   const table = [];
-  const rows = [...mixed, cutLinks, migration].filter(({ isLong = false }) => long || !isLong);
+  const rows = [...mixed, cutLinks, migration, rollingUpgrade, roundTrip].filter(
+    ({ isLong = false }) => long || !isLong,
+  );
   for (const row of rows.filter(({ title }) => title.includes(part))) {
     const result = await row.run({ long, verbose });
     table.push({ title: row.title, results: { vivarium: result } });

@@ -30,7 +30,7 @@ export class Trial {
 
   /**
    * @param {{kinds: string[], observers?: string[], verbose?: boolean, config?: object,
-   *   configOf?: (member: object) => object, loopbacks?: number, namespaces?: import("../lib/namespaces.mjs").Namespaces}} options kinds by sid, observers last
+   *   configOf?: (member: object) => object, loopbacks?: number, vivarium?: (sid: number) => object, namespaces?: import("../lib/namespaces.mjs").Namespaces}} options kinds by sid, observers last
    */
   constructor({
     kinds,
@@ -42,23 +42,25 @@ export class Trial {
     configOf = () => ({}),
     loopbacks,
     namespaces,
+    vivarium,
   }) {
     this.kinds = [...kinds, ...observers];
     this.observers = observers.length;
     this.verbose = verbose;
-    this.options = { dir, properties, config, configOf, loopbacks, namespaces };
+    this.options = { dir, properties, config, configOf, loopbacks, namespaces, vivarium };
   }
 
   /** Starts the members in an order that makes the second one named lead, and then the load. */
   async begin(order, loads) {
     const { kinds, observers } = this;
-    const { dir, properties, config, configOf, loopbacks, namespaces } = this.options;
+    const { dir, properties, config, configOf, loopbacks, namespaces, vivarium } = this.options;
     this.ensemble = await startEnsemble({
       servers: kinds.length - observers,
       observers,
       kind: (sid) => kinds[sid - 1],
       start: false,
       loopbacks,
+      vivarium,
       config: { maxClientCnxns: 0, maxSessionTimeout: 40_000, ...config },
       properties: { ...superProperties, ...properties },
       ...(namespaces ? { namespaces } : {}),

@@ -76,6 +76,12 @@ export const ensembleSettings = {
     default: "500",
     doc: "Recent transactions kept in memory for learners. At least 500.",
   }),
+  maxEpochJump: built("maxEpochJump", {
+    form: "property",
+    kind: integer({ min: 1 }),
+    default: "10000",
+    doc: "A leader refuses a learner whose accepted epoch is more than this above its own. A server ignores a candidate that is more than twice this ahead, but follows an established leader at any epoch.",
+  }),
   snapshotSizeFactor: built("snapshotSizeFactor", {
     form: "property",
     kind: decimal(),

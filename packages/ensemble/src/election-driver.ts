@@ -5,7 +5,14 @@
  */
 import type { ServerConfig } from "@vivarium/config";
 import { ProtocolError } from "@vivarium/jute";
-import { decodeNotification, encodeNotification, type Notification, Role, type ServerState } from "@vivarium/protocol";
+import {
+  decodeNotification,
+  encodeNotification,
+  type Notification,
+  OWN_CAPABILITIES,
+  Role,
+  type ServerState,
+} from "@vivarium/protocol";
 import { type Logger, LogThrottle } from "@vivarium/runtime";
 import type { ServerPorts } from "@vivarium/server";
 import { ElectionTransport } from "@vivarium/wire";
@@ -16,6 +23,8 @@ import {
   type History,
   type Membership,
   type Vote,
+  type Voter,
+  VoteScreen,
 } from "@vivarium/zab";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import { MachineDriver } from "./machine-driver.ts";
@@ -32,6 +41,8 @@ export interface ElectionDriverOptions {
   readonly logger: Logger;
   readonly settings: EnsembleSettings;
   readonly membership: Membership;
+  /** What this server compares other servers' votes with, at this moment. */
+  voter(): Voter;
   elected(state: Exclude<ServerState, 0>, vote: Vote): void;
 }
 
@@ -41,11 +52,19 @@ export class ElectionDriver {
   readonly #driver: MachineDriver<ElectionInput, ElectionOutput>;
   readonly #elected: ElectionDriverOptions["elected"];
   readonly #membership: Membership;
+  readonly #voter: () => Voter;
+  readonly #screen = new VoteScreen();
+  readonly #now: () => number;
+  readonly #declineMs: number;
   readonly #oracle: OracleFile | null;
 
-  constructor({ config, ports, handshakes, logger, settings, membership, elected }: ElectionDriverOptions) {
+  constructor({ config, ports, handshakes, logger, settings, membership, voter, elected }: ElectionDriverOptions) {
     this.#elected = elected;
     this.#membership = membership;
+    this.#voter = voter;
+    this.#now = () => ports.clock.monotonicMs();
+    // Long enough for the declined leader to give up, and for another one to be established.
+    this.#declineMs = 2 * settings.timeouts.initTimeoutMs;
     const log = new LogThrottle({ logger, now: () => ports.clock.monotonicMs() });
     const { timeouts } = settings;
     this.#transport = new ElectionTransport({
@@ -107,6 +126,11 @@ export class ElectionDriver {
     this.#driver.input({ type: "look", ...basis });
   }
 
+  /** Ignores this vote for a while, because this server could not follow the leader that it elected. */
+  decline(vote: Vote): void {
+    this.#screen.decline(vote, this.#now() + this.#declineMs);
+  }
+
   /** A change of the membership has named the leader, and nobody needs an election. */
   appoint(leader: number, basis: { zxid: number; peerEpoch: number }): void {
     this.#driver.input({ type: "appointed", leader, ...basis });
@@ -145,13 +169,25 @@ export class ElectionDriver {
       log.warn("dropped a notification that makes no sense", { server: from, problem: error.message });
       return;
     }
-    this.#driver.input({ type: "notification", from, notification });
+    const { problem, ...screened } = this.#screen.screen(from, notification, this.#voter(), this.#now());
+    if (problem !== null) {
+      log.warn("ignored the vote of a server whose data is not this server's; see docs/cluster-identity.md", {
+        problem,
+      });
+    }
+    this.#driver.input({ type: "notification", from, ...screened });
+  }
+
+  #notify(to: number, notification: Notification): void {
+    const { clusterId } = this.#voter();
+    const extension = clusterId === null ? {} : { extension: { capabilities: OWN_CAPABILITIES, clusterId } };
+    this.#transport.send(to, encodeNotification({ ...notification, ...extension }));
   }
 
   #perform(output: ElectionOutput): void {
     switch (output.type) {
       case "notify":
-        return this.#transport.send(output.to, encodeNotification(output.notification));
+        return this.#notify(output.to, output.notification);
       case "reconnect":
         return this.#transport.connectAll();
       case "elected":

@@ -8,8 +8,10 @@
 import { ProtocolError, Reader } from "@vivarium/jute";
 import {
   Capability,
+  CLUSTER_ID_BYTES,
   ErrorCode,
   ForwardedRequestHeader,
+  formatClusterId,
   formatMembership,
   OpCode,
   type QuorumPacket,
@@ -114,6 +116,11 @@ export class LeaderTerm implements Term {
       membership: peer.membership,
       syncFromDisk: peer.syncFromDisk,
       concurrentSyncs: peer.concurrentSyncs,
+      maxEpochJump: config.maxEpochJump,
+      identity: {
+        clusterId: peer.identity.clusterId,
+        freshId: formatClusterId(peer.ports.random.bytes(CLUSTER_ID_BYTES)),
+      },
       historyOf: (serverId) => peer.historyOf(serverId),
     });
     this.#driver = new MachineDriver<LeaderInput, LeaderOutput>({
@@ -241,7 +248,14 @@ export class LeaderTerm implements Term {
         return this.#times.committed(output.zxid, this.#turnMs);
       case "storeAcceptedEpoch":
       case "storeCurrentEpoch":
-        return storeEpoch(output, { peer: this.#peer, work: this.#work, done: (stored) => this.#driver.input(stored) });
+        return storeEpoch(output, {
+          peer: this.#peer,
+          work: this.#work,
+          clusterId: this.#leader.clusterId,
+          done: (stored) => this.#driver.input(stored),
+        });
+      case "clusterIdConfirmed":
+        return this.#peer.identity.confirm(output.clusterId, this.#leader.epoch);
       case "activate":
         return this.#activate(output.epoch);
       case "request":

@@ -4,7 +4,15 @@
  */
 
 import { ProtocolError } from "@vivarium/jute";
-import { copyOfPacket, type QuorumPacket, QuorumPacketType, type Zxid, zxidEpoch } from "@vivarium/protocol";
+import {
+  copyOfPacket,
+  type QuorumPacket,
+  QuorumPacketType,
+  readLearnerExtension,
+  type Zxid,
+  zxidCounter,
+  zxidEpoch,
+} from "@vivarium/protocol";
 import type { ObserverLink } from "@vivarium/server";
 import type { PacketStream } from "@vivarium/wire";
 import type { LearnerCounts, Link, LinkInput, LinkOutput } from "@vivarium/zab";
@@ -22,6 +30,8 @@ export interface LearnerStreamsOptions {
   /** The machine, in its driver. */
   input(input: LinkInput): void;
   counts(): LearnerCounts;
+  /** Set for an observer master: the epoch in which an observer may be ahead of it. */
+  readonly followedEpoch?: number;
   /** The links of the serving learners that take part in digest comparisons. */
   digestLinks(): readonly Link[];
   /** A DIGEST packet has come from one of them. The machine does not see it. @throws ProtocolError */
@@ -42,6 +52,8 @@ export function withOwnPacket<Input extends { readonly type: string; readonly pa
 export class LearnerStreams {
   readonly #options: LearnerStreamsOptions;
   readonly #streams = new Map<Link, PacketStream>();
+  /** Introductions of observers that are ahead of this observer master, which is about to receive what they have. */
+  readonly #early = new Map<Link, QuorumPacket>();
   #nextLink: Link = 1;
   /** Why there are no more. */
   #isOver: string | null = null;
@@ -57,16 +69,56 @@ export class LearnerStreams {
     // The machine watches for silence, and knows when it is no fault.
     stream.setReadTimeout(0);
     this.#streams.set(link, stream);
+    let isIntroduced = false;
     stream.onPacket = (packet) => {
       if (packet.type === QuorumPacketType.DIGEST) return this.#digestReceived(link, packet);
       heard?.(link, packet);
+      const isIntroduction =
+        packet.type === QuorumPacketType.FOLLOWERINFO || packet.type === QuorumPacketType.OBSERVERINFO;
+      if (isIntroduction && !isIntroduced) {
+        isIntroduced = true;
+        return this.#introduce(link, copyOfPacket(packet));
+      }
       input({ type: "packet", link, packet });
     };
     stream.onClose = () => {
+      this.#early.delete(link);
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
       reported.disconnected(link, peer.ports.clock.monotonicMs());
     };
     input({ type: "connected", link });
+  }
+
+  /** Looks up where the learner can compare its history with ours, and then hands its introduction to the machine. */
+  #introduce(link: Link, packet: QuorumPacket): void {
+    const { peer, work, input, followedEpoch } = this.#options;
+    let lastZxid: Zxid | undefined;
+    try {
+      lastZxid = readLearnerExtension(packet.data)?.history?.lastZxid;
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      return this.close(link, error.message);
+    }
+    if (lastZxid === undefined) return input({ type: "packet", link, packet });
+    if (zxidEpoch(lastZxid) === followedEpoch && zxidCounter(lastZxid) > 0 && lastZxid > peer.committedLog.last) {
+      this.#early.set(link, packet);
+      return;
+    }
+    work.do(peer.marks.commonPoint(lastZxid), {
+      done: (point) => {
+        input({ type: "commonPoint", link, point });
+        input({ type: "packet", link, packet });
+      },
+      failed: peer.fault,
+    });
+  }
+
+  /** The committed log has grown: observers that were ahead may no longer be. */
+  committed(): void {
+    if (this.#early.size === 0) return;
+    const early = [...this.#early];
+    this.#early.clear();
+    for (const [link, packet] of early) this.#introduce(link, packet);
   }
 
   #digestReceived(link: Link, packet: QuorumPacket): void {
@@ -144,7 +196,7 @@ export class LearnerStreams {
 
   #refuse(link: Link, reason: string): void {
     this.#options.peer.alarms.error(
-      "refused a server whose data is not this ensemble's; see to it before the next election, which it would win: empty the data directories that are wrong",
+      "refused a server whose data is not this ensemble's. If the ensemble's data is right, run `vivarium repair` on that server, which keeps a copy of its files. An Apache or older server can still win the next election: stop it. See docs/cluster-identity.md",
       { reason },
     );
     this.#streams.get(link)?.close(reason);

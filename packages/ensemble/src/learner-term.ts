@@ -11,6 +11,7 @@ import {
   type QuorumPacket,
   QuorumPacketType,
   quorumPacket,
+  type Refusal,
   Role,
   readTxn,
   SessionTouch,
@@ -24,7 +25,6 @@ import { EntryMemory } from "@vivarium/tree";
 import type { PacketStream } from "@vivarium/wire";
 import {
   type CommittedEntry,
-  type History,
   Learner,
   type LearnerInput,
   type LearnerOutput,
@@ -98,6 +98,8 @@ export class LearnerTerm implements Term {
       ...machineOptions(peer),
       role: peer.role,
       configVersion: peer.membership.version,
+      maxEpoch: peer.identity.maxEpoch(vote.peerEpoch),
+      verifiesLeader: true,
     });
     this.#driver = new MachineDriver<LearnerInput, LearnerOutput>({
       machine: this.#machine,
@@ -130,7 +132,7 @@ export class LearnerTerm implements Term {
     };
     stream.onPart = () => this.#driver.input({ type: "alive" });
     stream.onClose = (reason) => this.#disconnected(reason);
-    this.#driver.input({ type: "start" });
+    this.#introduce();
   }
 
   /** A packet's data is lent, and it may have to wait. */
@@ -211,7 +213,18 @@ export class LearnerTerm implements Term {
         return this.#learn(output);
       case "storeAcceptedEpoch":
       case "storeCurrentEpoch":
-        return storeEpoch(output, { peer: this.#peer, work: this.#work, done: (stored) => this.#driver.input(stored) });
+        return storeEpoch(output, {
+          peer: this.#peer,
+          work: this.#work,
+          clusterId: this.#machine.leaderExtension?.clusterId ?? null,
+          done: (stored) => this.#driver.input(stored),
+        });
+      case "clusterIdConfirmed":
+        return this.#peer.identity.confirm(output.clusterId, this.#machine.epoch);
+      case "verifyLeader":
+        return this.#verifyLeader();
+      case "declined":
+        return this.#peer.decline(this.#vote);
       case "truncate":
         return this.#truncate(output.zxid);
       case "receiveSnapshot":
@@ -221,7 +234,7 @@ export class LearnerTerm implements Term {
       case "membership":
         return this.#peer.membership.seen(output.text);
       case "refused":
-        return this.#refused(output);
+        return this.#refused(output.refusal, { isAlarm: true });
       case "serve":
         return this.#serve(output.epoch);
       case "answerPing":
@@ -333,13 +346,43 @@ export class LearnerTerm implements Term {
     this.#work.do(work, { done, failed: (error) => this.#peer.fail(problem, error) });
   }
 
-  #refused({ currentEpoch, lastZxid }: History): void {
+  #introduce(): void {
+    const { identity, marks } = this.#peer;
+    const maxToldEpoch = identity.exclusion === undefined ? Number.POSITIVE_INFINITY : this.#vote.peerEpoch;
+    this.#work.do(identity.introduction(marks), {
+      done: (fields) => this.#driver.input({ type: "start", fields, maxToldEpoch }),
+      failed: this.#peer.fault,
+    });
+  }
+
+  /** Only an established leader's history is the cluster's. With another leader, either server may be the fork. */
+  #verifyLeader(): void {
+    const { identity, marks, rules } = this.#peer;
+    if (!rules.foreignHistoryStaysOut) return this.#driver.input({ type: "leaderVerified" });
+    const leader = this.#machine.leaderExtension;
+    this.#work.do(identity.verifyLeader(leader, marks), {
+      done: (reason) => {
+        if (reason === null) return this.#driver.input({ type: "leaderVerified" });
+        this.#refused({ reason, isFinal: leader?.isEstablished ?? false }, { isAlarm: leader?.isEstablished ?? false });
+        this.#peer.lookAgain({ reason: `this server ${reason}`, reload: false });
+      },
+      failed: (error) => this.#peer.fail("the cluster ID cannot be written", error),
+    });
+  }
+
+  /** @param refusal undefined if the leader gave no reason, as Apache and older Vivarium servers do not */
+  #refused(refusal: Refusal | undefined, { isAlarm }: { isAlarm: boolean }): void {
+    const { identity, alarms, database, committedLog } = this.#peer;
     const { leader, peerEpoch, zxid } = this.#vote;
-    this.#peer.alarms.error(
-      "this server's data is not that of the ensemble, which does not let it in: if the ensemble's is right, stop this server, keep a copy of its data directories and empty them; if this server's is, stop the others and empty theirs. It goes on trying",
+    if (refusal?.isFinal) identity.refuse(refusal.reason);
+    else if (refusal !== undefined) this.#peer.decline(this.#vote);
+    if (!isAlarm) return;
+    alarms.error(
+      "this server's data is not that of the ensemble, so it does not serve. If the ensemble's data is right, run `vivarium repair` on this server, which keeps a copy of its files. If this server's is right, stop the others and run `vivarium recover` on it. See docs/cluster-identity.md",
       {
-        epoch: currentEpoch,
-        zxid: `0x${zxidHex(lastZxid)}`,
+        ...(refusal && { reason: `this server ${refusal.reason}` }),
+        epoch: database.storage.epochs.currentEpoch,
+        zxid: `0x${zxidHex(Math.max(0, committedLog.last))}`,
         leader,
         leadersEpoch: peerEpoch,
         leadersZxid: `0x${zxidHex(Math.max(0, zxid))}`,

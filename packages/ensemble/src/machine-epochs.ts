@@ -1,4 +1,6 @@
 /** What both machines, the leader's and the learner's, begin with, and the epochs that both have stored. */
+
+import type { ClusterId } from "@vivarium/protocol";
 import { aliasOf } from "@vivarium/zab";
 import type { PeerContext } from "./peer-context.ts";
 import type { TermWork } from "./term-work.ts";
@@ -35,22 +37,28 @@ export interface StoredEpoch {
   readonly epoch: number;
 }
 
+export interface StoreEpochOptions {
+  readonly peer: PeerContext;
+  readonly work: TermWork;
+  /** The leader's, stored together with currentEpoch; null under a leader that knows none. */
+  readonly clusterId: ClusterId | null;
+  done(stored: StoredEpoch): void;
+}
+
 /**
  * Tells the machine when it is done; if it cannot be done, the server ends. Before an epoch is the current one, the
  * membership that its leader goes by is stored: to know the epoch is to know that as well.
  */
-export function storeEpoch(
-  { type, epoch }: EpochToStore,
-  { peer, work, done }: { peer: PeerContext; work: TermWork; done: (stored: StoredEpoch) => void },
-): void {
+export function storeEpoch({ type, epoch }: EpochToStore, { peer, work, clusterId, done }: StoreEpochOptions): void {
   const { epochs } = peer.database.storage;
   const isAccepted = type === "storeAcceptedEpoch";
   // A repair may copy from a leader below acceptedEpoch, and changes currentEpoch only when it finishes.
   const isRepair = peer.repair !== null;
+  const idStored = isAccepted || clusterId === null ? null : peer.identity.storeClusterId(clusterId, epoch);
   const stored = isAccepted
     ? epochs.setAcceptedEpoch(isRepair ? Math.max(epoch, epochs.acceptedEpoch) : epoch)
     : peer.membershipStored().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch)));
-  work.do(stored, {
+  work.do(Promise.all([stored, idStored]), {
     done: () => done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch }),
     failed: (error) => peer.fail("an epoch file cannot be written", error),
   });

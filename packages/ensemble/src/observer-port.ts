@@ -84,7 +84,14 @@ export class ObserverPort {
   #serve(listener: QuorumListener): Service {
     const { peer, work, epoch } = this.#options;
     const { membership, syncFromDisk, concurrentSyncs } = peer;
-    const machine = new ObserverMaster({ ...machineOptions(peer), epoch, membership, syncFromDisk, concurrentSyncs });
+    const machine = new ObserverMaster({
+      ...machineOptions(peer),
+      epoch,
+      membership,
+      syncFromDisk,
+      concurrentSyncs,
+      clusterId: () => peer.identity.clusterId,
+    });
     const driver = new MachineDriver<ObserverMasterInput, LinkOutput>({
       machine,
       clock: peer.ports.clock,
@@ -98,6 +105,7 @@ export class ObserverPort {
       work,
       input,
       counts: () => machine.counts,
+      followedEpoch: epoch,
       reported: this.#reported,
       digestLinks: () => machine.activeWith(Capability.digestComparison),
       digestReceived: (_, packet) => this.#options.digestReceived(packet),
@@ -116,6 +124,7 @@ export class ObserverPort {
   committed({ zxid, entry, designatedLeader }: CommittedEntry): void {
     const changes = designatedLeader === undefined ? {} : { designatedLeader };
     this.#service?.driver.input({ type: "committed", zxid, entry, ...changes });
+    this.#service?.streams.committed();
   }
 
   /** Passes a DIGEST packet of the leader on to the observers. */

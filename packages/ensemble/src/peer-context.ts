@@ -15,8 +15,10 @@ import type {
 } from "@vivarium/server";
 import type { DamagedDataError } from "@vivarium/storage";
 import type { PacketStream, QuorumListener } from "@vivarium/wire";
-import type { CommittedLog, History, LogEntry, Membership, Rules } from "@vivarium/zab";
+import type { CommittedLog, History, LogEntry, Membership, Rules, Vote } from "@vivarium/zab";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
+import type { HistoryMarks } from "./history-marks.ts";
+import type { MemberIdentity } from "./member-identity.ts";
 import type { MemberRepair } from "./member-repair.ts";
 
 export interface PeerContext {
@@ -43,6 +45,10 @@ export interface PeerContext {
   /** The time during which this server could hear clients and learners. */
   readonly listening: ListeningTime;
   readonly membership: Membership;
+  readonly identity: MemberIdentity;
+  readonly marks: HistoryMarks;
+  /** This server cannot follow the leader that this vote elected: the next election is to choose another one. */
+  decline(vote: Vote): void;
   /** What a voter said of its own history when it last looked for a leader. */
   historyOf(serverId: number): History | undefined;
   /** Adds to the log what the tree will get when it is committed, or when the term ends. */

@@ -3,6 +3,7 @@ import type { ServerConfig } from "@vivarium/config";
 import type { Database, ServerFacts, ServerStats, ZooKeeperServer } from "@vivarium/server";
 import type { Membership } from "@vivarium/zab";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
+import type { MemberIdentity } from "./member-identity.ts";
 import type { MemberRepair } from "./member-repair.ts";
 import type { Term } from "./peer-context.ts";
 
@@ -19,6 +20,8 @@ export interface PeerState {
   readonly term: Term | null;
   /** Null before it is open. */
   readonly database: Database | null;
+  /** Null before it is loaded. */
+  readonly identity: MemberIdentity | null;
   /** Null before the database is open. */
   readonly repair: MemberRepair | null;
 }
@@ -30,7 +33,8 @@ export function peerFacts(state: PeerState): ServerFacts {
     serverState: term?.name ?? (server === null ? "follower" : "read-only"),
     serverId: membership.id,
     digestAlarm: database?.digestAlarm.state ?? "closed",
-    outOfService: database?.digestAlarm.quarantineReason ?? state.repair?.explanation,
+    outOfService: database?.digestAlarm.quarantineReason ?? state.repair?.explanation ?? state.identity?.exclusion,
+    clusterId: state.identity?.clusterId ?? null,
     lastSnapshot: database?.lastSnapshot ?? null,
     lastSafe: database?.lastSafe ?? 0,
     directorySizes: async () => (await database?.storage.sizes()) ?? { dataDirBytes: 0, dataLogDirBytes: 0 },

@@ -22,10 +22,12 @@ import { ElectionDriver } from "./election-driver.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import { ForwardedCxids } from "./forwarded-cxids.ts";
 import { watchHandover } from "./handover-deadline.ts";
+import { HistoryMarks } from "./history-marks.ts";
 import { LeaderTerm } from "./leader-term.ts";
 import { LearnerConnections } from "./learner-connections.ts";
 import { LearnerTerm } from "./learner-term.ts";
 import { readLogForLearner, recallCommitted } from "./log-window.ts";
+import { MemberIdentity } from "./member-identity.ts";
 import { MemberRepair } from "./member-repair.ts";
 import { membershipFiles } from "./membership-files.ts";
 import { MembershipKeeper } from "./membership-keeper.ts";
@@ -63,6 +65,9 @@ export class QuorumPeer implements RunningServer {
   #servers: ServerFactory | null = null;
   #database: Database | null = null;
   #memberRepair: MemberRepair | null = null;
+  #memberIdentity: MemberIdentity | null = null;
+  /** This server is refused, or its epoch is implausible, and it did not vote in the last election. */
+  #isExcluded = false;
   #audit = NO_AUDIT;
   /** What the log ends with, and where: what votes and terms go by. */
   #committedLog = new CommittedLog(NO_HISTORY);
@@ -111,7 +116,15 @@ export class QuorumPeer implements RunningServer {
     this.#pauses = new TermPauses({ ...ports, ...settings, membership });
     this.#cxids = new ForwardedCxids(membership.id, ports.random);
     this.#port = new ClientPort({ config, ports, logger, stats: this.#stats, facts: () => this.facts() });
-    this.#election = new ElectionDriver({ ...this.#options, elected: (state, vote) => this.#elected(state, vote) });
+    this.#election = new ElectionDriver({
+      ...this.#options,
+      voter: () => ({
+        clusterId: this.#identity.fencingId,
+        lastZxid: this.#committedLog.last,
+        maxEpoch: this.#identity.maxEpoch(),
+      }),
+      elected: (state, vote) => this.#elected(state, vote),
+    });
     this.#keeper = new MembershipKeeper({
       membership,
       logger,
@@ -129,6 +142,7 @@ export class QuorumPeer implements RunningServer {
       ...{ config: this.#options.config, settings: this.#settings, membership: this.#membership, stats: this.#stats },
       ...{ ...this.#port.numbers, term: this.#term, database: this.#database },
       repair: this.#memberRepair,
+      identity: this.#memberIdentity,
       server: this.#port.listener.service === null ? null : this.server,
     });
   }
@@ -164,6 +178,23 @@ export class QuorumPeer implements RunningServer {
     return this.#memberRepair ?? broken("the database is open before it is repaired");
   }
 
+  get #identity(): MemberIdentity {
+    return this.#memberIdentity ?? broken("the cluster ID is loaded before the first election");
+  }
+
+  async #loadIdentity(): Promise<void> {
+    const identity = new MemberIdentity({
+      ...this.#options,
+      database: this.database,
+      log: this.#log,
+      alarms: this.#alarms,
+      committedLog: () => this.#committedLog,
+      fail: (message, error) => this.#outcome.fail(message, error),
+    });
+    await identity.load();
+    this.#memberIdentity = identity;
+  }
+
   async start(): Promise<void> {
     const { config, ports, logger } = this.#options;
     await this.#options.handshakes.open();
@@ -194,6 +225,7 @@ export class QuorumPeer implements RunningServer {
     // Epoch files without a snapshot are left over from data that is gone.
     this.#hasSynced = !needsSnapshot && !this.#isBlank && database.storage.epochs.currentEpoch > 0;
     await this.#recall();
+    await this.#loadIdentity();
     // Clients' port first: while the other is waited for, four-letter words tell how the server is.
     await this.#listenForClients();
     if (this.#isQuarantined) return this.#leaveElections();
@@ -247,8 +279,10 @@ export class QuorumPeer implements RunningServer {
     this.#unavailableSinceMs ??= this.#lookingSinceMs;
     const { tree, storage } = this.database;
     const basis = { zxid: this.#committedLog.last, peerEpoch: storage.epochs.currentEpoch };
-    this.#isHandover = leader !== undefined && !this.#repair.isActive;
-    if (this.#repair.isActive) return this.#election.look({ ...basis, abstains: true });
+    this.#isExcluded = !this.#repair.isActive && this.#identity.beginElection();
+    const abstains = this.#repair.isActive || this.#isExcluded;
+    this.#isHandover = leader !== undefined && !abstains;
+    if (abstains) return this.#election.look({ ...basis, abstains });
     if (leader !== undefined) return this.#election.appoint(leader, basis);
     // A member that has never synced would tell readers that the ensemble's nodes do not exist.
     const hasData = this.#hasSynced || tree.lastProcessedZxid > 0;
@@ -290,6 +324,9 @@ export class QuorumPeer implements RunningServer {
       repair: this.#repair.isActive ? this.#repair : null,
       log: this.#log,
       alarms: this.#alarms,
+      identity: this.#identity,
+      marks: new HistoryMarks(ports.disk, this.database.storage, this.#committedLog),
+      decline: (vote) => this.#election.decline(vote),
       historyOf: (serverId) => this.#election.historyOf(serverId),
       database: this.database,
       committedLog: this.#committedLog,
@@ -344,8 +381,10 @@ export class QuorumPeer implements RunningServer {
     // The replay after a truncation can quarantine a member in the middle of a term.
     if (this.#isQuarantined) return this.#lookAgain({ reason: "it is quarantined", reload: false });
     invariant(!this.#repair.isActive, "a member under repair serves no clients");
+    if (this.#isExcluded) return this.#lookAgain({ reason: "it has been admitted, and may vote again", reload: false });
     this.#isBlank = false;
     this.#hasSynced = true;
+    this.#identity.beginService();
     this.#pauses.served();
     const { clock } = this.#options.ports;
     if (this.#unavailableSinceMs !== null) {
@@ -365,6 +404,7 @@ export class QuorumPeer implements RunningServer {
     const { logger } = this.#options;
     const term = this.#term;
     logger.warn("looking for a leader again", { server: this.#membership.id, reason });
+    this.#identity.endService();
     this.#terms++;
     this.#term = null;
     this.#unavailableSinceMs ??= this.#options.ports.clock.monotonicMs();
@@ -383,6 +423,7 @@ export class QuorumPeer implements RunningServer {
     await term?.end();
     await this.#keeper.logged();
     await database.atRest();
+    if (reload) await this.#identity.saved();
     if (reload) this.#isBlank = (await this.#repair.reload(damage)).lastProcessedZxid < 0;
     else await this.#tail.applyTo(database.tree, this.#committedLog, this.#options.ports.clock);
     this.#tail.clear();
@@ -418,6 +459,8 @@ export class QuorumPeer implements RunningServer {
     this.#options.handshakes.close();
     this.#options.ports.handshakes.close();
     await this.#settling;
+    this.#memberIdentity?.endService();
+    await this.#memberIdentity?.saved();
     await this.#database?.digestAlarm.saved();
     await this.#database?.storage.close();
     await this.#audit.close();

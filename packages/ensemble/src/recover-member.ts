@@ -1,17 +1,22 @@
 /** The effect of `vivarium recover` on the data and configuration files of one stopped member. */
 import { type ServerConfig, withOnlyServer } from "@vivarium/config";
 import { broken } from "@vivarium/foundation";
+import { ProtocolError } from "@vivarium/jute";
 import { CLUSTER_ID_BYTES, Role } from "@vivarium/protocol";
 import type { Disk, Logger } from "@vivarium/runtime";
 import { Database, portsOf, type ServerPorts, ServerStats } from "@vivarium/server";
 import {
+  checkDataDirectory,
+  DamagedDataError,
   type NewHistory,
   type NewHistorySettings,
   readSmallFile,
   refuseUnfinishedRepair,
+  type StateBuilder,
   startNewHistory,
   writeFileAtomically,
 } from "@vivarium/storage";
+import type { DataTree } from "@vivarium/tree";
 
 const KEPT = "before-recovery";
 
@@ -25,6 +30,8 @@ export interface RecoverMemberOptions extends NewHistorySettings {
 export interface RecoveredMember extends NewHistory {
   /** The files that hold the previous configuration; none if the configuration has no file. */
   readonly keptFiles: readonly string[];
+  /** The tree may contain parts of transactions after `baseZxid`. A warning has been logged. */
+  readonly isFuzzy: boolean;
 }
 
 /**
@@ -51,11 +58,17 @@ export async function recoverMember(options: RecoverMemberOptions): Promise<Reco
     const { lastProcessedZxid } = await database.load();
     database.digestAlarm.refuseIfQuarantined();
     await storage.epochs.load(lastProcessedZxid);
+    const exact = await exactTree(database, disk);
+    if (exact === null) {
+      logger.warn(
+        "the newest snapshot contains parts of transactions that are not in the log, and no older snapshot can replace it. The recovered tree may hold part of a later write; prefer another member or a backup if one is as recent",
+      );
+    }
     const history = await startNewHistory({
       disk,
       directory: storage.directories.snapshots,
       epochs: storage.epochs,
-      tree: database.tree,
+      tree: exact ?? database.tree,
       lastEpoch: storage.epochs.acceptedEpoch,
       epochIncrement,
       keepSessions,
@@ -63,9 +76,38 @@ export async function recoverMember(options: RecoverMemberOptions): Promise<Reco
       salt: random.bytes(CLUSTER_ID_BYTES),
       writeSnapshot: (source) => storage.replace(source),
     });
-    return { ...history, keptFiles: await writeConfiguration(disk, config) };
+    return { ...history, isFuzzy: exact === null, keptFiles: await writeConfiguration(disk, config) };
   } finally {
     await storage.close();
+  }
+}
+
+const isFuzzy = ({ digestEnabled, digests }: DataTree): boolean =>
+  digestEnabled && (digests.awaited !== undefined || digests.isUnsettled);
+
+/**
+ * A learner applies transactions before its own log has them, so after a power failure its newest snapshot can be ahead of
+ * its log. A sync would complete that state, but a new history would keep it. An older snapshot gives the exact one.
+ *
+ * @returns null if no snapshot does
+ */
+async function exactTree(database: Database, disk: Disk): Promise<DataTree | null> {
+  const { tree, lastSnapshot, storage } = database;
+  if (!isFuzzy(tree) || lastSnapshot === null) return tree;
+  const state: StateBuilder<DataTree> = {
+    createEmpty: () => tree,
+    createSink(zxid) {
+      if (zxid >= lastSnapshot.zxid) throw new ProtocolError("the snapshot is ahead of the log");
+      return database.loader(zxid);
+    },
+    apply: (older, txn) => void older.apply(txn),
+  };
+  try {
+    const older = await checkDataDirectory({ disk, directories: storage.directories, state, onWarning: () => {} });
+    return older.lastProcessedZxid === tree.lastProcessedZxid && !isFuzzy(older.state) ? older.state : null;
+  } catch (error) {
+    if (error instanceof DamagedDataError) return null;
+    throw error;
   }
 }
 

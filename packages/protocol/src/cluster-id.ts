@@ -1,5 +1,5 @@
 /** The identity of a cluster's history, as members exchange and store it. See docs/cluster-identity.md. */
-import { type Codec, type Infer, int, number, ProtocolError, record } from "@vivarium/jute";
+import { bool, type Codec, type Infer, int, number, ProtocolError, record, ustring } from "@vivarium/jute";
 import type { Zxid } from "./zxid.ts";
 
 /** Where a history began: at a bootstrap of empty servers, or at `vivarium recover` or `vivarium restore`. */
@@ -51,3 +51,34 @@ export const ClusterId: Codec<ClusterId> = {
 /** Identifies one transaction. Two members with different checksums at one zxid have different histories. */
 export const TxnMark = record({ zxid: number, checksum: int });
 export type TxnMark = Infer<typeof TxnMark>;
+
+/** The leader's last transaction that is not after a learner's last one. The learner compares its own log there. */
+export interface CommonPoint {
+  readonly zxid: Zxid;
+  /** As in {@link TxnMark}; null if only a snapshot has the transaction. */
+  readonly checksum: number | null;
+  /** Whether the leader is certain that its history has nothing between this zxid and the learner's last. */
+  readonly isLast: boolean;
+}
+
+const nullableInt: Codec<number | null> = {
+  write(writer, value) {
+    writer.bool(value !== null);
+    if (value !== null) writer.int(value);
+  },
+  read: (reader) => (reader.bool() ? reader.int() : null),
+};
+
+export const CommonPoint: Codec<CommonPoint> = record({ zxid: number, checksum: nullableInt, isLast: bool });
+
+/** Why a leader refuses a learner. */
+export const Refusal = record({
+  /** A predicate of the learner, such as "has cluster ID …". */
+  reason: ustring,
+  /** Whether the leader is certain, so that the learner records the refusal and stops voting. */
+  isFinal: bool,
+});
+export type Refusal = Infer<typeof Refusal>;
+
+/** What a learner with a recorded refusal tells the next leader. */
+export const EarlierRefusal = record({ reason: ustring, lastChecksum: nullableInt });

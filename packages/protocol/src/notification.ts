@@ -7,6 +7,7 @@
  * @see fact sheet "quorum-protocol", section 3; FastLeaderElection
  */
 import { type Codec, ProtocolError, Reader, utf8Length, utf8Read, Writer } from "@vivarium/jute";
+import { type QuorumExtension, readExtension, withExtension } from "./quorum-extension.ts";
 import { zxidEpoch } from "./zxid.ts";
 
 /** A server's state as the election tells it. */
@@ -27,6 +28,8 @@ export interface Notification {
   version: number;
   /** The sender's committed membership as text, or null. */
   config: string | null;
+  /** Follows the config; only between Vivarium servers. */
+  extension?: QuorumExtension;
 }
 
 export const NOTIFICATION_VERSION = 2;
@@ -68,7 +71,7 @@ export function encodeNotification(notification: Notification): Uint8Array {
   writer.int(notification.version);
   if (config === null) writer.int(0);
   else writer.ustring(config);
-  return writer.copy();
+  return withExtension(writer.copy(), notification.extension);
 }
 
 /** @throws ProtocolError; such a message is skipped, the connection stays. */
@@ -86,7 +89,9 @@ export function decodeNotification(payload: Uint8Array): Notification {
   // Exactly 40 bytes are a state, four longs and four bytes of no meaning: such a server has no version.
   const version = payload.length <= WITHOUT_VERSION ? 0 : reader.int();
   const config = version > 1 ? readConfig(reader) : null;
-  return { state: state as ServerState, leader, zxid, electionEpoch, peerEpoch, version, config };
+  const notification = { state: state as ServerState, leader, zxid, electionEpoch, peerEpoch, version, config };
+  const extension = version > 1 ? readExtension(payload, reader.offset) : null;
+  return extension === null ? notification : { ...notification, extension };
 }
 
 function readConfig(reader: Reader): string | null {
@@ -95,7 +100,7 @@ function readConfig(reader: Reader): string | null {
   return size === 0 ? null : utf8Read(reader.bytes, at, at + size);
 }
 
-/** Bytes that a notification takes on the wire, without its length. */
+/** Bytes that a notification takes on the wire, without its length and its extension. */
 export function notificationBytes({ config }: Notification): number {
   return 44 + (config === null ? 0 : utf8Length(config));
 }

@@ -7,8 +7,8 @@
  * A reader skips unknown tags and extra bytes at the end of a field, so both can be added without a new protocol version.
  * Send anything else that is not standard only to a peer that has announced the capability for it.
  */
-import { type Codec, type Infer, Reader, Writer } from "@vivarium/jute";
-import { ClusterId } from "./cluster-id.ts";
+import { bool, type Codec, type Infer, int, number, Reader, record, Writer } from "@vivarium/jute";
+import { ClusterId, CommonPoint, EarlierRefusal, Refusal } from "./cluster-id.ts";
 
 /** Bits of {@link QuorumExtension.capabilities}. Never reuse a bit. */
 export const Capability = {
@@ -23,6 +23,16 @@ export const Capability = {
 /** The optional fields. Never reuse a tag. */
 const FIELDS = {
   clusterId: { tag: 1, codec: ClusterId },
+  /** From a learner: what it will say in ACKEPOCH, so that the leader can check it before choosing the epoch. */
+  history: { tag: 2, codec: record({ currentEpoch: int, lastZxid: number }) },
+  /** From a learner. */
+  refused: { tag: 3, codec: EarlierRefusal },
+  /** From a leader. */
+  commonPoint: { tag: 4, codec: CommonPoint },
+  /** From a leader: a quorum already follows it. */
+  isEstablished: { tag: 5, codec: bool },
+  /** From a leader, with epoch 0. */
+  refusal: { tag: 6, codec: Refusal },
 } as const;
 
 type FieldName = keyof typeof FIELDS;

@@ -65,6 +65,8 @@ export const QuorumPacketType = {
   INFORMANDACTIVATE: 19,
   /** The zxid of the comparison; DigestMessage. Vivarium's own, sent only to peers that announced the capability. */
   DIGEST: 100,
+  /** -1; the ClusterId, which the leader has confirmed since LEADERINFO. Only for `Capability.clusterIdentity`. */
+  CLUSTERID: 101,
 } as const;
 
 const names = new Map<number, string>(Object.entries(QuorumPacketType).map(([name, type]) => [type, name]));

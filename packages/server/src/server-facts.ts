@@ -1,6 +1,6 @@
 /** What a server knows of itself, for those who tell it: four-letter words, and the rooms beside the server. */
 import type { ServerConfig } from "@vivarium/config";
-import type { Zxid } from "@vivarium/protocol";
+import type { ClusterId, Zxid } from "@vivarium/protocol";
 import type { DigestAlarm } from "./digest-alarm.ts";
 import type { EnsembleFacts } from "./figures/ensemble-facts.ts";
 import type { ServerStats } from "./figures/server-stats.ts";
@@ -16,6 +16,8 @@ export interface ServerFacts {
   readonly digestAlarm: DigestAlarm["state"];
   /** What a member of an ensemble knows of it; undefined on a standalone server. */
   readonly ensemble?: EnsembleFacts;
+  /** Null while it has none; see docs/cluster-identity.md. */
+  readonly clusterId: ClusterId | null;
   /** As in server.N and myid; 0 when there is none. */
   readonly serverId: number;
   /** -1: there is none. */

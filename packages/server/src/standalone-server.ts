@@ -5,7 +5,7 @@
 
 import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
-import { firstSessionId, type Zxid } from "@vivarium/protocol";
+import { type ClusterId, firstSessionId, type Zxid } from "@vivarium/protocol";
 import type { Logger } from "@vivarium/runtime";
 import { refuseUnfinishedRepair } from "@vivarium/storage";
 import { type Address, ClientPort } from "./clients/client-port.ts";
@@ -21,6 +21,7 @@ import { SessionExpiry } from "./sessions/session-expiry.ts";
 import { SessionIds } from "./sessions/session-ids.ts";
 import { SessionTracker } from "./sessions/session-tracker.ts";
 import { Sessions } from "./sessions/sessions.ts";
+import { loadStandaloneId, renewStandaloneId } from "./standalone-identity.ts";
 import { supervised, supervisedPorts } from "./supervised-ports.ts";
 import { ZooKeeperServer } from "./zookeeper-server.ts";
 
@@ -41,6 +42,7 @@ export class StandaloneServer implements RunningServer {
   #database: Database | null = null;
   /** Who clients are, and what is written down of them: the same for as long as this server runs. */
   #auth: ServerAuth | null = null;
+  #clusterId: ClusterId | null = null;
   #audit = NO_AUDIT;
   #server: ZooKeeperServer | null = null;
   #path: LeaderPath | null = null;
@@ -69,6 +71,7 @@ export class StandaloneServer implements RunningServer {
       digestAlarm: this.#database?.digestAlarm.state ?? "closed",
       serverState: "standalone",
       serverId: 0,
+      clusterId: this.#clusterId,
       ...this.#port.numbers,
       config: this.#options.config,
       lastSnapshot: this.#database?.lastSnapshot ?? null,
@@ -109,6 +112,7 @@ export class StandaloneServer implements RunningServer {
     database.digestAlarm.refuseIfQuarantined();
     database.tree.digests.settled();
     if (needsSnapshot) await database.takeSnapshot();
+    this.#clusterId = await loadStandaloneId(database, ports);
     const auth = await buildAuth({ config, ports, logger });
     this.#auth = auth;
     this.#audit = await openAudit({ ...this.#options, auth: auth.registry });
@@ -142,6 +146,7 @@ export class StandaloneServer implements RunningServer {
       this.#port.listener.endService("a snapshot takes the place of all data");
       await database.atRest();
       database.tree = tree;
+      this.#clusterId = await renewStandaloneId(database, this.#options.ports);
       await database.replaceFiles();
       tree.digests.settled();
       if (this.#stats.digestMismatches === mismatchesBefore) database.digestAlarm.close("a snapshot was restored");

@@ -6,7 +6,8 @@
  * @see fact sheet "disk-format", section 5
  */
 import { join } from "node:path";
-import { type Zxid, zxidEpoch } from "@vivarium/protocol";
+import { invariant } from "@vivarium/foundation";
+import { MAX_EPOCH, type Zxid, zxidEpoch } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
@@ -103,10 +104,13 @@ export class EpochFiles {
     if (!/^[+-]?\d+$/.test(line) || !Number.isSafeInteger(epoch)) {
       throw this.#error(name, `a decimal number expected, not ${JSON.stringify(line)}`);
     }
+    if (epoch < 0 || epoch > MAX_EPOCH)
+      throw this.#error(name, `an epoch from 0 to ${MAX_EPOCH} expected, not ${epoch}`);
     return epoch;
   }
 
   async #write(name: keyof Epochs, epoch: number): Promise<number> {
+    invariant(Number.isInteger(epoch) && epoch >= 0 && epoch <= MAX_EPOCH, "only a valid epoch is made durable");
     const writing = this.#written.then(() =>
       writeFileAtomically(this.#disk, join(this.#directory, name), String(epoch)),
     );

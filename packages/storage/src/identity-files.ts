@@ -32,6 +32,12 @@ export function readClusterId(disk: Disk, directory: string): Promise<StoredClus
   return readChecked(disk, join(directory, CLUSTER_ID_FILE));
 }
 
+/** The ID that a member has if its data reaches `dataEpoch`: see {@link StoredClusterId.epoch}. */
+export function clusterIdAt(stored: StoredClusterId | null, dataEpoch: number): ClusterId | null {
+  if (stored === null) return null;
+  return { id: stored.id, isConfirmed: stored.isConfirmed && dataEpoch <= stored.epoch, origin: stored.origin };
+}
+
 /** Replaces the file atomically and durably. @throws StorageError */
 export function writeClusterId(disk: Disk, directory: string, stored: StoredClusterId): Promise<void> {
   const { id, isConfirmed, origin, epoch } = stored;

@@ -10,6 +10,7 @@ import { ByteQueue } from "./byte-queue.ts";
 
 const DATA_AT = 4 + 8 + 4;
 const LAST_TYPE = QuorumPacketType.INFORMANDACTIVATE;
+const EXTENSION_TYPES: readonly number[] = [QuorumPacketType.DIGEST, QuorumPacketType.CLUSTERID];
 /** What a peer that wants to authenticate by SASL sends first, in its first four bytes. */
 const SASL_MAGIC_HIGH = 0x5f243501;
 const TLS_HANDSHAKE = 0x16;
@@ -58,7 +59,7 @@ export class PacketReader {
     const { view, offset, remaining } = reader;
     if (remaining < 4) return 4;
     const type = view.getInt32(offset);
-    const isKnown = (type >= QuorumPacketType.REQUEST && type <= LAST_TYPE) || type === QuorumPacketType.DIGEST;
+    const isKnown = (type >= QuorumPacketType.REQUEST && type <= LAST_TYPE) || EXTENSION_TYPES.includes(type);
     if (!isKnown) throw new ProtocolError(unknownType(type));
     if (remaining < DATA_AT) return DATA_AT;
     let size = DATA_AT + this.#length(view.getInt32(offset + DATA_AT - 4)) + 4;

@@ -1,73 +1,135 @@
 /**
- * Whom a server lets in that has learners. A leader goes by what a server tells of its history, and makes way for some.
+ * Decides which learners a leader or an observer master admits.
  *
- * A server that has accepted a later epoch can never follow this leader. It is let in by an election, in which those who
- * follow us now must have the better votes: never may what they have acknowledged be forgotten for a latecomer.
+ * A server that has accepted a later epoch can never follow this leader. It is let in by an election, in which the current
+ * followers must have the better votes, so that nothing they have acknowledged is lost to a latecomer.
  */
-import { type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import { type ClusterId, type Refusal, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import type { ClusterIdAgreement } from "./cluster-id-agreement.ts";
 import type { Discovery } from "./discovery.ts";
+import { MAX_EPOCH_JUMP, maxLearnerEpoch } from "./epoch-limits.ts";
 import { type History, isForeign } from "./foreign-history.ts";
+import { containsHistory, identityConflict } from "./history-conflict.ts";
 import type { LeaderOptions } from "./leader-io.ts";
+import type { LearnerLink } from "./learner-link.ts";
+import type { PingRounds } from "./ping-rounds.ts";
 import type { Proposals } from "./proposals.ts";
 import type { Rules } from "./rules.ts";
 
 export interface Admission {
   /** A quorum follows. */
   readonly isEstablished: boolean;
-  /** Somebody says who it is. @throws ProtocolError: it is wrong here */
-  introduced(serverId: number, as: { acceptedEpoch: number; isFollower: boolean }): void;
-  /** Why a server must stay out that says no more than that; null if it need not. */
-  refusal(serverId: number): string | null;
-  /** A voter has accepted a later epoch, and no leader of ours. @returns whether an election with it can do no harm */
+  /** Null while there is none. */
+  readonly clusterId: ClusterId | null;
+  /**
+   * Takes FOLLOWERINFO or OBSERVERINFO. A refused learner has no effect on the epoch.
+   * @returns null if the learner may go on
+   * @throws ProtocolError if it has connected to the wrong kind of server
+   */
+  introduced(learner: LearnerLink, acceptedEpoch: number): Refusal | null;
+  /** A voter has accepted a later epoch than this leader's. @returns whether an election with it can do no harm */
   makesWayFor(serverId: number): boolean;
-  /** A learner has accepted our epoch. @returns why it must go; null if it may stay */
-  accepted(serverId: number, history: History): string | null;
+  /** Takes ACKEPOCH. @returns why the learner must go; null if it may stay */
+  accepted(learner: LearnerLink, history: History): string | null;
+}
+
+/**
+ * The checks that leaders and observer masters share: the cluster ID, and an earlier refusal that the learner reports.
+ * @returns why the learner is refused, as a predicate; null if it is not
+ */
+export function identityRefusal(cluster: ClusterId | null, learner: LearnerLink, lastZxid: Zxid): string | null {
+  const { clusterId, refused } = learner.extension ?? {};
+  const conflict = identityConflict(cluster, { clusterId, lastZxid });
+  if (conflict !== null || refused === undefined) return conflict;
+  const member = { clusterId, lastZxid, lastChecksum: refused.lastChecksum };
+  return containsHistory({ clusterId: cluster, commonPoint: learner.commonPoint }, member) ? null : refused.reason;
+}
+
+export interface LeaderAdmissionParts {
+  readonly discovery: Discovery;
+  readonly options: LeaderOptions;
+  readonly rules: Rules;
+  readonly proposals: Proposals;
+  readonly agreement: ClusterIdAgreement | null;
+  readonly pings: () => PingRounds;
 }
 
 export class LeaderAdmission implements Admission {
-  readonly #discovery: Discovery;
-  readonly #options: LeaderOptions;
-  readonly #rules: Rules;
-  readonly #proposals: Proposals;
-  /** Only then we can tell that a history is foreign. */
+  readonly #parts: LeaderAdmissionParts;
+  /** By server: the later epoch that it came with, and the first round of pings sent after that. */
+  readonly #ahead = new Map<number, { readonly epoch: number; readonly round: number }>();
+  /** Only an established leader can tell that a history is foreign. */
   isEstablished = false;
 
-  constructor(discovery: Discovery, options: LeaderOptions, rules: Rules, proposals: Proposals) {
-    this.#discovery = discovery;
-    this.#options = options;
-    this.#rules = rules;
-    this.#proposals = proposals;
+  constructor(parts: LeaderAdmissionParts) {
+    this.#parts = parts;
   }
 
-  get #lastZxid(): Zxid {
-    return Math.max(this.#proposals.last, this.#options.committedLog.last);
+  get clusterId(): ClusterId | null {
+    return this.#parts.agreement?.clusterId ?? null;
   }
 
-  introduced(serverId: number, { acceptedEpoch }: { acceptedEpoch: number }): void {
-    this.#discovery.tell(serverId, acceptedEpoch);
+  introduced(learner: LearnerLink, acceptedEpoch: number): Refusal | null {
+    const { discovery, options, agreement } = this.#parts;
+    const { serverId, extension } = learner;
+    const history = extension?.history ?? options.historyOf?.(serverId);
+    const refusal = history === undefined ? null : this.#refusal(learner, history);
+    if (refusal !== null) return refusal;
+    const maxEpoch = maxLearnerEpoch(discovery.epoch ?? options.acceptedEpoch, options.maxEpochJump ?? MAX_EPOCH_JUMP);
+    if (acceptedEpoch > Math.max(maxEpoch, discovery.epoch ?? 0)) {
+      const reason = `has accepted epoch ${acceptedEpoch}, but this leader accepts at most ${maxEpoch} (see maxEpochJump); check its acceptedEpoch file`;
+      return { reason, isFinal: false };
+    }
+    agreement?.offer(extension?.clusterId);
+    discovery.tell(serverId, acceptedEpoch);
+    return null;
   }
 
-  refusal(serverId: number, history = this.#options.historyOf?.(serverId)): string | null {
-    if (history === undefined || !this.isEstablished || !this.#rules.foreignHistoryStaysOut) return null;
-    const { currentEpoch: epochBefore } = this.#options;
-    const epoch = this.#discovery.epoch ?? 0;
-    const lastZxid = this.#lastZxid;
-    if (!isForeign(history, { epoch, epochBefore, lastZxid })) return null;
+  #refusal(learner: LearnerLink, history: History): Refusal | null {
+    const { discovery, options, proposals, rules } = this.#parts;
+    if (!rules.foreignHistoryStaysOut) return null;
+    const conflict = identityRefusal(this.clusterId, learner, history.lastZxid);
+    if (conflict !== null) return { reason: conflict, isFinal: this.isEstablished };
+    if (!this.isEstablished) return null;
+    const epoch = discovery.epoch ?? 0;
+    const lastZxid = Math.max(proposals.last, options.committedLog.last);
+    if (!isForeign(history, { epoch, epochBefore: options.currentEpoch, lastZxid })) return null;
     const itsEpoch = Math.max(history.currentEpoch, zxidEpoch(history.lastZxid));
     const its = `epoch ${itsEpoch} and zxid 0x${zxidHex(history.lastZxid)}`;
-    return `server ${serverId} has data up to ${its}, which this ensemble, at epoch ${epoch} and zxid 0x${zxidHex(lastZxid)}, has never had`;
+    return {
+      reason: `has data up to ${its}, which this ensemble, at epoch ${epoch} and zxid 0x${zxidHex(lastZxid)}, has never had`,
+      isFinal: itsEpoch <= epoch || this.#hasOutlived(learner.serverId, itsEpoch),
+    };
+  }
+
+  /**
+   * A server with a later epoch may be healthy, and this leader deposed without knowing it. That is ruled out once a quorum
+   * has answered a ping that was sent after the server first came with that epoch.
+   */
+  #hasOutlived(serverId: number, epoch: number): boolean {
+    const pings = this.#parts.pings();
+    const seen = this.#ahead.get(serverId);
+    if (seen?.epoch === epoch) return pings.isAnswered(seen.round);
+    if (this.#parts.options.membership.members.has(serverId))
+      this.#ahead.set(serverId, { epoch, round: pings.round + 1 });
+    return false;
   }
 
   makesWayFor(serverId: number): boolean {
-    if (!this.#rules.foreignHistoryStaysOut) return true;
-    const history = this.#options.historyOf?.(serverId);
-    return history !== undefined && (this.isEstablished || !this.#discovery.isLonger(history));
+    const { discovery, options, rules } = this.#parts;
+    if (!rules.foreignHistoryStaysOut) return true;
+    const history = options.historyOf?.(serverId);
+    return history !== undefined && (this.isEstablished || !discovery.isLonger(history));
   }
 
-  accepted(serverId: number, history: History): string | null {
-    if (this.isEstablished && this.#rules.foreignHistoryStaysOut) return this.refusal(serverId, history);
+  accepted(learner: LearnerLink, history: History): string | null {
+    const { discovery, rules } = this.#parts;
+    const { serverId } = learner;
+    const refusal = this.#refusal(learner, history);
+    if (refusal !== null) return `server ${serverId} ${refusal.reason}`;
+    if (this.isEstablished && rules.foreignHistoryStaysOut) return null;
     // -1: it had accepted this epoch before, and was counted then.
-    if (history.currentEpoch === -1 || this.#discovery.ack(serverId, history)) return null;
+    if (history.currentEpoch === -1 || discovery.ack(serverId, history)) return null;
     return `server ${serverId} has a longer history than this leader`;
   }
 }

@@ -99,6 +99,13 @@ export class CommittedLog {
     return index < this.#first ? this.#before : (this.#entries[index] as LogEntry).zxid;
   }
 
+  /** The entry of this transaction; undefined if it is not here. */
+  entryAt(zxid: Zxid): Uint8Array | undefined {
+    const index = this.#indexAfter(zxid) - 1;
+    const found = index < this.#first ? undefined : this.#entries[index];
+    return found?.zxid === zxid ? found.entry : undefined;
+  }
+
   /** Entries after `zxid`, in order. */
   after(zxid: Zxid): LogEntry[] {
     invariant(zxid >= this.#before, "nobody is served history that the committed log has dropped");

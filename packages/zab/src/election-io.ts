@@ -37,7 +37,13 @@ export type ElectionInput =
    * casts no vote and only looks for a leader that the other voters have chosen.
    */
   | { readonly type: "look"; readonly zxid: number; readonly peerEpoch: number; readonly abstains?: boolean }
-  | { readonly type: "notification"; readonly from: number; readonly notification: Notification }
+  | {
+      readonly type: "notification";
+      readonly from: number;
+      readonly notification: Notification;
+      /** The leader that it names may be foreign: follow it only if a quorum does without this server's vote. */
+      readonly isSuspect?: boolean;
+    }
   /** A server is reachable no longer: there may be nobody left to wait for. */
   | { readonly type: "disconnected" }
   /** The oracle has changed its mind. */

@@ -112,6 +112,7 @@ export class FastLeaderElection {
         break;
       case "notification":
         this.#hear(input.from, input.notification, nowMs);
+        if (input.isSuspect && this.#offer?.vote.leader === input.notification.leader) this.#offer = null;
         break;
       case "tick":
         this.#tick(nowMs);

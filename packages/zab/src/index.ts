@@ -16,8 +16,10 @@ export {
   digestVerdict,
 } from "./digest-comparison.ts";
 export type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
+export { canProposeEpoch, maxLeaderEpoch } from "./epoch-limits.ts";
 export { FastLeaderElection } from "./fast-leader-election.ts";
 export type { History } from "./foreign-history.ts";
+export { containsHistory, forkConflict } from "./history-conflict.ts";
 export { Leader } from "./leader.ts";
 export type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
 export { Learner } from "./learner.ts";
@@ -29,3 +31,4 @@ export type { Oracle } from "./oracle.ts";
 export { type AskedMembership, type ReconfigurationContext, reconfigured } from "./reconfiguration.ts";
 export { aliasOf, RepairSync } from "./repair-sync.ts";
 export { allRules, type Rules } from "./rules.ts";
+export { type Voter, VoteScreen } from "./vote-screen.ts";

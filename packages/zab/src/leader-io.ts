@@ -1,5 +1,6 @@
 /** What goes into a leader and what comes out of it, as data. */
-import type { Zxid } from "@vivarium/protocol";
+import type { ClusterId, Zxid } from "@vivarium/protocol";
+import type { LeaderIdentity } from "./cluster-id-agreement.ts";
 import type { History } from "./foreign-history.ts";
 import type { Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
 import type { Rules } from "./rules.ts";
@@ -11,6 +12,10 @@ export interface LeaderOptions extends LinkOptions {
   readonly lastZxid: Zxid;
   /** What a voter last said of its own history in an election; undefined if it said nothing. Default: nobody did. */
   readonly historyOf?: (serverId: number) => History | undefined;
+  /** Default: this leader proposes no cluster ID. */
+  readonly identity?: LeaderIdentity;
+  /** The setting `maxEpochJump`. */
+  readonly maxEpochJump?: number;
   /** Counter of the last transaction before the first; only tests set it, to come near the end. Default 0. */
   readonly initialCounter?: number;
   readonly rules?: Rules;
@@ -41,6 +46,8 @@ export type LeaderOutput =
   /** Atomically and synced; then `acceptedEpochStored`. A failure ends the process. */
   | { readonly type: "storeAcceptedEpoch"; readonly epoch: number }
   | { readonly type: "storeCurrentEpoch"; readonly epoch: number }
+  /** Enough voters have stored the cluster ID: store it as confirmed. */
+  | { readonly type: "clusterIdConfirmed"; readonly clusterId: ClusterId }
   | { readonly type: "append"; readonly zxid: Zxid; readonly entry: Uint8Array }
   | { readonly type: "commit"; readonly zxid: Zxid; readonly entry: Uint8Array }
   /** A quorum follows: serve clients, propose from (epoch, 1) on. */

@@ -13,7 +13,9 @@
 import { broken, invariant } from "@vivarium/foundation";
 import { encode } from "@vivarium/jute";
 import {
+  type ClusterId,
   MAX_COUNTER,
+  MAX_EPOCH,
   makeZxid,
   type QuorumPacket,
   QuorumPacketType,
@@ -23,6 +25,7 @@ import {
   zxidCounter,
 } from "@vivarium/protocol";
 import { LeaderAdmission } from "./admission.ts";
+import { ClusterIdAgreement } from "./cluster-id-agreement.ts";
 import { isSuccessor, type LogEntry } from "./committed-log.ts";
 import { Discovery } from "./discovery.ts";
 import type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
@@ -50,6 +53,7 @@ export class Leader {
   readonly #rules: Rules;
   readonly #discovery: Discovery;
   readonly #admission: LeaderAdmission;
+  readonly #agreement: ClusterIdAgreement | null;
   readonly #links: LearnerLinks;
   readonly #proposals: Proposals;
   readonly #syncs: PendingSyncs;
@@ -80,8 +84,17 @@ export class Leader {
     this.#lastProposed = lastZxid;
     this.#discovery = new Discovery(id, options, membership, this.#rules);
     this.#proposals = new Proposals(membership);
-    this.#admission = new LeaderAdmission(this.#discovery, options, this.#rules, this.#proposals);
-    this.#links = new LearnerLinks(options, this.#rules, this.#proposals);
+    const isBootstrap = options.currentEpoch === 0 && lastZxid <= 0;
+    this.#agreement = options.identity === undefined ? null : new ClusterIdAgreement(options.identity, { isBootstrap });
+    this.#admission = new LeaderAdmission({
+      discovery: this.#discovery,
+      options,
+      rules: this.#rules,
+      proposals: this.#proposals,
+      agreement: this.#agreement,
+      pings: () => this.#links.pings,
+    });
+    this.#links = new LearnerLinks(options, this.#rules, this.#proposals, this.#admission);
     this.#syncs = new PendingSyncs(this.#links.pings);
     this.#succession = new Succession(options, this.#links, this.#proposals);
     committedLog.keepAfter = lastZxid;
@@ -92,6 +105,11 @@ export class Leader {
   /** The epoch of this leader; 0 before discovery found it. */
   get epoch(): number {
     return this.#epoch;
+  }
+
+  /** The cluster ID of this term. It is known once the epoch is. */
+  get clusterId(): ClusterId | null {
+    return this.#admission.clusterId;
   }
 
   get isActive(): boolean {
@@ -173,11 +191,13 @@ export class Leader {
       case "connected":
         return links.connected(input.link);
       case "packet":
-        links.packet(input.link, input.packet, this.#admission);
+        links.packet(input.link, input.packet);
         if (links.higherEpoch > this.#makingWayFor) this.#makeWay();
         if (this.#hasCompany) this.#goOn({ alone: false });
         else this.#advance();
         return;
+      case "commonPoint":
+        return links.commonPoint(input.link, input.point);
       case "disconnected":
         links.disconnected(input.link);
         this.#commit();
@@ -246,7 +266,9 @@ export class Leader {
   #advance(): void {
     if (this.#phase === LeaderPhase.active) return this.#commit();
     if (this.#phase === LeaderPhase.discovery && this.#epoch === 0 && this.#discovery.epoch !== null) {
+      if (this.#discovery.epoch > MAX_EPOCH) return this.#stepDown(`no epoch can follow the limit of ${MAX_EPOCH}`);
       this.#epoch = this.#discovery.epoch;
+      this.#agreement?.propose(this.#epoch);
       this.#lastProposed = makeZxid(this.#epoch, this.#options.initialCounter ?? 0);
       this.#outputs.push({ type: "storeAcceptedEpoch", epoch: this.#epoch });
     }
@@ -275,7 +297,15 @@ export class Leader {
     this.#admission.isEstablished = true;
     if (goesOn) this.#outputs.push({ type: "activate", epoch: this.#epoch });
     this.#links.activateAll();
+    this.#confirmClusterId();
     if (!goesOn) this.#leave();
+  }
+
+  #confirmClusterId(): void {
+    const { id: own, membership } = this.#options;
+    const clusterId = this.#agreement?.confirm(membership, (id) => id === own || this.#links.hasStoredClusterId(id));
+    if (clusterId) this.#outputs.push({ type: "clusterIdConfirmed", clusterId });
+    this.#links.announceClusterId();
   }
 
   #propose(zxid: Zxid, entry: Uint8Array): void {
@@ -374,6 +404,7 @@ export class Leader {
     this.#links.closeLate();
     this.#links.ping(this.#lastProposed);
     this.#goOn({ alone: !this.#hasCompany });
+    if (this.isActive) this.#confirmClusterId();
     if (this.#halfTicks % 2 !== 0 || this.#phase !== LeaderPhase.active) return;
     const { id: own, membership } = this.#options;
     if (this.#nowMs < this.#reconnectingUntilMs) return;

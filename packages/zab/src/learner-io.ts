@@ -1,6 +1,6 @@
 /** What goes into a follower or an observer and what comes out of it, as data. */
 import type { DetectorChoice } from "@vivarium/detector";
-import type { Id, QuorumPacket, Role, Zxid } from "@vivarium/protocol";
+import type { ClusterId, Id, QuorumExtension, QuorumPacket, Refusal, Role, Zxid } from "@vivarium/protocol";
 import type { CommittedLog } from "./committed-log.ts";
 import type { Rules } from "./rules.ts";
 
@@ -21,12 +21,24 @@ export interface LearnerOptions {
   /** The last zxid in the log, all of which is on disk and in the tree. */
   readonly lastZxid: Zxid;
   readonly committedLog: CommittedLog;
+  /** The highest epoch that a leader may propose. Default: any valid one. */
+  readonly maxEpoch?: number;
+  /** Whether the driver answers `verifyLeader`. Default: every leader is followed without it. */
+  readonly verifiesLeader?: boolean;
   readonly rules?: Rules;
 }
 
 export type LearnerInput =
   /** The connection to the leader is open. */
-  | { readonly type: "start" }
+  | {
+      readonly type: "start";
+      /** Added to FOLLOWERINFO or OBSERVERINFO. */
+      readonly fields?: Omit<QuorumExtension, "capabilities">;
+      /** Caps the accepted epoch told there, so that a member that does not vote raises no leader's epoch. */
+      readonly maxToldEpoch?: number;
+    }
+  /** Answer to `verifyLeader`: this server may follow. */
+  | { readonly type: "leaderVerified" }
   | { readonly type: "packet"; readonly packet: QuorumPacket }
   /** Part of a packet has arrived, which may be so large that others wait long behind it. */
   | { readonly type: "alive" }
@@ -78,7 +90,13 @@ export type LearnerOutput =
   /** The leader's membership: text of NEWLEADER. */
   | { readonly type: "membership"; readonly text: string }
   /** Our data is not the ensemble's: somebody must look at it, and soon. `stepDown` follows. */
-  | { readonly type: "refused"; readonly currentEpoch: number; readonly lastZxid: Zxid }
+  | { readonly type: "refused"; readonly currentEpoch: number; readonly lastZxid: Zxid; readonly refusal?: Refusal }
+  /** This server does not follow this leader, and should not vote for it again. `stepDown` follows. */
+  | { readonly type: "declined"; readonly reason: string }
+  /** Compare `leaderExtension` with this server's history; then `leaderVerified`, or end the term. */
+  | { readonly type: "verifyLeader" }
+  /** The leader has confirmed the cluster ID: store it. */
+  | { readonly type: "clusterIdConfirmed"; readonly clusterId: ClusterId }
   /** In step with an established leader: serve clients. */
   | { readonly type: "serve"; readonly epoch: number }
   /** Send PING back with this zxid and the sessions touched since the last one. */

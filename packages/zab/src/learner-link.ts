@@ -1,6 +1,6 @@
 /** What a leader knows of one learner's connection, and the clock that tells whether the learner keeps up. */
 import type { Vigil } from "@vivarium/detector";
-import { Capability, hasCapability, type QuorumExtension, type Zxid } from "@vivarium/protocol";
+import { Capability, type CommonPoint, hasCapability, type QuorumExtension, type Zxid } from "@vivarium/protocol";
 import type { Link } from "./link-io.ts";
 
 /** In the order in which a connection goes through them. */
@@ -34,6 +34,10 @@ export class LearnerLink {
   follower = false;
   /** From FOLLOWERINFO or OBSERVERINFO; null for Apache and for older Vivarium servers. */
   extension: QuorumExtension | null = null;
+  /** Where it can compare its history with ours; null if that is unknown. */
+  commonPoint: CommonPoint | null = null;
+  /** Whether it has been sent the confirmed cluster ID. */
+  hasConfirmedId = false;
   phase: LinkPhase = LinkPhase.connected;
   /** When it last said anything. */
   heardMs: number;

@@ -10,8 +10,11 @@
  * @see fact sheet "quorum-protocol", sections 6, 7 and 10; LearnerHandler
  */
 import { Vigil } from "@vivarium/detector";
-import { int, ProtocolError } from "@vivarium/jute";
+import { encode, int, ProtocolError } from "@vivarium/jute";
 import {
+  Capability,
+  ClusterId,
+  type CommonPoint,
   encodeInt,
   hasCapability,
   makeZxid,
@@ -22,6 +25,7 @@ import {
   QuorumPacketType,
   quorumPacket,
   quorumPacketName,
+  type Refusal,
   RevalidateRequest,
   readLearnerExtension,
   withExtension,
@@ -48,6 +52,7 @@ export class LearnerLinks {
   readonly #options: LinkOptions;
   readonly #rules: Rules;
   readonly #proposals: Proposals;
+  readonly #admission: Admission;
   readonly #outbox = new Outbox();
   readonly feed: LearnerFeed;
   readonly pings: PingRounds;
@@ -60,7 +65,8 @@ export class LearnerLinks {
   #sync: LearnerSync | null = null;
   #isActive = false;
 
-  constructor(options: LinkOptions, rules: Rules, proposals: Proposals) {
+  constructor(options: LinkOptions, rules: Rules, proposals: Proposals, admission: Admission) {
+    this.#admission = admission;
     this.#options = options;
     this.#rules = rules;
     this.#proposals = proposals;
@@ -185,18 +191,18 @@ export class LearnerLinks {
     if (this.#links.has(link)) this.#outbox.send([link], packet);
   }
 
-  packet(link: Link, packet: QuorumPacket, admission: Admission): void {
+  packet(link: Link, packet: QuorumPacket): void {
     const learner = this.#links.get(link);
     if (learner === undefined) return;
     try {
-      this.#handle(learner, packet, admission);
+      this.#handle(learner, packet);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#close(link, error.message);
     }
   }
 
-  #handle(learner: LearnerLink, packet: QuorumPacket, admission: Admission): void {
+  #handle(learner: LearnerLink, packet: QuorumPacket): void {
     const { tickTimeMs, syncLimit } = this.#options;
     const inStep = learner.phase >= LinkPhase.synced;
     learner.heard(this.#outbox.nowMs);
@@ -206,10 +212,10 @@ export class LearnerLinks {
     switch (packet.type) {
       case QuorumPacketType.FOLLOWERINFO:
       case QuorumPacketType.OBSERVERINFO:
-        if (learner.phase === LinkPhase.connected) return this.#introduce(learner, packet, admission);
+        if (learner.phase === LinkPhase.connected) return this.#introduce(learner, packet);
         break;
       case QuorumPacketType.ACKEPOCH:
-        if (learner.phase === LinkPhase.invited) return this.#acceptEpoch(learner, packet, admission);
+        if (learner.phase === LinkPhase.invited) return this.#acceptEpoch(learner, packet);
         break;
       case QuorumPacketType.ACK:
         if (learner.phase >= LinkPhase.syncing) return this.#ack(learner, packet.zxid);
@@ -230,7 +236,7 @@ export class LearnerLinks {
     throw new ProtocolError(`${quorumPacketName(packet.type)} is not expected now`);
   }
 
-  #introduce(learner: LearnerLink, packet: QuorumPacket, admission: Admission): void {
+  #introduce(learner: LearnerLink, packet: QuorumPacket): void {
     const { membership } = this.#options;
     const serverid = introducedServer(packet, this.#options);
     learner.extension = readLearnerExtension(packet.data);
@@ -240,14 +246,13 @@ export class LearnerLinks {
     learner.phase = LinkPhase.told;
     this.#byServer.set(serverid, learner);
     const acceptedEpoch = Math.max(0, zxidEpoch(packet.zxid));
-    admission.introduced(serverid, { acceptedEpoch, isFollower: learner.follower });
-    if (!this.#invites) return;
-    const refusal = admission.refusal(serverid);
+    const admission = this.#admission;
+    const refusal = admission.introduced(learner, acceptedEpoch);
     if (refusal !== null) {
-      // Any learner turns away from a leader of epoch 0, and comes again.
-      this.#invite(learner, 0);
-      return this.#refuse(learner, refusal);
+      this.#invite(learner, refusal);
+      return this.#refuse(learner, `server ${serverid} ${refusal.reason}`);
     }
+    if (!this.#invites) return;
     this.#invite(learner);
     const isShutOut = learner.follower && membership.isVoter(serverid) && acceptedEpoch > this.#epoch;
     if (isShutOut && admission.makesWayFor(serverid)) this.#higherEpoch = acceptedEpoch;
@@ -281,19 +286,29 @@ export class LearnerLinks {
     for (const learner of this.#links.values()) if (learner.phase === LinkPhase.told) this.#invite(learner);
   }
 
-  #invite(learner: LearnerLink, epoch = this.#epoch): void {
+  /** A refusal is sent with epoch 0, which every learner rejects, Apache's included. */
+  #invite(learner: LearnerLink, refusal?: Refusal): void {
+    const epoch = refusal === undefined ? this.#epoch : 0;
+    const { clusterId, isEstablished } = this.#admission;
+    const fields = {
+      clusterId: clusterId ?? undefined,
+      commonPoint: learner.commonPoint ?? undefined,
+      isEstablished,
+      refusal,
+    };
+    learner.hasConfirmedId = clusterId?.isConfirmed ?? false;
     learner.phase = LinkPhase.invited;
-    const extension = learner.extension === null ? undefined : { capabilities: OWN_CAPABILITIES };
+    const extension = learner.extension === null ? undefined : { capabilities: OWN_CAPABILITIES, ...fields };
     const data = withExtension(encodeInt(QUORUM_PROTOCOL_VERSION), extension);
     this.send(learner.link, quorumPacket(QuorumPacketType.LEADERINFO, makeZxid(epoch, 0), data));
   }
 
-  #acceptEpoch(learner: LearnerLink, packet: QuorumPacket, admission: Admission): void {
+  #acceptEpoch(learner: LearnerLink, packet: QuorumPacket): void {
     const history = { currentEpoch: packetData(int, packet), lastZxid: packet.zxid };
     learner.zxid = packet.zxid;
-    const refusal = admission.accepted(learner.serverId, history);
+    const refusal = this.#admission.accepted(learner, history);
     if (refusal !== null)
-      return admission.isEstablished ? this.#refuse(learner, refusal) : this.#close(learner.link, refusal);
+      return this.#admission.isEstablished ? this.#refuse(learner, refusal) : this.#close(learner.link, refusal);
     learner.phase = LinkPhase.accepted;
     this.#bringIntoStep(learner);
   }
@@ -362,6 +377,31 @@ export class LearnerLinks {
     learner.activated(this.pings.round, this.#outbox.nowMs);
     learner.deadlineMs = this.#outbox.nowMs + syncLimit * tickTimeMs;
     this.send(learner.link, quorumPacket(QuorumPacketType.UPTODATE, -1));
+  }
+
+  /** Where the learner on this link can compare its history with ours. */
+  commonPoint(link: Link, point: CommonPoint | null): void {
+    const learner = this.#links.get(link);
+    if (learner !== undefined) learner.commonPoint = point;
+  }
+
+  /** Whether a server has stored this term's cluster ID, which it does before it acknowledges NEWLEADER. */
+  hasStoredClusterId(serverId: number): boolean {
+    return (
+      this.isInStep(serverId) && hasCapability(this.#byServer.get(serverId)?.extension, Capability.clusterIdentity)
+    );
+  }
+
+  /** Sends the confirmed cluster ID to the serving learners that only have the provisional one. */
+  announceClusterId(): void {
+    const { clusterId } = this.#admission;
+    if (!clusterId?.isConfirmed) return;
+    for (const learner of this.#links.values()) {
+      const isWaiting = learner.phase === LinkPhase.active && !learner.hasConfirmedId;
+      if (!isWaiting || !hasCapability(learner.extension, Capability.clusterIdentity)) continue;
+      learner.hasConfirmedId = true;
+      this.send(learner.link, quorumPacket(QuorumPacketType.CLUSTERID, -1, encode(ClusterId, clusterId)));
+    }
   }
 
   /** Begins a round of pings. */

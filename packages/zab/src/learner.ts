@@ -15,6 +15,7 @@ import { broken, Fifo, invariant } from "@vivarium/foundation";
 import { encode, ProtocolError, utf8Read } from "@vivarium/jute";
 import {
   Capability,
+  ClusterId,
   encodeInt,
   hasCapability,
   type Id,
@@ -41,7 +42,7 @@ import { LearnerHistory } from "./learner-history.ts";
 import type { LearnerInput, LearnerOptions, LearnerOutput } from "./learner-io.ts";
 import { LearnerPhase } from "./learner-phase.ts";
 import { checkZxid, designatedLeader, entryOf } from "./packet-content.ts";
-import { refusal } from "./refusal.ts";
+import { checkLeaderEpoch } from "./refusal.ts";
 import { allRules, type Rules } from "./rules.ts";
 
 const never = Number.POSITIVE_INFINITY;
@@ -128,7 +129,9 @@ export class Learner {
     }
     switch (input.type) {
       case "start":
-        return this.#introduce();
+        return this.#introduce(input);
+      case "leaderVerified":
+        return this.#acceptEpoch();
       case "packet":
         this.#waiting.push(input.packet);
         return this.#patience();
@@ -201,22 +204,30 @@ export class Learner {
 
   // Discovery.
 
-  #introduce(): void {
-    const { id, role, acceptedEpoch, configVersion } = this.#options;
+  #introduce({ fields, maxToldEpoch = never }: LearnerInput & { type: "start" }): void {
+    const { id, role, acceptedEpoch, currentEpoch, lastZxid, configVersion } = this.#options;
     const type = role === Role.observer ? QuorumPacketType.OBSERVERINFO : QuorumPacketType.FOLLOWERINFO;
     const info = { serverid: id, protocolVersion: QUORUM_PROTOCOL_VERSION, configVersion };
     this.#patience();
-    const extension = { capabilities: OWN_CAPABILITIES };
-    this.#send(type, makeZxid(acceptedEpoch, 0), withExtension(encode(LearnerInfo, info), extension));
+    const extension = { capabilities: OWN_CAPABILITIES, history: { currentEpoch, lastZxid }, ...fields };
+    const toldEpoch = Math.min(acceptedEpoch, maxToldEpoch);
+    this.#send(type, makeZxid(toldEpoch, 0), withExtension(encode(LearnerInfo, info), extension));
   }
 
   #leaderInfo(packet: QuorumPacket): void {
     if (packet.type !== QuorumPacketType.LEADERINFO) this.#unexpected(packet);
     this.#leaderExtension = readLeaderExtension(packet.data);
-    const { acceptedEpoch } = this.#options;
     const epoch = zxidEpoch(packet.zxid);
-    if (epoch < acceptedEpoch) throw refusal(epoch, this.#options, this.#outputs);
+    checkLeaderEpoch({ epoch, refusal: this.#leaderExtension?.refusal }, this.#options, this.#outputs);
     this.#epoch = epoch;
+    if (!this.#options.verifiesLeader) return this.#acceptEpoch();
+    this.#busy = "leaderVerified";
+    this.#outputs.push({ type: "verifyLeader" });
+  }
+
+  #acceptEpoch(): void {
+    const { acceptedEpoch } = this.#options;
+    const epoch = this.#epoch;
     this.#phase = LearnerPhase.accepted;
     // To have accepted it before is no vote for it now, but no reason not to follow either.
     if (epoch === acceptedEpoch) return this.#ackEpoch(-1);
@@ -364,6 +375,9 @@ export class Learner {
         return this.#synced();
       case QuorumPacketType.REVALIDATE:
         this.#outputs.push({ type: "revalidated", ...packetData(RevalidateReply, packet) });
+        return;
+      case QuorumPacketType.CLUSTERID:
+        this.#outputs.push({ type: "clusterIdConfirmed", clusterId: packetData(ClusterId, packet) });
         return;
       case QuorumPacketType.UPTODATE:
         return;

@@ -1,6 +1,6 @@
 /** What goes in and out, as data, where a server has learners: a leader, or a follower that serves observers. */
 import type { DetectorChoice } from "@vivarium/detector";
-import type { QuorumPacket, Zxid } from "@vivarium/protocol";
+import type { CommonPoint, QuorumPacket, Zxid } from "@vivarium/protocol";
 import type { CommittedLog, LogEntry } from "./committed-log.ts";
 import type { Membership } from "./membership.ts";
 
@@ -41,6 +41,8 @@ export interface LearnerCounts {
 export type LinkInput =
   | { readonly type: "connected"; readonly link: Link }
   | { readonly type: "packet"; readonly link: Link; readonly packet: QuorumPacket }
+  /** Comes before FOLLOWERINFO or OBSERVERINFO, if the learner says there where its history ends. */
+  | { readonly type: "commonPoint"; readonly link: Link; readonly point: CommonPoint | null }
   | { readonly type: "disconnected"; readonly link: Link }
   /** Answer to `readLog`. Null: the log does not go back that far, or is too long to be worth it. */
   | { readonly type: "logRead"; readonly link: Link; readonly entries: readonly LogEntry[] | null }

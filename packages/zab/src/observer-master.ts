@@ -12,6 +12,7 @@
 import { invariant } from "@vivarium/foundation";
 import { encode, ProtocolError } from "@vivarium/jute";
 import {
+  type ClusterId,
   copyOfPacket,
   makeZxid,
   type QuorumPacket,
@@ -21,7 +22,7 @@ import {
   type Zxid,
   zxidCounter,
 } from "@vivarium/protocol";
-import type { Admission } from "./admission.ts";
+import { type Admission, identityRefusal } from "./admission.ts";
 import type { CommittedEntry } from "./learner-io.ts";
 import { LearnerLinks } from "./learner-links.ts";
 import type { LearnerCounts, Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
@@ -31,6 +32,8 @@ import { allRules, type Rules } from "./rules.ts";
 export interface ObserverMasterOptions extends LinkOptions {
   /** The leader's epoch, which is this server's current one. */
   readonly epoch: number;
+  /** This server's, which may be confirmed during the term. Default: it has none. */
+  readonly clusterId?: () => ClusterId | null;
   readonly rules?: Rules;
 }
 
@@ -41,16 +44,26 @@ export type ObserverMasterInput =
   /** The leader has answered a sync that came by this link. */
   | { readonly type: "synced"; readonly link: Link };
 
-/** Every observer is welcome, whatever it has: the sync takes away what is not the ensemble's. */
-const observersOnly: Admission = {
-  isEstablished: true,
-  introduced(serverId, { isFollower }) {
-    if (isFollower) throw new ProtocolError(`server ${serverId} is no observer: it has to follow the leader itself`);
-  },
-  refusal: () => null,
-  makesWayFor: () => false,
-  accepted: () => null,
-};
+/** Admits every observer that is not known to be of another cluster. An observer compares the histories itself. */
+function observersOnly(clusterId: () => ClusterId | null): Admission {
+  return {
+    isEstablished: true,
+    get clusterId() {
+      return clusterId();
+    },
+    introduced(learner) {
+      const { serverId, follower, extension } = learner;
+      if (follower) throw new ProtocolError(`server ${serverId} is no observer: it has to follow the leader itself`);
+      const reason = identityRefusal(clusterId(), learner, extension?.history?.lastZxid ?? -1);
+      return reason === null ? null : { reason, isFinal: true };
+    },
+    makesWayFor: () => false,
+    accepted(learner, { lastZxid }) {
+      const reason = identityRefusal(clusterId(), learner, lastZxid);
+      return reason === null ? null : `server ${learner.serverId} ${reason}`;
+    },
+  };
+}
 
 export class ObserverMaster {
   readonly #options: ObserverMasterOptions;
@@ -60,9 +73,9 @@ export class ObserverMaster {
   #nextHalfTickMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ObserverMasterOptions) {
-    const { membership, committedLog, epoch, rules = allRules } = options;
+    const { membership, committedLog, epoch, clusterId = () => null, rules = allRules } = options;
     this.#options = options;
-    this.#links = new LearnerLinks(options, rules, new Proposals(membership));
+    this.#links = new LearnerLinks(options, rules, new Proposals(membership), observersOnly(clusterId));
     this.#links.invite(epoch);
     this.#links.syncAll();
     this.#links.activateAll();
@@ -105,6 +118,8 @@ export class ObserverMaster {
         return links.connected(input.link);
       case "packet":
         return this.#packet(input);
+      case "commonPoint":
+        return links.commonPoint(input.link, input.point);
       case "disconnected":
         return links.disconnected(input.link);
       case "committed":
@@ -131,7 +146,7 @@ export class ObserverMaster {
   #packet(from: { readonly link: Link; readonly packet: QuorumPacket }): void {
     const { packet, link } = from;
     if (packet.type !== QuorumPacketType.ACKEPOCH || !this.#isAhead(packet.zxid)) {
-      return this.#links.packet(link, packet, observersOnly);
+      return this.#links.packet(link, packet);
     }
     this.#early.push({ link, packet: copyOfPacket(packet) });
   }
@@ -155,6 +170,7 @@ export class ObserverMaster {
     if (nowMs < this.#nextHalfTickMs) return;
     this.#nextHalfTickMs = nowMs + this.#options.tickTimeMs / 2;
     this.#links.closeLate();
+    this.#links.announceClusterId();
     this.#links.ping(this.#last);
   }
 }

@@ -1,15 +1,30 @@
-/** LEADERINFO of an epoch before the one that a learner has accepted: it can follow no such leader, and must know why. */
+/** A learner's reaction to a LEADERINFO whose epoch it cannot accept. */
 import { ProtocolError } from "@vivarium/jute";
+import { MAX_EPOCH, type Refusal } from "@vivarium/protocol";
 import type { LearnerOptions, LearnerOutput } from "./learner-io.ts";
 
 /**
- * Epoch 0 is a leader's word for "your data is not this ensemble's". An Apache leader does not say so, but to have made
- * an epoch current that the ensemble has not reached means the same.
+ * A leader refuses a learner with epoch 0, which Apache learners reject too. An Apache leader never refuses, but a learner
+ * whose currentEpoch is ahead of the leader's is in the same position.
+ *
+ * @param refusal the leader's explanation, if it sent one
+ * @throws ProtocolError if the learner must not follow
  */
-export function refusal(epoch: number, options: LearnerOptions, outputs: LearnerOutput[]): ProtocolError {
-  const { acceptedEpoch, currentEpoch, lastZxid } = options;
-  if (epoch === 0 || currentEpoch > epoch) outputs.push({ type: "refused", currentEpoch, lastZxid });
-  return new ProtocolError(
+export function checkLeaderEpoch(
+  { epoch, refusal }: { epoch: number; refusal: Refusal | undefined },
+  { acceptedEpoch, currentEpoch, lastZxid, maxEpoch = MAX_EPOCH }: LearnerOptions,
+  outputs: LearnerOutput[],
+): void {
+  if (epoch > maxEpoch) {
+    const reason = `the leader proposes epoch ${epoch}, but this server accepts at most ${maxEpoch} (see maxEpochJump)`;
+    outputs.push({ type: "declined", reason });
+    throw new ProtocolError(reason);
+  }
+  if (epoch > 0 && epoch >= acceptedEpoch) return;
+  if (epoch === 0 || currentEpoch > epoch) {
+    outputs.push({ type: "refused", currentEpoch, lastZxid, ...(refusal && { refusal }) });
+  }
+  throw new ProtocolError(
     epoch === 0
       ? "the leader does not let this server in"
       : `the leader is of epoch ${epoch}, but this server has accepted ${acceptedEpoch}`,

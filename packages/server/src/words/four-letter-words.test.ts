@@ -122,7 +122,8 @@ test("envi has a line for each key that Apache ZooKeeper prints, in its order", 
 test("mntr: every line is a key and a value, no key twice, and figures follow what happened", async () => {
   const { bed, client } = await busyBed();
   const lines = (await bed.word("mntr")).trimEnd().split("\n");
-  for (const line of lines.slice(2)) assert.match(line, /^zk_[a-z0-9_]+\t-?[0-9]+(\.[0-9]{1,4})?$/);
+  for (const line of lines.slice(2, -2)) assert.match(line, /^zk_[a-z0-9_]+\t-?[0-9]+(\.[0-9]{1,4})?$/);
+  assert.match(lines.slice(-2).join("\n"), /^zk_cluster_id\t[0-9a-f]{32}\nzk_cluster_id_state\tconfirmed$/);
   const figures = new Map(lines.map((line) => line.split("\t") as [string, string]));
   assert.equal(figures.size, lines.length);
   const expected = {

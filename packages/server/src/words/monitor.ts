@@ -35,6 +35,10 @@ export function* monitorLines(facts: ServerFacts): Generator<MonitorLine, void, 
   if (doing) yield word("peer_state", `${doing} - broadcast`);
   const figures = [...figuresOf(facts)].sort((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind));
   for (const figure of figures) yield* linesOf(figure);
+  const { clusterId } = facts;
+  if (clusterId === null) return;
+  yield word("cluster_id", clusterId.id);
+  yield word("cluster_id_state", clusterId.isConfirmed ? "confirmed" : "provisional");
 }
 
 /** As in Apache ZooKeeper: its own check_zookeeper.py reads the first 2048 bytes and no more, and looks for gauges there. */

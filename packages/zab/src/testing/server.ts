@@ -371,6 +371,7 @@ export class TestServer {
       case "stepDown":
         return this.#stepDown({ ...output, reload: false });
       case "synced":
+      case "clusterIdConfirmed":
         return;
       default:
         return this.#linkDo(output);

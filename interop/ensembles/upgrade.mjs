@@ -1,0 +1,99 @@
+// The cluster ID across versions, under load: a rolling upgrade from the last Vivarium without IDs, and a round trip through
+// Apache. No member may be refused, and the ensemble must end with one confirmed ID.
+
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { until } from "../lib/net.mjs";
+import { cached, repoDir } from "../lib/paths.mjs";
+import { ran, Trial } from "./trial.mjs";
+
+const BEFORE_CLUSTER_IDS = "0f07563";
+
+/** Builds that commit from the git history, with this checkout's dependencies. @returns undefined if git does not have it */
+function previousCheckout() {
+  const checkout = cached(`vivarium-${BEFORE_CLUSTER_IDS}`);
+  const built = join(checkout, "built");
+  if (existsSync(built)) return checkout;
+  const archive = join(checkout, "sources.tar");
+  try {
+    execFileSync("git", ["archive", "--output", archive, BEFORE_CLUSTER_IDS], { cwd: repoDir, stdio: "ignore" });
+  } catch {
+    return undefined;
+  }
+  execFileSync("tar", ["-xf", archive], { cwd: checkout });
+  // Its own packages must resolve to its own sources. Everything else is the repository's.
+  const modules = join(checkout, "node_modules");
+  rmSync(modules, { recursive: true, force: true });
+  mkdirSync(join(modules, "@vivarium"), { recursive: true });
+  for (const name of readdirSync(join(checkout, "packages"))) {
+    symlinkSync(join(checkout, "packages", name), join(modules, "@vivarium", name));
+  }
+  for (const name of readdirSync(join(repoDir, "node_modules")).filter((one) => !/^(@vivarium|\.)/.test(one))) {
+    symlinkSync(join(repoDir, "node_modules", name), join(modules, name));
+  }
+  const compiler = join(repoDir, "node_modules", "typescript", "bin", "tsc");
+  execFileSync(process.execPath, [compiler, "-b", "packages/vivarium"], { cwd: checkout, stdio: "inherit" });
+  writeFileSync(built, "");
+  return checkout;
+}
+
+/** Waits until all members show the same confirmed ID, and returns it. */
+function confirmedId({ ensemble }) {
+  return until("one confirmed cluster ID", async () => {
+    const answers = await Promise.all(ensemble.members.map((member) => member.word("mntr")));
+    const ids = answers.map((text) => /^zk_cluster_id\t(\w+)\nzk_cluster_id_state\tconfirmed$/m.exec(text)?.[1]);
+    return new Set(ids).size === 1 && ids[0];
+  });
+}
+
+/** Restarts the members one at a time, the leader last or first. `prepare` runs while a member is stopped. */
+async function roll(trial, { to, kind, leaderFirst = false, prepare = () => {} }) {
+  const leader = await trial.ensemble.leader();
+  const followers = trial.ensemble.members.filter((member) => member !== leader);
+  for (const member of leaderFirst ? [leader, ...followers] : [...followers, leader]) {
+    await trial.step(`server ${member.sid} becomes ${to}`, async () => {
+      await member.stop();
+      prepare(member);
+      await trial.start(member, { kind });
+    });
+  }
+}
+
+export const rollingUpgrade = {
+  title: "cluster ID: rolling upgrade from a Vivarium without IDs",
+  async run(options) {
+    const checkout = previousCheckout();
+    if (checkout === undefined) {
+      return { ok: [], failures: [], seconds: 0, skipped: `commit ${BEFORE_CLUSTER_IDS} is not in this clone` };
+    }
+    const old = new Set([1, 2, 3]);
+    const vivarium = (sid) => (old.has(sid) ? { checkout } : {});
+    const trial = new Trial({ kinds: ["vivarium", "vivarium", "vivarium"], vivarium, ...options });
+    return ran(trial, async () => {
+      await trial.begin([1, 2, 3]);
+      await roll(trial, { to: "the new version", kind: "vivarium", prepare: ({ sid }) => old.delete(sid) });
+      await trial.step("the ensemble acquires one ID", () => confirmedId(trial));
+      await roll(trial, { to: "the old version", kind: "vivarium", prepare: ({ sid }) => old.add(sid) });
+      const prepare = ({ sid }) => old.delete(sid);
+      await roll(trial, { to: "the new version again", kind: "vivarium", leaderFirst: true, prepare });
+      await trial.step("the ensemble has one ID again", () => confirmedId(trial));
+    });
+  },
+};
+
+export const roundTrip = {
+  title: "cluster ID: Vivarium, Apache, and Vivarium again",
+  async run(options) {
+    const trial = new Trial({ kinds: ["vivarium", "vivarium", "vivarium"], ...options });
+    return ran(trial, async () => {
+      await trial.begin([1, 2, 3]);
+      const before = await confirmedId(trial);
+      await roll(trial, { to: "Apache", kind: "apache" });
+      await trial.step("an Apache member is wiped", async () => trial.wipeAndRestart(await trial.follower("apache")));
+      await roll(trial, { to: "Vivarium", kind: "vivarium" });
+      const after = await confirmedId(trial);
+      trial.check("the cluster ID is unchanged", after === before ? [] : [`it was ${before}, and is ${after}`]);
+    });
+  },
+};

@@ -1,0 +1,379 @@
+/** Members of different histories never merge, and members of one history are never refused. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { create, dataOf, exists, getData, setData } from "@vivarium/probe";
+import { CreateMode, zxidEpoch } from "@vivarium/protocol";
+import { collectLogs, SeededRandom } from "@vivarium/runtime";
+import { Compression, readClusterId, writeClusterId, writeSnapshot } from "@vivarium/storage";
+import { loadConfig } from "./load-config.ts";
+import { recoverMember } from "./recover-member.ts";
+import { assertServes, corrupt, dataFiles, remove, VERSION_2, write } from "./testing/damaged-files.ts";
+import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
+import { type Member, ZOO_CFG } from "./testing/member.ts";
+
+type Files = Map<string, Uint8Array>;
+
+const paths = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, i) => `/${prefix}${i}`);
+const idOf = (member: Member) => member.peer.facts().clusterId;
+const isRefused = (member: Member): boolean => /has refused this server/.test(member.peer.facts().outOfService ?? "");
+const matching = (files: Files, name: RegExp): Files => new Map([...files].filter(([path]) => name.test(path)));
+/** What Apache, or a Vivarium from before cluster IDs, would have written. */
+const APACHE_FILES = /\/(log\.|snapshot\.|acceptedEpoch|currentEpoch)[^/]*$/;
+
+function putFiles(member: Member, files: Files): void {
+  member.wipe();
+  for (const [path, content] of files) member.disk.setContent(path, content);
+}
+
+/** The files of a separate single-server cluster with this many znodes. */
+async function filesOfOtherCluster(count: number): Promise<Files> {
+  const other = await Ensemble.start({ servers: 1, settings: { standaloneEnabled: false } });
+  await write(other, paths("other", count));
+  await other.member(1).stop();
+  return dataFiles(other.member(1));
+}
+
+async function startOnly(ids: readonly number[], options?: EnsembleOptions): Promise<Ensemble> {
+  const ensemble = new Ensemble(options);
+  for (const id of ids) await ensemble.member(id).start();
+  await ensemble.serving();
+  return ensemble;
+}
+
+async function restartLeader(ensemble: Ensemble, healthy: readonly Member[]): Promise<void> {
+  await ensemble.restart(ensemble.leader);
+  await ensemble.serving(healthy);
+}
+
+async function assertStaysRefused(ensemble: Ensemble, forked: Member): Promise<void> {
+  const healthy = ensemble.up.filter((member) => member !== forked);
+  await ensemble.until("the fork is refused", () => isRefused(forked));
+  const before = matching(dataFiles(forked), APACHE_FILES);
+  const epoch = zxidEpoch(ensemble.leader.tree.lastProcessedZxid);
+  await write(ensemble, paths("later", 70));
+  await ensemble.run(3000);
+  await ensemble.restart(forked);
+  for (const _ of [1, 2]) await restartLeader(ensemble, healthy);
+  await write(ensemble, ["/last"]);
+  await ensemble.run(3000);
+  assert.deepEqual([forked.role, isRefused(forked)], [null, true]);
+  assert.deepEqual(matching(dataFiles(forked), APACHE_FILES), before, "its data is untouched");
+  assert.ok(zxidEpoch(ensemble.leader.tree.lastProcessedZxid) <= epoch + 3, "it causes no elections");
+  for (const member of healthy) await assertServes(ensemble, member, ["/later0", "/later69"]);
+}
+
+const forks = [
+  { how: "is ahead of the leader", theirs: 50, ours: 10, newEpoch: false, settings: {} },
+  { how: "would get a DIFF", theirs: 10, ours: 50, newEpoch: false, settings: {} },
+  { how: "would get a TRUNC", theirs: 50, ours: 10, newEpoch: true, settings: {} },
+  { how: "would get a SNAP", theirs: 10, ours: 600, newEpoch: false, settings: { snapshotSizeFactor: -1 } },
+];
+
+for (const { how, theirs, ours, newEpoch, settings } of forks) {
+  for (const hasId of [true, false]) {
+    test(`a fork ${hasId ? "with another" : "without a"} cluster ID that ${how} stays refused`, async () => {
+      const files = await filesOfOtherCluster(theirs);
+      const ensemble = await startOnly([2, 3], { settings });
+      await write(ensemble, paths("ours", ours));
+      if (newEpoch) await restartLeader(ensemble, ensemble.up);
+      await write(ensemble, ["/more"]);
+      const forked = ensemble.member(1);
+      putFiles(forked, hasId ? files : matching(files, APACHE_FILES));
+      await forked.start();
+      await assertStaysRefused(ensemble, forked);
+      await ensemble.end();
+    });
+  }
+}
+
+for (const hasId of [true, false]) {
+  test(`an observer master refuses a fork ${hasId ? "with another" : "without a"} cluster ID`, async () => {
+    const files = await filesOfOtherCluster(10);
+    const ensemble = await startOnly([1, 2, 3], { observers: 1, settings: { observerMasterPort: 2191 } });
+    await write(ensemble, paths("ours", 50));
+    const forked = ensemble.member(4);
+    putFiles(forked, hasId ? files : matching(files, APACHE_FILES));
+    await forked.start();
+    await assertStaysRefused(ensemble, forked);
+    await ensemble.end();
+  });
+
+  test(`a longer fork ${hasId ? "with another" : "without a"} cluster ID does not win an election`, async () => {
+    const files = await filesOfOtherCluster(50);
+    const ensemble = await startOnly([1, 2]);
+    await write(ensemble, paths("ours", 10));
+    const healthy = ensemble.up;
+    for (const member of healthy) await member.stop();
+    const forked = ensemble.member(3);
+    putFiles(forked, hasId ? files : matching(files, APACHE_FILES));
+    for (const member of [forked, ...healthy]) await member.start();
+    await ensemble.serving(healthy);
+    await write(ensemble, ["/more"]);
+    await assertStaysRefused(ensemble, forked);
+    await assertServes(ensemble, ensemble.leader, paths("ours", 10));
+    await ensemble.end();
+  });
+}
+
+for (const end of ["stop", "kill"] as const) {
+  test(`committed writes that the others lack are not truncated like a tail, after a ${end}`, async () => {
+    const ensemble = await Ensemble.start();
+    const [first, second, forked] = ensemble.members as [Member, Member, Member];
+    await write(ensemble, paths("common", 10));
+    await ensemble.agree();
+    const earlier = [dataFiles(first), dataFiles(second)] as const;
+    await write(ensemble, paths("acknowledged", 10));
+    if (end === "kill") await ensemble.run(300);
+    await forked[end]();
+    await ensemble.end();
+    putFiles(first, earlier[0]);
+    putFiles(second, earlier[1]);
+    for (const member of [first, second]) await member.start();
+    await ensemble.serving();
+    await write(ensemble, ["/more"]);
+    await forked.start();
+    await assertStaysRefused(ensemble, forked);
+    await ensemble.end();
+  });
+}
+
+test("a fork in a later epoch neither wins the next election nor raises the epoch", async () => {
+  const other = await Ensemble.start({ servers: 1, settings: { standaloneEnabled: false } });
+  for (let epoch = 1; epoch < 20; epoch++) await restartLeader(other, other.up);
+  await write(other, ["/other"]);
+  await other.end();
+  const ensemble = await startOnly([2, 3]);
+  await write(ensemble, ["/ours"]);
+  putFiles(ensemble.member(1), matching(dataFiles(other.member(1)), APACHE_FILES));
+  await ensemble.member(1).start();
+  await assertStaysRefused(ensemble, ensemble.member(1));
+  await ensemble.end();
+});
+
+test("an uncommitted tail is still truncated", async () => {
+  const ensemble = await Ensemble.start();
+  const old = ensemble.leader;
+  await write(ensemble, ["/committed"]);
+  const client = await ensemble.client(old);
+  ensemble.isolate(old);
+  client.send(create("/tail"));
+  await ensemble.until("it steps down", () => old.role === null);
+  await old.stop();
+  await ensemble.serving();
+  await write(ensemble, ["/later"]);
+  ensemble.heal();
+  await old.start();
+  await ensemble.agree();
+  assert.equal(await (await ensemble.client(old)).outcome(exists("/tail")), "NONODE");
+  await ensemble.end();
+});
+
+test("a refusal ends, and the member votes again, once a leader proves to have all its transactions", async () => {
+  const ensemble = await Ensemble.start();
+  const [first, second, refused] = ensemble.members as [Member, Member, Member];
+  await write(ensemble, ["/right"]);
+  await ensemble.agree();
+  await ensemble.end();
+  const right = [dataFiles(first), dataFiles(second)];
+  for (const member of [first, second]) member.wipe();
+  for (const member of [first, second]) await member.start();
+  await ensemble.serving();
+  await refused.start();
+  await ensemble.until("it is refused", () => isRefused(refused));
+  for (const member of [first, second]) await member.kill();
+  for (const member of [first, second]) {
+    putFiles(member, right.shift() as Files);
+    await member.start();
+  }
+  await ensemble.serving();
+  await (ensemble.leader === first ? second : first).kill();
+  await restartLeader(ensemble, ensemble.up);
+  await assertServes(ensemble, refused, ["/right"]);
+  await ensemble.end();
+});
+
+test("a new cluster has one confirmed ID, which a wiped member and an observer adopt and mntr shows", async () => {
+  const ensemble = await Ensemble.start({ observers: 1, settings: { observerMasterPort: 2191 } });
+  await write(ensemble, ["/n"]);
+  const clusterId = idOf(ensemble.leader);
+  const wiped = ensemble.followers[0] as Member;
+  await wiped.kill();
+  wiped.wipe();
+  await wiped.start();
+  await ensemble.agree();
+  assert.deepEqual(ensemble.members.map(idOf), Array(4).fill({ ...clusterId, isConfirmed: true }));
+  const lines = `zk_cluster_id\t${clusterId?.id}\nzk_cluster_id_state\tconfirmed\n`;
+  assert.ok((await ensemble.word(wiped, "mntr")).includes(lines));
+  await ensemble.end();
+});
+
+async function untilOneConfirmedId(ensemble: Ensemble): Promise<string | undefined> {
+  await ensemble.agree();
+  await ensemble.until("all have a confirmed ID", () => ensemble.up.every((member) => idOf(member)?.isConfirmed));
+  assert.equal(new Set(ensemble.up.map((member) => idOf(member)?.id)).size, 1);
+  return idOf(ensemble.leader)?.id;
+}
+
+test("an existing cluster acquires one ID online, even if an earlier leader gave another to a minority", async () => {
+  const ensemble = await Ensemble.start();
+  const [first, second, third] = ensemble.members as [Member, Member, Member];
+  await write(ensemble, ["/n"]);
+  await ensemble.agree();
+  await ensemble.end();
+  for (const member of ensemble.members) remove(member, /^clusterId$/);
+  for (const member of [first, second]) await member.start();
+  await ensemble.serving();
+  await ensemble.run(1000);
+  const early = idOf(first);
+  assert.equal(early?.isConfirmed, false, "a voter has not stored it");
+  await ensemble.end();
+  remove(second, /^clusterId$/);
+  for (const member of [second, third]) await member.start();
+  await ensemble.serving();
+  await write(ensemble, ["/m"]);
+  await first.start();
+  assert.notEqual(await untilOneConfirmedId(ensemble), early?.id);
+  await ensemble.end();
+});
+
+test("the ID survives when its file is damaged on the member that leads next", async () => {
+  const ensemble = await Ensemble.start();
+  await write(ensemble, ["/n"]);
+  const id = await untilOneConfirmedId(ensemble);
+  await ensemble.end();
+  corrupt(ensemble.member(3), /^clusterId$/);
+  for (const member of ensemble.members.toReversed()) await member.start();
+  assert.equal(await untilOneConfirmedId(ensemble), id);
+  assert.equal(ensemble.leader.id, 3);
+  await ensemble.end();
+});
+
+test("an ID file that is older than the data, as after a sync by Apache, causes no refusal", async () => {
+  const ensemble = await Ensemble.start();
+  await restartLeader(ensemble, ensemble.up);
+  await write(ensemble, ["/n"]);
+  const id = await untilOneConfirmedId(ensemble);
+  const member = ensemble.followers[0] as Member;
+  await member.stop();
+  const stale = { id: "0".repeat(32), isConfirmed: true, origin: null, epoch: 1 };
+  await ensemble.clock.runUntil(writeClusterId(member.disk, VERSION_2, stale));
+  await member.start();
+  assert.equal(await untilOneConfirmedId(ensemble), id);
+  await ensemble.end();
+});
+
+async function recover(ensemble: Ensemble, member: Member, options: { keepSessions?: boolean } = {}) {
+  const { clock } = ensemble;
+  const { config } = await clock.runUntil(loadConfig({ file: ZOO_CFG, disk: member.disk }));
+  const ports = { clock, disk: member.disk, random: new SeededRandom(member.id) };
+  return clock.runUntil(recoverMember({ config, logger: collectLogs().logger, ports, ...options }));
+}
+
+const RECONFIG = { settings: { reconfigEnabled: true } };
+
+for (const keepSessions of [false, true]) {
+  test(`recover ${keepSessions ? "keeps" : "expires"} the old sessions, raises the epoch and renews the ID`, async () => {
+    const ensemble = await Ensemble.start(RECONFIG);
+    const member = ensemble.member(1);
+    const owner = await ensemble.client(member);
+    await owner.call(create("/lock", { mode: CreateMode.EPHEMERAL }));
+    const oldId = await untilOneConfirmedId(ensemble);
+    await ensemble.end();
+    const { clusterId, epoch, expiredSessions } = await recover(ensemble, member, { keepSessions });
+    assert.deepEqual([epoch, expiredSessions], [1001, keepSessions ? 0 : 1]);
+    await member.start();
+    await ensemble.agree();
+    assert.notEqual(clusterId, oldId);
+    assert.equal(idOf(member)?.id, clusterId);
+    assert.equal(member.tree.sessions.has(owner.session.sessionId), keepSessions);
+    assert.equal(await (await ensemble.client(member)).outcome(exists("/lock")), keepSessions ? "OK" : "NONODE");
+    assert.equal(zxidEpoch(member.tree.lastProcessedZxid), 1002);
+    await ensemble.end();
+  });
+}
+
+for (const hasId of [true, false]) {
+  test(`after recover, an old member ${hasId ? "with" : "without"} a cluster ID keeps its data and does not serve`, async () => {
+    const ensemble = await Ensemble.start(RECONFIG);
+    const [recovered, old] = ensemble.members as [Member, Member];
+    await write(ensemble, ["/common"]);
+    await recovered.stop();
+    await write(ensemble, ["/onlyOld"]);
+    await ensemble.end();
+    if (!hasId) remove(old, /^(clusterId|commitPoint)$/);
+    await recover(ensemble, recovered);
+    await recovered.start();
+    await ensemble.serving();
+    await write(ensemble, paths("new", 30));
+    const before = matching(dataFiles(old), APACHE_FILES);
+    await old.start();
+    await ensemble.run(10_000);
+    assert.deepEqual([recovered.role, old.role], ["leader", null]);
+    assert.equal(old.peer.facts().ensemble?.membership.voters.length, 3, "it keeps its own membership");
+    assert.deepEqual(matching(dataFiles(old), APACHE_FILES), before);
+    await ensemble.end();
+  });
+}
+
+test("a healthy member does not lend its vote to a foreign leader, which would then refuse it", async () => {
+  const ensemble = await Ensemble.start(RECONFIG);
+  const [recovered, ...others] = ensemble.members as [Member, Member, Member];
+  await write(ensemble, ["/common"]);
+  await ensemble.end();
+  await recover(ensemble, recovered);
+  for (const member of [recovered, others[0]]) await member.start();
+  await ensemble.run(5000);
+  await others[1].start();
+  await ensemble.serving(others);
+  assert.deepEqual(others.map(isRefused), [false, false]);
+  await ensemble.end();
+});
+
+test("recover does not keep a snapshot that is ahead of the log", async () => {
+  const ensemble = await Ensemble.start(RECONFIG);
+  const { clock } = ensemble;
+  const member = ensemble.member(1);
+  const client = await ensemble.client(member);
+  await client.call(create("/n", { data: "logged" }));
+  await ensemble.agree();
+  const files = dataFiles(member);
+  const source = member.tree.snapshotSource();
+  await client.call(setData("/n", "only in the snapshot"));
+  await ensemble.end();
+  for (const path of dataFiles(member).keys()) member.disk.setContent(path, files.get(path) ?? null);
+  const place = { disk: member.disk, clock, directory: VERSION_2, unfinishedSuffix: "0" };
+  const format = { compression: Compression.none, lastProcessedZxid: true };
+  await clock.runUntil(
+    writeSnapshot(source, { ...place, ...format, signal: new AbortController().signal, onWhole() {} }),
+  );
+  assert.equal((await recover(ensemble, member)).isFuzzy, false);
+  await member.start();
+  await ensemble.serving();
+  assert.equal(dataOf(await (await ensemble.client(member)).call(getData("/n"))), "logged");
+  await ensemble.end();
+});
+
+test("recover can be run again after a power failure at any disk operation", async () => {
+  for (let operations = 0, isDone = false; !isDone; operations++) {
+    const ensemble = await Ensemble.start(RECONFIG);
+    const member = ensemble.member(1);
+    await write(ensemble, ["/kept"], member);
+    await ensemble.end();
+    let left = operations;
+    member.disk.fault = (operation) => (/sync|rename/i.test(operation) && left-- <= 0 ? "EIO" : null);
+    isDone = await recover(ensemble, member).then(
+      () => true,
+      (error: Error) => assert.equal(error.name, "StorageError") ?? false,
+    );
+    member.disk.fault = () => null;
+    member.disk.crash();
+    if (!isDone) await recover(ensemble, member);
+    await member.start();
+    await ensemble.agree();
+    assert.equal(member.tree.sessions.size, 0);
+    await assertServes(ensemble, member, ["/kept"]);
+    const stored = await ensemble.clock.runUntil(readClusterId(member.disk, VERSION_2));
+    assert.ok((stored?.origin?.epoch ?? 0) >= 1001);
+    await ensemble.end();
+  }
+});

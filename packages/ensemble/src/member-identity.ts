@@ -1,0 +1,239 @@
+/**
+ * Owns what ties a member to one history, in memory and on disk: its cluster ID, the last transaction that it knows to be
+ * committed, and a refusal by the cluster. See docs/cluster-identity.md.
+ *
+ * Apache ZooKeeper, a repair or an operator may change the data without these files, so each is checked against the data
+ * before it is used.
+ */
+import type { ServerConfig } from "@vivarium/config";
+import { isFault } from "@vivarium/foundation";
+import { type ClusterId, type QuorumExtension, type TxnMark, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import type { LogThrottle, Timer } from "@vivarium/runtime";
+import type { Database, ServerPorts } from "@vivarium/server";
+import {
+  clusterIdAt,
+  readClusterId,
+  readCommitPoint,
+  readRefusal,
+  removeRefusal,
+  type StoredClusterId,
+  type StoredRefusal,
+  writeClusterId,
+  writeCommitPoint,
+  writeRefusal,
+} from "@vivarium/storage";
+import { type CommittedLog, canProposeEpoch, containsHistory, forkConflict, maxLeaderEpoch } from "@vivarium/zab";
+import { type HistoryMarks, recentMark } from "./history-marks.ts";
+
+export interface MemberIdentityOptions {
+  readonly config: ServerConfig;
+  readonly ports: ServerPorts;
+  readonly database: Database;
+  readonly log: LogThrottle;
+  readonly alarms: LogThrottle;
+  /** The peer's, which it replaces when it reloads its files. */
+  committedLog(): CommittedLog;
+  fail(message: string, error: Error): void;
+}
+
+export class MemberIdentity {
+  readonly #options: MemberIdentityOptions;
+  #stored: StoredClusterId | null = null;
+  #refusal: StoredRefusal | null = null;
+  #commitPoint: TxnMark | null = null;
+  /** Runs while this member serves. */
+  #timer: Timer | null = null;
+  #isWritingCommitPoint = false;
+  /** The files are written one at a time, in the order of the calls. */
+  #written: Promise<unknown> = Promise.resolve();
+
+  constructor(options: MemberIdentityOptions) {
+    this.#options = options;
+  }
+
+  /** @throws StorageError */
+  async load(): Promise<void> {
+    const { disk } = this.#options.ports;
+    this.#stored = await readClusterId(disk, this.#directory);
+    this.#refusal = await readRefusal(disk, this.#directory);
+    this.#commitPoint = await readCommitPoint(disk, this.#directory);
+  }
+
+  /** Resolves when no write is pending. */
+  async saved(): Promise<void> {
+    await this.#written;
+  }
+
+  get #directory(): string {
+    return this.#options.database.storage.directories.snapshots;
+  }
+
+  get #history(): { acceptedEpoch: number; currentEpoch: number; lastZxid: Zxid } {
+    const { acceptedEpoch, currentEpoch } = this.#options.database.storage.epochs;
+    return { acceptedEpoch, currentEpoch, lastZxid: this.#options.committedLog().last };
+  }
+
+  #write(write: () => Promise<void>): Promise<void> {
+    const writing = this.#written.then(write);
+    // The caller handles the failure.
+    this.#written = writing.catch(() => {});
+    return writing;
+  }
+
+  #writeOrFail(what: string, write: () => Promise<void>): void {
+    this.#write(write).catch((error: Error) => this.#options.fail(`${what} cannot be written`, error));
+  }
+
+  // The cluster ID
+
+  get clusterId(): ClusterId | null {
+    const { currentEpoch, lastZxid } = this.#history;
+    return clusterIdAt(this.#stored, Math.max(currentEpoch, zxidEpoch(lastZxid)));
+  }
+
+  /** The ID by which this member tells foreign votes apart; null if it is not confirmed or there is no data to protect. */
+  get fencingId(): ClusterId | null {
+    const { clusterId } = this;
+    return clusterId?.isConfirmed && this.#history.lastZxid > 0 ? clusterId : null;
+  }
+
+  /** Records that this member's data belongs to the leader's ID in this epoch. @throws StorageError */
+  storeClusterId(leaders: ClusterId, epoch: number): Promise<void> {
+    const own = this.#stored?.id === leaders.id ? this.clusterId : null;
+    const isConfirmed = leaders.isConfirmed || (own?.isConfirmed ?? false);
+    const stored = { id: leaders.id, isConfirmed, origin: leaders.origin ?? own?.origin ?? null, epoch };
+    this.#stored = stored;
+    return this.#write(() => writeClusterId(this.#options.ports.disk, this.#directory, stored));
+  }
+
+  /** The leader has confirmed the ID during its term. */
+  confirm(clusterId: ClusterId, epoch: number): void {
+    this.storeClusterId(clusterId, epoch).catch((error: Error) => {
+      this.#options.fail("the cluster ID cannot be written", error);
+    });
+  }
+
+  // Elections
+
+  /** The highest epoch that this member accepts from a peer. @param knownEpoch one that the election has accepted */
+  maxEpoch(knownEpoch = 0): number {
+    const { acceptedEpoch, lastZxid } = this.#history;
+    return maxLeaderEpoch({ epoch: Math.max(acceptedEpoch, knownEpoch), lastZxid }, this.#options.config.maxEpochJump);
+  }
+
+  /** Why this member must neither vote nor serve, as a sentence without its full stop; undefined if it may. */
+  get exclusion(): string | undefined {
+    if (this.#refusal !== null) {
+      return `the cluster has refused this server because it ${this.#refusal.reason}; \`vivarium repair\` moves its data aside and copies the cluster's`;
+    }
+    const history = this.#history;
+    if (canProposeEpoch(history, this.#options.config.maxEpochJump)) return undefined;
+    return `acceptedEpoch is ${history.acceptedEpoch}, which is at the limit or implausibly far from currentEpoch ${history.currentEpoch} (see maxEpochJump); if the file is wrong, run \`vivarium repair\` on this server`;
+  }
+
+  /** Called before each election. @returns whether this member must abstain */
+  beginElection(): boolean {
+    const { currentEpoch, lastZxid } = this.#history;
+    if (this.#refusal?.lastZxid !== lastZxid || this.#refusal.currentEpoch !== currentEpoch) this.#liftRefusal();
+    const reason = this.exclusion;
+    if (reason !== undefined) this.#options.alarms.error("this server does not vote", { reason });
+    return reason !== undefined;
+  }
+
+  // Joining a leader
+
+  /** The fields that this member adds to FOLLOWERINFO or OBSERVERINFO, apart from its history. */
+  async introduction(marks: HistoryMarks): Promise<Omit<QuorumExtension, "capabilities">> {
+    const clusterId = this.clusterId ?? undefined;
+    if (this.#refusal === null) return { clusterId };
+    const { reason, lastZxid } = this.#refusal;
+    return { clusterId, refused: { reason, lastChecksum: (await marks.markAt(lastZxid))?.checksum ?? null } };
+  }
+
+  /**
+   * Compares this member's history with what LEADERINFO says, before anything is acknowledged or changed.
+   * @returns why it must not follow this leader, as a predicate; null if it may
+   * @throws StorageError
+   */
+  async verifyLeader(leader: QuorumExtension | null, marks: HistoryMarks): Promise<string | null> {
+    const { clusterId, commonPoint } = leader ?? {};
+    if (this.#refusal !== null) {
+      const { reason, lastZxid } = this.#refusal;
+      const lastChecksum = (await marks.markAt(lastZxid))?.checksum ?? null;
+      const member = { clusterId: this.clusterId, lastZxid, lastChecksum };
+      if (!leader?.isEstablished || !containsHistory({ clusterId, commonPoint }, member)) return reason;
+      this.#liftRefusal();
+    }
+    if (commonPoint !== undefined) {
+      const atCommonPoint = commonPoint.checksum === null ? null : await marks.markAt(commonPoint.zxid);
+      const committedZxid = await this.#committedAfter(commonPoint.zxid, marks);
+      const conflict = forkConflict(commonPoint, { atCommonPoint, committedZxid });
+      if (conflict !== null) return conflict;
+    }
+    // A crash during the sync must not leave the leader's data under another ID.
+    if (clusterId !== undefined && this.#stored !== null && this.#stored.id !== clusterId.id) {
+      await this.storeClusterId({ ...clusterId, isConfirmed: false, origin: null }, 0);
+    }
+    return null;
+  }
+
+  /** The commit point, if it is after `zxid` and still in this member's log; otherwise -1. */
+  async #committedAfter(zxid: Zxid, marks: HistoryMarks): Promise<Zxid> {
+    const point = this.#commitPoint;
+    // An oracle may let either of two voters go on alone, and accepts that the other one's last commits are lost.
+    if (point === null || point.zxid <= zxid || this.#options.config.oraclePath !== undefined) return -1;
+    return (await marks.markAt(point.zxid))?.checksum === point.checksum ? point.zxid : -1;
+  }
+
+  /** Records a refusal by an established leader. It lasts until the data is replaced or a leader proves to contain it. */
+  refuse(reason: string): void {
+    const { currentEpoch, lastZxid } = this.#history;
+    if (this.#refusal !== null || lastZxid <= 0) return;
+    const refusal = { lastZxid, currentEpoch, reason };
+    this.#refusal = refusal;
+    this.#writeOrFail("the refusal", () => writeRefusal(this.#options.ports.disk, this.#directory, refusal));
+  }
+
+  #liftRefusal(): void {
+    if (this.#refusal === null) return;
+    this.#refusal = null;
+    this.#writeOrFail("the end of the refusal", () => removeRefusal(this.#options.ports.disk, this.#directory));
+  }
+
+  // The commit point
+
+  /** While a member serves, its tree holds only committed transactions. Records how far, once per tick. */
+  beginService(): void {
+    const { config, ports } = this.#options;
+    const record = (): void => {
+      if (!this.#isWritingCommitPoint) this.#recordCommitPoint();
+      this.beginService();
+    };
+    this.#timer = ports.clock.setTimer(config.tickTimeMs, record, { background: true });
+  }
+
+  /** Must be called before the uncommitted tail of the term is applied. */
+  endService(): void {
+    if (this.#timer === null) return;
+    this.#timer.cancel();
+    this.#timer = null;
+    this.#recordCommitPoint();
+  }
+
+  #recordCommitPoint(): void {
+    const { database, ports, log } = this.#options;
+    const mark = recentMark(this.#options.committedLog(), database.lastSafe);
+    if (mark === null || mark.zxid === this.#commitPoint?.zxid) return;
+    this.#commitPoint = mark;
+    this.#isWritingCommitPoint = true;
+    this.#write(() => writeCommitPoint(ports.disk, this.#directory, mark))
+      .catch((error: Error) => {
+        if (isFault(error)) return this.#options.fail("the commit point cannot be written", error);
+        // An older commit point is still true.
+        log.warn("the commit point cannot be written", { zxid: `0x${zxidHex(mark.zxid)}`, problem: error.message });
+      })
+      .finally(() => {
+        this.#isWritingCommitPoint = false;
+      });
+  }
+}

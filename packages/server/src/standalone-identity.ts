@@ -1,0 +1,31 @@
+/** The cluster ID of a standalone server. Backups record it, and the server keeps it when it grows into an ensemble. */
+import { CLUSTER_ID_BYTES, type ClusterId, formatClusterId, zxidEpoch } from "@vivarium/protocol";
+import { clusterIdAt, clusterIdOf, readClusterId, readEpochs, writeClusterId } from "@vivarium/storage";
+import type { Database } from "./database.ts";
+import type { ServerPorts } from "./server-ports.ts";
+
+/**
+ * Reads the ID, or creates one. The directory of an ensemble member gets none: the member could not return with it.
+ * @throws StorageError
+ */
+export async function loadStandaloneId(database: Database, { disk, random }: ServerPorts): Promise<ClusterId | null> {
+  const directory = database.storage.directories.snapshots;
+  const stored = await readClusterId(disk, directory);
+  const { currentEpoch } = await readEpochs(disk, directory);
+  const epoch = zxidEpoch(database.tree.lastProcessedZxid);
+  if (stored !== null || currentEpoch > 0) return clusterIdAt(stored, Math.max(currentEpoch, epoch));
+  const clusterId = { id: formatClusterId(random.bytes(CLUSTER_ID_BYTES)), isConfirmed: true, origin: null };
+  await writeClusterId(disk, directory, { ...clusterId, epoch });
+  return clusterId;
+}
+
+/**
+ * Renews the ID for a tree that the admin command `restore` has loaded. Servers that load one snapshot get the same ID.
+ * @throws StorageError
+ */
+export async function renewStandaloneId({ storage, tree }: Database, { disk }: ServerPorts): Promise<ClusterId> {
+  const clusterId = { id: clusterIdOf(tree), isConfirmed: true, origin: null };
+  const epoch = zxidEpoch(tree.lastProcessedZxid);
+  await writeClusterId(disk, storage.directories.snapshots, { ...clusterId, epoch });
+  return clusterId;
+}

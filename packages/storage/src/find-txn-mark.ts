@@ -1,0 +1,69 @@
+/** Finds the mark of a transaction, by which two members compare their histories. */
+import { Reader } from "@vivarium/jute";
+import {
+  type CommonPoint,
+  OpCode,
+  readTxn,
+  TXN_DIGEST_BYTES,
+  TXN_HEADER_BYTES,
+  type TxnMark,
+  type Zxid,
+} from "@vivarium/protocol";
+import type { Disk } from "@vivarium/runtime";
+import { adler32 } from "./adler32.ts";
+import { listLogs } from "./file-names.ts";
+import { LogContinuity } from "./log-continuity.ts";
+import { readTxnLog } from "./txn-log-reader.ts";
+import type { VersionDirectories } from "./watermark-file.ts";
+
+/**
+ * The mark covers what every server logs alike. It leaves out the tree digest, so a server with a wrong or disabled digest
+ * is not taken for a fork, and the body of closeSession, which Apache omits with `closeSessionTxn.enabled=false`.
+ *
+ * @throws ProtocolError if the entry is not a transaction
+ */
+export function txnMarkOf(entry: Uint8Array): TxnMark {
+  const { header, digest } = readTxn(new Reader(entry));
+  const bodyEnd = entry.length - (digest === null ? 0 : TXN_DIGEST_BYTES);
+  const end = header.type === OpCode.closeSession ? TXN_HEADER_BYTES : bodyEnd;
+  return { zxid: header.zxid, checksum: adler32(entry, 0, end) | 0 };
+}
+
+/**
+ * Finds the last logged transaction that is not after `zxid`. It reads at most one log file and the start of the next.
+ *
+ * @param through the last zxid that is flushed
+ * @returns null if the log does not go back that far
+ * @throws StorageError if the log is damaged or has a gap there
+ */
+export async function findCommonPoint(
+  disk: Disk,
+  directories: VersionDirectories,
+  { zxid, through }: { zxid: Zxid; through: Zxid },
+): Promise<CommonPoint | null> {
+  const file = (await listLogs(disk, directories.logs)).findLast((log) => log.zxid <= zxid);
+  if (file === undefined) return null;
+  const found = { entry: new Uint8Array(0), length: 0, isLast: false, unproven: -1 };
+  await readTxnLog({
+    disk,
+    directory: directories.logs,
+    after: file.zxid - 1,
+    through,
+    continuity: await LogContinuity.read(disk, directories),
+    onUnproven: ({ next }) => {
+      found.unproven = next;
+    },
+    visit({ bytes, offset, end }, visited) {
+      if (visited > zxid) {
+        found.isLast = visited !== found.unproven;
+        return false;
+      }
+      found.length = end - offset;
+      if (found.entry.length < found.length) found.entry = new Uint8Array(2 * found.length);
+      found.entry.set(bytes.subarray(offset, end));
+      found.isLast = visited === zxid;
+      return visited < zxid;
+    },
+  });
+  return found.length === 0 ? null : { ...txnMarkOf(found.entry.subarray(0, found.length)), isLast: found.isLast };
+}

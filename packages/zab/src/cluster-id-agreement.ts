@@ -1,0 +1,64 @@
+/**
+ * How a leader obtains the cluster ID for its term.
+ *
+ *   proposed in LEADERINFO ─► stored by each learner before it acknowledges NEWLEADER ─► confirmed
+ *
+ * A learner always replaces its provisional ID with the leader's, and only confirmed IDs are compared. An ID is confirmed
+ * once every voter has stored it, so two different IDs are never confirmed in one cluster, even if a leader crashes half-way,
+ * a member loses the file, or Apache members take part in between. A bootstrap needs only a quorum: its leader and quorum
+ * were empty, so any other history is a different one.
+ */
+import type { ClusterId } from "@vivarium/protocol";
+import type { Membership } from "./membership.ts";
+
+export interface LeaderIdentity {
+  /** This server's own; null if it has none. */
+  readonly clusterId: ClusterId | null;
+  /** A random ID, used if neither this server nor its first learners have one. */
+  readonly freshId: string;
+}
+
+export class ClusterIdAgreement {
+  readonly #freshId: string;
+  readonly #isBootstrap: boolean;
+  readonly #storedBy = new Set<number>();
+  #clusterId: ClusterId | null;
+  #offered: ClusterId | null = null;
+
+  constructor({ clusterId, freshId }: LeaderIdentity, { isBootstrap }: { isBootstrap: boolean }) {
+    this.#freshId = freshId;
+    this.#isBootstrap = isBootstrap;
+    this.#clusterId = isBootstrap ? null : clusterId;
+  }
+
+  /** Null until the epoch is chosen, if this server has none. */
+  get clusterId(): ClusterId | null {
+    return this.#clusterId;
+  }
+
+  /** Takes a learner's ID, so that the cluster keeps its ID under a leader that has lost it. */
+  offer(clusterId: ClusterId | undefined): void {
+    if (clusterId !== undefined && this.#offered?.isConfirmed !== true) this.#offered = clusterId;
+  }
+
+  /** Fixes the ID for the term of this epoch. */
+  propose(epoch: number): void {
+    this.#clusterId ??= this.#isBootstrap
+      ? { id: this.#freshId, isConfirmed: false, origin: { baseZxid: 0, epoch } }
+      : { id: this.#offered?.id ?? this.#freshId, isConfirmed: false, origin: null };
+  }
+
+  /**
+   * @param hasStored whether a server is known to have stored the ID in this term
+   * @returns the ID if this call has confirmed it
+   */
+  confirm(membership: Membership, hasStored: (serverId: number) => boolean): ClusterId | null {
+    if (this.#clusterId === null || this.#clusterId.isConfirmed) return null;
+    const { voters } = membership;
+    for (const voter of voters) if (hasStored(voter)) this.#storedBy.add(voter);
+    const isStored = (id: number): boolean => this.#storedBy.has(id);
+    if (!(this.#isBootstrap ? membership.hasQuorum(isStored) : voters.every(isStored))) return null;
+    this.#clusterId = { ...this.#clusterId, isConfirmed: true };
+    return this.#clusterId;
+  }
+}

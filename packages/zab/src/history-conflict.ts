@@ -1,0 +1,67 @@
+/**
+ * Evidence that two members have different histories. Missing information is never evidence.
+ *
+ * The cluster ID separates histories that started apart. Transaction marks separate histories that share an ID or have
+ * none: each zxid is proposed once, so one history has the same bytes at a zxid on every member, committed or not.
+ */
+import {
+  type ClusterId,
+  type CommonPoint,
+  makeZxid,
+  type TxnMark,
+  type Zxid,
+  zxidCounter,
+  zxidHex,
+} from "@vivarium/protocol";
+
+/** A member as its peer knows it. */
+export interface MemberIdentity {
+  readonly clusterId: ClusterId | null | undefined;
+  readonly lastZxid: Zxid;
+}
+
+/** @returns why a member cannot belong to this cluster, as a predicate such as "has cluster ID …"; null if it can */
+export function identityConflict(cluster: ClusterId | null, { clusterId, lastZxid }: MemberIdentity): string | null {
+  // An empty member has nothing to lose, and adopts the leader's ID.
+  if (cluster === null || lastZxid <= 0) return null;
+  if (cluster.isConfirmed && clusterId?.isConfirmed && clusterId.id !== cluster.id) {
+    return `has cluster ID ${clusterId.id}, but the cluster's ID is ${cluster.id}`;
+  }
+  const { origin } = cluster;
+  if (origin === null || zxidCounter(lastZxid) === 0) return null;
+  if (lastZxid <= origin.baseZxid || lastZxid >= makeZxid(origin.epoch, 0)) return null;
+  return `has transactions up to zxid 0x${zxidHex(lastZxid)}, but the cluster went from zxid 0x${zxidHex(origin.baseZxid)} directly to epoch ${origin.epoch}`;
+}
+
+/** What a learner has to compare with the leader's common point. */
+export interface OwnMarks {
+  /** Its transaction at the common point; null if its log does not have one. */
+  readonly atCommonPoint: TxnMark | null;
+  /** The last zxid that it knows to be committed; -1 if it knows none. */
+  readonly committedZxid: Zxid;
+}
+
+/** @returns why a learner's history is a fork of the leader's, as a predicate; null if nothing shows that it is */
+export function forkConflict(point: CommonPoint, { atCommonPoint, committedZxid }: OwnMarks): string | null {
+  if (point.checksum !== null && atCommonPoint !== null && atCommonPoint.checksum !== point.checksum) {
+    return `has a different transaction than the leader at zxid 0x${zxidHex(point.zxid)}`;
+  }
+  // What is beyond the common point and not known to be committed is an ordinary tail, which the sync truncates.
+  if (!point.isLast || committedZxid <= point.zxid) return null;
+  return `has committed transactions up to zxid 0x${zxidHex(committedZxid)}, but the leader has them only up to 0x${zxidHex(Math.max(0, point.zxid))}`;
+}
+
+/**
+ * Whether the leader provably has everything that a refused member has. Only this lifts a refusal: the member loses nothing
+ * by following.
+ */
+export function containsHistory(
+  leader: { readonly clusterId: ClusterId | null | undefined; readonly commonPoint: CommonPoint | null | undefined },
+  member: MemberIdentity & { readonly lastChecksum: number | null },
+): boolean {
+  const { clusterId, commonPoint } = leader;
+  const { lastZxid, lastChecksum } = member;
+  if (lastChecksum !== null && commonPoint?.zxid === lastZxid) return commonPoint.checksum === lastChecksum;
+  const origin = member.clusterId?.origin;
+  return origin != null && clusterId?.id === member.clusterId?.id && lastZxid === makeZxid(origin.epoch, 0);
+}
