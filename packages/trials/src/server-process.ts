@@ -24,6 +24,8 @@ export interface ServerOptions {
   readonly settings?: Readonly<Record<string, string | number>>;
   /** How many files and sockets it may have open (`ulimit -n`). Default: as many as this process. */
   readonly openFiles?: number;
+  /** A module that is loaded into the process before the server. */
+  readonly preload?: URL;
 }
 
 export class ServerProcess {
@@ -35,12 +37,13 @@ export class ServerProcess {
   #lines = 0;
   #ended = false;
 
-  constructor({ dataDir, port, configFile, settings = {}, openFiles }: ServerOptions) {
+  constructor({ dataDir, port, configFile, settings = {}, openFiles, preload }: ServerOptions) {
     this.port = port;
     const sets = Object.entries(settings).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
     const file = configFile === undefined ? [] : [configFile];
     const place = dataDir === undefined ? [] : ["--port", String(port), "--data-dir", dataDir];
-    const args = [COMMAND, "server", ...file, ...place, ...sets];
+    const imports = preload === undefined ? [] : ["--import", preload.href];
+    const args = [...imports, COMMAND, "server", ...file, ...place, ...sets];
     const command = openFiles === undefined ? [] : ["sh", "-c", `ulimit -n ${openFiles}; exec "$0" "$@"`];
     const [program, ...rest] = [...command, process.execPath, ...args] as [string, ...string[]];
     this.#child = spawn(program, rest, { stdio: ["ignore", "pipe", "pipe"] });

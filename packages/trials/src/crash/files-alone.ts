@@ -44,7 +44,9 @@ export async function checkFilesAlone({ name, dataDir, compare }: FilesAloneOpti
 /** @throws BrokenPromise if a log file of that stopped server is damaged, or transactions are missing between them */
 export async function verifyLogs(name: string, dataDir: string): Promise<void> {
   const { how, said } = await runVivarium("log", "verify", dataDir).ended;
-  if (how !== "exit code 0") throw new BrokenPromise(`log verify of ${name} ends with ${how}:\n${said.slice(-3000)}`);
+  if (how === "exit code 0") return;
+  const problems = said.split("\n").filter((line) => !line.endsWith("whole to its end"));
+  throw new BrokenPromise(`log verify of ${name} ends with ${how}:\n${problems.slice(0, 30).join("\n")}`);
 }
 
 /** Stops a server with SIGTERM, so that it flushes what it has applied. @throws BrokenPromise if it fails */

@@ -25,6 +25,7 @@ export interface ChangingMember {
   process: ServerProcess | null;
 }
 
+const STALL = new URL("./stall-membership-file.js", import.meta.url);
 const SIZE = 5;
 const FIRST = 3;
 const HOST = "127.0.0.1";
@@ -88,7 +89,14 @@ export class ChangingMembers {
 
   start(member: ChangingMember, settings: Settings): void {
     const port = member.doors[0].client;
-    member.process = new ServerProcess({ port, configFile: join(member.home, "zoo.cfg"), settings });
+    member.process = new ServerProcess({ port, configFile: join(member.home, "zoo.cfg"), settings, preload: STALL });
+  }
+
+  /** That server cannot finish storing a proposed membership until the returned function is called. */
+  stall({ home }: ChangingMember): () => void {
+    const flag = join(home, "zoo.cfg.dynamic.next.stalled");
+    writeFileSync(flag, "");
+    return () => rmSync(flag);
   }
 
   /** SIGKILL. */

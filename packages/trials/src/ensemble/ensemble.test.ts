@@ -16,6 +16,7 @@ test("servers that come, go and move keep what they acknowledged when some are k
 }, async () => {
   const report = await reconfigCrashTrial({ rounds: 2, seed: 5, secondsPerRound: 0.4 });
   assert.equal(report.kills.one + report.kills.all, 2);
+  assert.ok(report.floodWrites > 0);
   assert.ok(report.acknowledged > 0);
   assert.ok(report.znodes > 0);
 });

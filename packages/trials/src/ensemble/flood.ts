@@ -5,8 +5,8 @@ import type { Observation } from "../crash/observation.ts";
 import { BrokenPromise } from "../crash/reconcile.ts";
 
 export const FLOOD_PATH = "/flood";
-/** Writes in flight: several times what the committed log holds. */
-const WINDOW = 2000;
+/** Writes in flight. */
+const WINDOW = 1000;
 const WRITE = { path: FLOOD_PATH, data: new Uint8Array(200).fill(0x66), version: -1 };
 
 /**

@@ -38,6 +38,12 @@ const observersOf = ({ membership }: Situation) => membership.members.filter(({ 
 const strangersOf = ({ membership, servers }: Situation) =>
   servers.filter(({ id }) => !membership.members.some((member) => member.id === id));
 
+/** The servers of which any one may stop logging without stopping writes. */
+export function dispensableIn(situation: Situation): ChangingMember[] {
+  const voters = votersOf(situation).map(({ id }) => id);
+  return situation.servers.filter(({ id }) => voters.length > 2 || !voters.includes(id));
+}
+
 /** The ports that a member does not use now. */
 function elsewhere({ servers }: Situation, member: Member) {
   const place = servers.find(({ id }) => id === member.id);

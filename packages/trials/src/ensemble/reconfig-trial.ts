@@ -31,7 +31,7 @@ import { fourLetterWord } from "../four-letter-word.ts";
 import { type ChangingMember, ChangingMembers, clientPorts } from "./changing-members.ts";
 import { EnsembleLoad } from "./ensemble-load.ts";
 import type { EnsembleCrashOptions } from "./ensemble-trial.ts";
-import { type Change, drawChange, NO_CHANGE, type Situation } from "./member-changes.ts";
+import { type Change, dispensableIn, drawChange, NO_CHANGE, type Situation } from "./member-changes.ts";
 
 export interface ReconfigCrashReport {
   rounds: number;
@@ -58,6 +58,8 @@ const DEADLINE_MS = 120_000;
 const RETRY_MS = 10;
 /** After the change was asked for: when somebody is killed, at the latest. */
 const MOMENTS_MS = [5, 30, 100, 400];
+/** Writes at full speed before the change of a round: several times what the committed log holds. */
+const FLOOD_HEAD_START = 2000;
 const ALL_SHARE = 5;
 const REFUSALS: readonly number[] = [ErrorCode.NEWCONFIGNOQUORUM, ErrorCode.RECONFIGINPROGRESS];
 const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -146,7 +148,7 @@ class ReconfigTrial {
     const momentMs = random.int(MOMENTS_MS[random.int(MOMENTS_MS.length)] ?? 0);
     const names = isAll ? "all" : victims.map(({ id }) => `server ${id}`).join();
     this.story = `${change.kind} server ${change.id}, led by ${situation.leaderId}, ${names} killed after ${momentMs} ms`;
-    const flood = await this.#beginFlood(this.members.of(situation.leaderId));
+    const flood = await this.#beginFlood(situation);
     const answer = this.#ask(change, running[random.int(running.length)] as ChangingMember);
     // Whoever fails first is heard; the round comes to the answer later.
     answer.catch(() => {});
@@ -166,24 +168,33 @@ class ReconfigTrial {
   }
 
   /**
-   * Starts writes at full speed, and completes a reconfig that changes nothing in the middle of them. The kill often
-   * interrupts the round's own change, and this way every round has a complete one under load.
+   * Starts writes at full speed, behind a reconfig that changes nothing: the kill often interrupts the round's own change,
+   * and this way every round completes one under load. One server that the quorum does not need, which may be the leader,
+   * takes as long to store that reconfig as the first writes take to commit.
    */
-  async #beginFlood(leader: ChangingMember): Promise<{ end(): Promise<void> }> {
+  async #beginFlood(situation: Situation): Promise<{ end(): Promise<void> }> {
     const { flood } = this.#load;
+    const leader = this.members.of(situation.leaderId);
     const { client } = await this.#until("the leader accepts a session", () => connect(leader));
+    const dispensable = dispensableIn(situation);
+    const slow = dispensable[this.#random.int(Math.max(1, dispensable.length))];
+    const endStall = slow && this.members.stall(slow);
     let isOver = false;
-    // Sent first, so that a whole window of writes is committed while the servers store it.
-    const reconfig = client.request(OpCode.reconfig, ReconfigRequest, NO_CHANGE);
+    const reconfig = client.request(OpCode.reconfig, ReconfigRequest, NO_CHANGE).then(
+      ({ err }) => err,
+      // The flood uses the same connection, and reports why it ended.
+      () => ErrorCode.OK,
+    );
     const writing = flood.write(client, () => isOver);
-    // Reported by `end`.
-    writing.catch(() => {});
-    try {
-      const { err } = await reconfig;
-      if (err !== ErrorCode.OK && !REFUSALS.includes(err)) throw new BrokenPromise(`reconfig gives error ${err}`);
-    } catch (error) {
-      if (!(error instanceof ConnectionLost)) throw error;
-    }
+    // `end` throws what it rejects with.
+    void Promise.allSettled([writing]).then(() => {
+      isOver = true;
+    });
+    const enough = flood.acknowledged + FLOOD_HEAD_START;
+    while (!isOver && flood.acknowledged < enough) await delay(RETRY_MS);
+    endStall?.();
+    const err = await reconfig;
+    if (err !== ErrorCode.OK && !REFUSALS.includes(err)) throw new BrokenPromise(`reconfig gives error ${err}`);
     return {
       end: async () => {
         isOver = true;
