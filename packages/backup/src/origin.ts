@@ -22,6 +22,8 @@ export interface Origin {
   readonly logs: string;
   /** The last transaction that is committed and on disk. Infinity if unknown: then every intact record is copied. */
   through(): Promise<Zxid>;
+  /** True if it is known not to be an ensemble member, even though it may have epoch files. */
+  readonly isStandalone?: boolean;
   /** Null, or left out, if the server is stopped or cannot be asked. */
   status?(): Promise<OriginStatus | null>;
 }

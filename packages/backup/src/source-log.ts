@@ -40,7 +40,7 @@ export async function inspectSource(origin: Origin, nowMs: number): Promise<Sour
   await refuseSuspectData(origin);
   const status = (await origin.status?.()) ?? null;
   const cluster = await readClusterId(disk, snapshots);
-  const epochText = await readSmallFile(disk, join(snapshots, "currentEpoch"));
+  const epochText = origin.isStandalone === true ? null : await readSmallFile(disk, join(snapshots, "currentEpoch"));
   return {
     origin,
     askedMs: status?.askedMs ?? nowMs,

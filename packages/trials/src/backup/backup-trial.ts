@@ -175,7 +175,8 @@ class BackupTrial {
     if (through < last) this.report.earlier++;
     const dataDir = join(this.#home, "restored");
     rmSync(dataDir, { recursive: true, force: true });
-    await this.#vivarium("restore", folder, "--to", dataDir, "--at", `0x${through.toString(16)}`);
+    // Expiring the sessions would delete their ephemeral nodes, which the comparison includes.
+    await this.#vivarium("restore", folder, "--to", dataDir, "--at", `0x${through.toString(16)}`, "--keep-sessions");
     return { ...promised, through, dataDir };
   }
 

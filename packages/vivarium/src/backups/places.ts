@@ -8,7 +8,7 @@ import type { VersionedMembership } from "@vivarium/protocol";
 import { NodeDisk } from "@vivarium/runtime";
 import { listLogs } from "@vivarium/storage";
 import { type OptionSpec, UsageError } from "../command-line.ts";
-import { askStatus } from "./server-status.ts";
+import { serverOf } from "./server-status.ts";
 
 export const keyOption: OptionSpec = {
   name: "key-file",
@@ -62,6 +62,6 @@ export async function readOrigin(from: string, auth: string | undefined): Promis
       "Name the server's zoo.cfg.",
     );
   }
-  const status = () => askStatus(place.dataDir, config);
-  return { ...origin, status, isSnapshotOnly: false, notice: null, close: async () => {} };
+  const server = await serverOf(place.dataDir, config);
+  return { ...origin, ...server, isSnapshotOnly: false, notice: null, close: async () => {} };
 }

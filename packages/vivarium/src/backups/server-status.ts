@@ -1,12 +1,11 @@
 /** Finds out whether a local data directory is up to date. It opens no session, so it causes no transaction. */
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { OriginStatus } from "@vivarium/backup";
+import type { Origin, OriginStatus } from "@vivarium/backup";
 import { fourLetterWord } from "@vivarium/client";
 import type { ServerConfig } from "@vivarium/config";
 import { formatHostAndPort, type Member, type Zxid, zxidCounter } from "@vivarium/protocol";
 import { isEveryAddress } from "@vivarium/runtime";
-import { DataDirectories } from "@vivarium/storage";
 import { reachableAt } from "../reachable-at.ts";
 import { serverIn } from "../service/server-process.ts";
 
@@ -16,16 +15,27 @@ export interface ServerAnswer {
   readonly zxid: Zxid;
 }
 
-/** Null if the server is stopped, has no quorum, or cannot be asked without its configuration. */
-export async function askStatus(dataDir: string, config: ServerConfig | undefined): Promise<OriginStatus | null> {
-  const status = config === undefined ? null : await askMembers(config);
-  if (status !== null) return status;
-  const epochFile = join(new DataDirectories({ dataDir }).snapshots, "currentEpoch");
-  const isMember = (await stat(epochFile).catch(() => null)) !== null;
-  // A standalone server logs every write before it acknowledges it, so it is enough that it runs.
-  return !isMember && (await serverIn(dataDir)) !== undefined ? { committed: 0, latest: 0 } : null;
+/** What a backup can learn about a local data directory from its configuration, if one was named, and its server. */
+export async function serverOf(
+  dataDir: string,
+  config: ServerConfig | undefined,
+): Promise<Pick<Origin, "isStandalone" | "status">> {
+  const has = async (...names: string[]) => (await stat(join(dataDir, ...names)).catch(() => null)) !== null;
+  const isRunning = async () => (await serverIn(dataDir)) !== undefined;
+  // A running member has both files. A restored standalone server has only the epoch file.
+  const isStandalone =
+    config === undefined
+      ? (await isRunning()) && !((await has("myid")) && (await has("version-2", "currentEpoch")))
+      : !config.isDistributed;
+  const status = async () => {
+    const answered = config === undefined ? null : await askMembers(config);
+    // A standalone server logs every write before it acknowledges it, so it is enough that it runs.
+    return answered ?? (isStandalone && (await isRunning()) ? { committed: 0, latest: 0 } : null);
+  };
+  return { isStandalone, status };
 }
 
+/** Null if the server is stopped, has no quorum, or has no plaintext client port. */
 async function askMembers(config: ServerConfig): Promise<OriginStatus | null> {
   if (config.clientPort === undefined) return null;
   const { clientPort, clientPortAddress = "", membership, tickTimeMs } = config;
