@@ -1,3 +1,4 @@
+/** Spreads a burst of forwarded requests over several turns of the leader's event loop. */
 import { Fifo } from "@vivarium/foundation";
 import type { Clock } from "@vivarium/runtime";
 import type { LeaderOutput } from "@vivarium/zab";

@@ -1,3 +1,4 @@
+/** Session timeouts of the clients of other servers, which this server hears of only through their reports. */
 import { ListeningClock } from "@vivarium/server";
 import type { Link } from "@vivarium/zab";
 

@@ -1,3 +1,4 @@
+/** The timer that drives a server's listening clock. */
 import type { Clock, Timer } from "@vivarium/runtime";
 import { ListeningClock, type ListeningTime } from "../sessions/listening-clock.ts";
 

@@ -1,3 +1,4 @@
+/** Listening time: monotonic time without a server's stalls. */
 /** The read-only side of a {@link ListeningClock}. */
 export type ListeningTime = Pick<ListeningClock, "at" | "stalledMs">;
 

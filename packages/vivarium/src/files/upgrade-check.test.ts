@@ -13,6 +13,7 @@ const plants: readonly [about: string, plant: (directory: string) => Promise<voi
   ["the last log, which is gone", (directory) => rm(join(directory, "log.21")), 0, /"zxid":"0x20"/],
   ["a log that no snapshot needs", (directory) => rm(join(directory, "log.1")), 0, /"zxid":"0x27"/],
   ["a hole in the log", (directory) => rm(join(directory, "log.11")), 1, /"canUpgrade":false.* are missing/],
+  ["an unfinished repair", (directory) => writeFile(join(directory, "repair"), ""), 1, /"canUpgrade":false.*repair/],
   [
     "a damaged log",
     async (directory) => {

@@ -2,6 +2,8 @@
 import type { ServerConfig } from "@vivarium/config";
 import { zxidText } from "@vivarium/files";
 import type { Zxid } from "@vivarium/protocol";
+import { NodeDisk } from "@vivarium/runtime";
+import { DataDirectories, refuseUnfinishedRepair } from "@vivarium/storage";
 import { cannotStart } from "../doctor/examine-files.ts";
 import type { Finding } from "../doctor/finding.ts";
 import { type ProvenConfig, type ProvenData, proveData } from "./proven-data.ts";
@@ -29,7 +31,10 @@ const DEFAULT_SCHEMES = new Set(["world", "auth", "digest", "ip", "x509", "super
  * @param through the last zxid to read: a running server may be writing the ones after it
  */
 export async function checkData(config: ProvenConfig, through: Zxid): Promise<CheckedData> {
-  const data = await proveData(config, through).catch(cannotStart);
+  // Apache ZooKeeper ignores the repair marker, and would vote with the incomplete data.
+  const data = await refuseUnfinishedRepair(new NodeDisk(), new DataDirectories(config))
+    .then(() => proveData(config, through))
+    .catch(cannotStart);
   if (Array.isArray(data)) return { data: null, findings: data, requirements: [] };
   const findings = data.differsAt === null ? [] : [digestMismatch(config.dataDir, data.differsAt)];
   return { data, findings, requirements: requirementsOf(data) };
