@@ -163,7 +163,7 @@ export class Load {
   }
 
   get longestGapMs() {
-    return Math.max(...this.programs.map(({ longestGapMs }) => longestGapMs));
+    return Math.max(0, ...this.programs.map(({ longestGapMs }) => longestGapMs));
   }
 
   /** Resolves when each has got some more writes acknowledged. */

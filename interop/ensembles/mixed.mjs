@@ -151,5 +151,5 @@ export const mixed = [
   behindFollowers("apache"),
   severalAddresses,
   oracle,
-  repair,
+  ...repair,
 ];

@@ -27,7 +27,7 @@ async function expectRepaired(trial, member, quarantines) {
   if (found !== quarantines) throw new Error(`expected ${quarantines} quarantine directories, found ${found}`);
 }
 
-export const repair = {
+const underLoad = {
   title: "mixed: repair under an Apache leader",
   async run(options) {
     const trial = new Trial({ kinds: ["apache", "apache", "vivarium"], ...options });
@@ -40,6 +40,27 @@ export const repair = {
         await trial.start(member);
         await expectRepaired(trial, member, 1);
       });
+      await trial.step("an empty server joins", async () => {
+        await member.kill();
+        member.wipe();
+        await trial.start(member, { config: { joinExistingCluster: true } });
+        await expectRepaired(trial, member, 1);
+      });
+      await trial.step("it votes again: the Apache leader dies", async () =>
+        trial.killAndRestart(await trial.ensemble.leader()),
+      );
+    });
+  },
+};
+
+/** No client runs, because its session might not outlast the time without a quorum. */
+const withoutQuorum = {
+  title: "mixed: repair under an Apache leader that is missing a quorum",
+  async run(options) {
+    const trial = new Trial({ kinds: ["apache", "apache", "vivarium"], ...options });
+    return ran(trial, async () => {
+      await trial.begin([1, 2], []);
+      const member = trial.ensemble.member(3);
       for (const absent of ["leader", "follower"]) {
         await trial.step(`without the Apache ${absent}, a member under repair makes no quorum`, async () => {
           const leader = await trial.ensemble.leader();
@@ -55,18 +76,11 @@ export const repair = {
           if ((await left.mode()) !== undefined) throw new Error("the remaining Apache server serves");
           if (!existsSync(markerOf(member))) throw new Error("the repair has ended without a quorum");
           await trial.start(gone);
-          await expectRepaired(trial, member, absent === "leader" ? 2 : 3);
+          await expectRepaired(trial, member, absent === "leader" ? 1 : 2);
         });
       }
-      await trial.step("an empty server joins", async () => {
-        await member.kill();
-        member.wipe();
-        await trial.start(member, { config: { joinExistingCluster: true } });
-        await expectRepaired(trial, member, 3);
-      });
-      await trial.step("it votes again: the Apache leader dies", async () =>
-        trial.killAndRestart(await trial.ensemble.leader()),
-      );
     });
   },
 };
+
+export const repair = [underLoad, withoutQuorum];

@@ -163,7 +163,8 @@ test("a server whose epoch files disagree with its log does not start, and names
     const file = await ensemble.clock.runUntil(victim.disk.open(`/data/version-2/${name}`, "create"));
     await ensemble.clock.runUntil(file.write(Buffer.from("0"), 0));
   }
-  await assert.rejects(victim.start(), /currentEpoch.*it says 0, but the log is of epoch 1/s);
+  victim.settings = { "repair.automatic": false };
+  await assert.rejects(victim.start(), /currentEpoch.*it says 0, but it had reached 1/s);
   victim.wipe();
   await victim.start();
   await goesOn(ensemble, "/m");

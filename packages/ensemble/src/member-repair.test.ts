@@ -1,8 +1,10 @@
 /** Repair from peers: what happens to the files, and that a member under repair is counted in no quorum. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { parseConfig } from "@vivarium/config";
 import { create, reconfig } from "@vivarium/probe";
-import { DataDirectories, readRepairMarker, requestRepair, undoRepair } from "@vivarium/storage";
+import { figuresOf } from "@vivarium/server";
+import { DataDirectories, readRepairMarker, requestRepair, undoRepair, writeDigestAlarm } from "@vivarium/storage";
 import {
   assertQuarantined,
   assertServes,
@@ -44,6 +46,7 @@ describe("a damaged member keeps its files, copies the data and votes again", ()
     { name: "no currentEpoch", damage: (member) => remove(member, /^currentEpoch$/) },
     { name: "no acceptedEpoch", damage: (member) => remove(member, /^acceptedEpoch$/) },
     { name: "an invalid acceptedEpoch", damage: (member) => setFile(member, "acceptedEpoch", "\0") },
+    { name: "an acceptedEpoch out of range", damage: (member) => setFile(member, "acceptedEpoch", "99999999") },
     { name: "a currentEpoch that is too high", damage: (member) => setFile(member, "currentEpoch", "9") },
     { name: "the former leader", damage: (member) => corrupt(member, /^log\./), id: 3 },
     { name: "an observer", damage: (member) => corrupt(member, /^log\./), options: { observers: 1 }, id: 4 },
@@ -72,6 +75,7 @@ describe("a damaged member keeps its files, copies the data and votes again", ()
       await ensemble.agree({ excused: member });
       assert.deepEqual(member.peer.facts().ensemble?.repair, { state: "none", recentAttempts: 1 });
       assert.equal(await member.read(MARKER), null);
+      assert.match(await ensemble.word(member, "mntr"), /^zk_repair_attempts\t1$/m);
 
       await ensemble.leader.kill();
       await ensemble.restart(member);
@@ -94,6 +98,9 @@ test("a write that only the leader and the damaged member had survives the leade
     await ensemble.run(LONG_MS);
     assert.deepEqual([damaged.role, behind.role], [null, null], `in its ${life} life`);
     assert.equal(behind.peer.facts().ensemble?.leaderId, null, "no election has ended");
+    assert.match(await ensemble.word(damaged, "srvr"), /Reason: it is under repair .* waiting for a leader/);
+    const metrics = [...figuresOf(damaged.peer.facts())];
+    assert.equal(metrics.find(({ name }) => name === "repair_in_progress")?.samples[0]?.value, 1);
     assert.equal(await ensemble.word(damaged, "isro"), "null", "the emptied tree is not served read-only");
     assert.deepEqual(
       [await damaged.read(`${VERSION_2}/currentEpoch`), await damaged.read(`${VERSION_2}/acceptedEpoch`)],
@@ -114,13 +121,17 @@ test("a member under repair does not help an elected leader to establish its epo
   const [leader, slow, damaged] = roles(ensemble);
   for (const member of ensemble.members) await member.stop();
   await slow.start();
-  slow.disk.syncDelayMs = LONG_MS;
+  // It accepts the new epoch, but does not get to acknowledge NEWLEADER.
+  slow.disk.fault = (_, path) => {
+    if (path.includes("currentEpoch")) slow.disk.syncDelayMs = LONG_MS;
+    return null;
+  };
   await leader.start();
   await restartDamaged(damaged);
   await ensemble.until("it has found the leader", () => damaged.peer.facts().ensemble?.masterId === leader.id);
   await ensemble.run(1000);
   assert.equal(leader.role, null);
-  assert.equal(await leader.read(`${VERSION_2}/currentEpoch`), "1");
+  assert.ok(damaged.tree.nodes.findPath("/n9") >= 0, "it has acknowledged NEWLEADER");
   assert.equal(repairState(damaged), "repairing");
   await ensemble.end();
 });
@@ -209,6 +220,7 @@ test("the operator's repair replaces a fork whose epoch is higher than the ensem
   await assertServes(ensemble, member, PATHS);
   assert.deepEqual(quarantinedFiles(member), refused);
   assert.equal(member.tree.nodes.findPath("/forked"), -1);
+  assert.deepEqual(member.peer.facts().clusterId, ensemble.leader.peer.facts().clusterId);
   assert.equal(await member.read(`${VERSION_2}/acceptedEpoch`), "1", "the ensemble keeps its epoch");
   await ensemble.restart(member);
   await ensemble.serving();
@@ -284,6 +296,21 @@ describe("a damaged member refuses to start and changes no file", () => {
       await ensemble.end();
     });
   }
+
+  test("when a digest mismatch has already taken it out of service", async () => {
+    const ensemble = await ensembleWithData();
+    const member = ensemble.member(1);
+    await member.stop();
+    const alarm = { state: "quarantined", cause: "quorum", zxid: 1 } as const;
+    await ensemble.clock.runUntil(writeDigestAlarm(member.disk, VERSION_2, alarm));
+    await assert.rejects(restartDamaged(member), /not repaired automatically/);
+    assert.equal(quarantinedFiles(member).size, 0);
+    await requestByOperator(ensemble, member);
+    await member.start();
+    await ensemble.agree({ excused: member });
+    assert.equal(member.peer.facts().digestAlarm, "closed");
+    await ensemble.end();
+  });
 
   test("after repair.maxAttempts repairs, until the window has passed or the operator has intervened", async () => {
     const ensemble = await ensembleWithData({
@@ -449,6 +476,12 @@ describe("joinExistingCluster", () => {
     await ensemble.serving();
     await assertServes(ensemble, member, PATHS);
     await ensemble.end();
+  });
+
+  test("a standalone server refuses the setting", () => {
+    const settings = { dataDir: "/data", clientPort: "2181", joinExistingCluster: "true" };
+    const overrides = Object.entries(settings).map(([name, value]) => ({ name, value }));
+    assert.throws(() => parseConfig({ overrides }), /standalone and has no cluster to join/);
   });
 
   test("servers that had it set by mistake start a new cluster once it is turned off", async () => {

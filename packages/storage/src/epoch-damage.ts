@@ -1,6 +1,6 @@
 /** Damage that only the epoch files of an ensemble member reveal, and how a repair replaces unusable epoch files. */
 import { join } from "node:path";
-import { type Zxid, zxidEpoch } from "@vivarium/protocol";
+import { MAX_EPOCH, type Zxid, zxidEpoch } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
@@ -20,7 +20,8 @@ async function readStoredEpochs(
   const read = async (name: string): Promise<StoredEpoch> => {
     const text = await readSmallFile(disk, join(directory, name));
     if (text === null) return "missing";
-    return /^\d{1,10}(\r?\n|$)/.test(text) ? Number.parseInt(text, 10) : "invalid";
+    const epoch = Number.parseInt(text, 10);
+    return /^\+?\d+(\r?\n|$)/.test(text) && epoch <= MAX_EPOCH ? epoch : "invalid";
   };
   return { current: await read(CURRENT_EPOCH_FILE), accepted: await read(ACCEPTED_EPOCH_FILE) };
 }

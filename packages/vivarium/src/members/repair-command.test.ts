@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { loadConfig, recoverMember, startServer } from "@vivarium/ensemble";
 import { NodeDisk, silentLogger } from "@vivarium/runtime";
+import { proveData } from "../migration/proven-data.ts";
 import { FakeTerminal } from "../testing/fake-terminal.ts";
 import { MemberProcesses } from "../testing/member-processes.ts";
 import { repairCommand } from "./repair-command.ts";
@@ -49,6 +50,7 @@ test("the commands of docs/repair.md start a repair and undo it", async (t) => {
 
   assert.equal((await repair(...confirmed)).code, 0);
   await assert.rejects(recoverMember({ config, logger: silentLogger }), /the data is incomplete/);
+  await assert.rejects(proveData(config, Number.POSITIVE_INFINITY), /the data is incomplete/);
   const standalone = { ...config, isDistributed: false };
   await assert.rejects(startServer({ config: standalone, logger: silentLogger }), /the data is incomplete/);
   const server = await startServer({ config, logger: silentLogger });

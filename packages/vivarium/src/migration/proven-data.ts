@@ -5,7 +5,13 @@
 import type { ServerConfig } from "@vivarium/config";
 import { nodeKind, readTxn, type Zxid } from "@vivarium/protocol";
 import { NodeDisk } from "@vivarium/runtime";
-import { DataDirectories, loadNewestSnapshot, readTxnLog, StorageError } from "@vivarium/storage";
+import {
+  DataDirectories,
+  loadNewestSnapshot,
+  readTxnLog,
+  refuseUnfinishedRepair,
+  StorageError,
+} from "@vivarium/storage";
 import { type DataTree, NONE, SnapshotLoader } from "@vivarium/tree";
 
 export type ProvenConfig = Pick<ServerConfig, "dataDir" | "dataLogDir" | "extendedTypesEnabled" | "emulate353TtlNodes">;
@@ -29,6 +35,7 @@ export interface ProvenData {
 export async function proveData(config: ProvenConfig, through: Zxid): Promise<ProvenData> {
   const disk = new NodeDisk();
   const { snapshots, logs } = new DataDirectories(config);
+  await refuseUnfinishedRepair(disk, { snapshots });
   let differsAt: Zxid | null = null;
   const treeOptions = {
     extendedTypes: config.extendedTypesEnabled,

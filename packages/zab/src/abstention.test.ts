@@ -1,0 +1,67 @@
+/** The election machine of a member that abstains, such as one under repair. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NO_VOTE, NOTIFICATION_VERSION, ServerState } from "@vivarium/protocol";
+import type { ElectionOutput } from "./election-io.ts";
+import { FastLeaderElection } from "./fast-leader-election.ts";
+import { membershipOf } from "./testing/membership-of.ts";
+
+const { LOOKING, FOLLOWING, LEADING, OBSERVING } = ServerState;
+
+type Heard = readonly [from: number, state: ServerState, leader: number];
+
+/** The abstaining member is server 1 of three. */
+const cases: { name: string; heard: Heard[]; leader?: number }[] = [
+  {
+    name: "does not support a candidate",
+    heard: [
+      [2, LOOKING, 2],
+      [3, LOOKING, 3],
+    ],
+  },
+  { name: "does not complete a leader's quorum", heard: [[3, LEADING, 3]] },
+  {
+    name: "does not lead those who still follow it",
+    heard: [
+      [2, FOLLOWING, 1],
+      [3, FOLLOWING, 1],
+    ],
+  },
+  {
+    name: "forgets a follower that has lost its leader",
+    heard: [
+      [2, FOLLOWING, 3],
+      [2, LOOKING, 2],
+      [3, LEADING, 3],
+    ],
+  },
+  {
+    name: "finds the others' leader, and does not report it to a latecomer",
+    heard: [
+      [2, FOLLOWING, 3],
+      [3, LEADING, 3],
+      [2, LOOKING, 2],
+    ],
+    leader: 3,
+  },
+];
+
+for (const { name, heard, leader } of cases) {
+  test(`an abstaining member ${name}`, () => {
+    const machine = new FastLeaderElection({ id: 1, participant: true, membership: membershipOf([1, 2, 3]) });
+    const outputs: ElectionOutput[] = machine.step({ type: "look", zxid: 5, peerEpoch: 1, abstains: true }, 0);
+    for (const [from, state, candidate] of heard) {
+      const vote = { leader: candidate, zxid: 9, electionEpoch: 1, peerEpoch: 1 };
+      const notification = { ...vote, state, version: NOTIFICATION_VERSION, config: null };
+      outputs.push(...machine.step({ type: "notification", from, notification }, 0));
+    }
+    outputs.push(...machine.step({ type: "tick" }, 10_000));
+    const sent = outputs.flatMap((output) => (output.type === "notify" ? [output.notification] : []));
+    assert.notEqual(sent.length, 0);
+    for (const notification of sent) assert.deepEqual([notification.state, notification.leader], [LOOKING, NO_VOTE]);
+    const elected = outputs.flatMap((output) =>
+      output.type === "elected" ? [[output.state, output.vote.leader]] : [],
+    );
+    assert.deepEqual(elected, leader === undefined ? [] : [[OBSERVING, leader]]);
+  });
+}
