@@ -105,3 +105,22 @@ test("a slow sync answers by the clock, and never after a crash", async () => {
   await clock.run(1000);
   assert.equal(answered, 1);
 });
+
+test("setContent replaces, creates and deletes files durably, and contents returns copies", async () => {
+  for (let seed = 1; seed < 20; seed++) {
+    const { disk, settle } = makeDisk(seed);
+    const file = await settle(disk.open("/unsynced", "create"));
+    await settle(file.write(new Uint8Array(2000).fill(1), 0));
+    disk.setContent("/unsynced", Uint8Array.of(2));
+    disk.setContent("/new/file", Uint8Array.of(3));
+    disk.setContent("/gone", Uint8Array.of(4));
+    disk.setContent("/gone", null);
+    assert.equal(await settle(file.size()), 1);
+    disk.contents().get("/new/file")?.fill(9);
+    disk.crash();
+    assert.deepEqual(Object.fromEntries(disk.contents()), {
+      "/unsynced": Uint8Array.of(2),
+      "/new/file": Uint8Array.of(3),
+    });
+  }
+});

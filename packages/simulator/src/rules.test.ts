@@ -1,10 +1,9 @@
 // Each rule of agreement keeps a promise: without it the simulator finds a seed that breaks one, in whole ensembles with
 // real disks' faults. The rules that need a rarer meeting of events are tried on the machines alone, in the room zab.
-import assert from "node:assert/strict";
 import { test } from "node:test";
-import { drawSwarm, type SwarmOptions } from "./faults/swarm.ts";
+import type { SwarmOptions } from "./faults/swarm.ts";
 import { runSeed, type SeedOptions } from "./run-seed.ts";
-import { World } from "./world/world.ts";
+import { findSeed } from "./testing/find-seed.ts";
 
 type Rule = keyof NonNullable<SeedOptions["rules"]>;
 
@@ -12,7 +11,7 @@ const SEEDS = 80;
 
 interface Case {
   readonly off: readonly Rule[];
-  /** A little before the seed that was found when this was written. */
+  /** The seed that broke a promise when this was last updated. */
   readonly from: number;
   readonly options?: Partial<SeedOptions>;
   /** Seeds whose worlds lack the faults that it takes are passed over. */
@@ -35,16 +34,10 @@ const cases: readonly Case[] = [
   { off: ["foreignHistoryStaysOut"], from: 1 },
 ];
 
-for (const { off, from, options, suits = () => true } of cases) {
-  test(`without ${off.join(" and ")} a promise is broken within ${SEEDS} seeds`, async () => {
+for (const { off, from, options, suits } of cases) {
+  test(`without ${off.join(" and ")} a promise is broken within ${SEEDS} seeds`, async (t) => {
     const rules = Object.fromEntries(off.map((rule) => [rule, false]));
-    for (let seed = from, tried = 0; tried < SEEDS; seed++) {
-      const wish = { seed, servers: 3, worlds: "long", rules, ...options } as const;
-      if (!suits(drawSwarm(new World(seed), wish))) continue;
-      tried++;
-      const { violation } = await runSeed(wish);
-      if (violation !== null) return;
-    }
-    assert.fail("every promise was kept");
+    const optionsOf = (seed: number): SeedOptions => ({ seed, servers: 3, worlds: "long", rules, ...options });
+    await findSeed(t, { from, limit: SEEDS, optionsOf, suits, run: runSeed });
   });
 }

@@ -11,8 +11,9 @@
 import type { Rules } from "@vivarium/ensemble";
 import { setInternalSizes } from "@vivarium/foundation";
 import { OpCode } from "@vivarium/protocol";
+import { checkBackups } from "./checkers/check-backups.ts";
 import { checkDoubles } from "./checkers/check-doubles.ts";
-import { checkFiles } from "./checkers/check-files.ts";
+import { checkDamagedFiles, checkFiles } from "./checkers/check-files.ts";
 import { checkNoLocalLeft, checkNothingLeft } from "./checkers/check-sessions.ts";
 import { checkTree } from "./checkers/check-tree.ts";
 import type { Committed } from "./checkers/committed.ts";
@@ -40,10 +41,13 @@ import {
   type WorldChoice,
   withOnly,
 } from "./faults/swarm.ts";
+import { type BackupSet, Backups } from "./operations/backups.ts";
+import { recoverFromOne, restoreFromBackup, type Survivors } from "./operations/disaster-recovery.ts";
 import { RecipeWorkload } from "./recipes/recipe-workload.ts";
 import { CallsWorkload } from "./workload/calls.ts";
 import { ReaderClient } from "./workload/reader-client.ts";
 import type { Workload, WorkloadChoice, WorkloadOptions, WorldClient } from "./workload/workload.ts";
+import { WALL_START_MS } from "./world/machine-clock.ts";
 import { Broken, Timeline } from "./world/timeline.ts";
 import type { TraceLine } from "./world/trace.ts";
 import { World } from "./world/world.ts";
@@ -99,6 +103,7 @@ export interface SeedReport {
 /** Enough to lose the leader, to wait for another one, and to be read. */
 const ALONE_MS = 6000;
 const CLEAN_STOP_SHARE = 1 / 3;
+const BACKUP_RETRY_MS = 500;
 const PREPARE_MS = 60_000;
 const SLOWEST_MS = 9000;
 /** Servers that have long looked in vain ask each other once a minute. */
@@ -125,6 +130,9 @@ class SeedRun {
   readonly #servers: ServerNode[] = [];
   readonly #clients: WorldClient[] = [];
   readonly #nemesis: Nemesis;
+  readonly #backups: Backups | null;
+  /** What the backup folders held after the clients had left. */
+  readonly #backupSets: BackupSet[] = [];
   readonly #time: Timeline;
   #stack = "";
 
@@ -161,7 +169,11 @@ class SeedRun {
       this.#clients.push(this.#makeClient(number));
     }
     for (let reader = 1; reader <= this.#swarm.readers; reader++) this.#clients.push(this.#makeReader(reader));
+    const { faults, chaosMs } = this.#swarm;
+    const backupsOptions = { world: this.#world, truth: this.#truth, servers: this.#servers, chaosMs };
+    this.#backups = faults.backup === undefined ? null : new Backups(backupsOptions);
     this.#nemesis = new Nemesis({
+      backups: this.#backups,
       world: this.#world,
       swarm: this.#swarm,
       servers: this.#servers,
@@ -239,6 +251,11 @@ class SeedRun {
     return SLOWEST_MS * this.#swarm.pace;
   }
 
+  /** After this time every session without a client has expired, and every server has logged that. */
+  get #quietMs(): number {
+    return longestSessionMs(this.#swarm) + 3 * this.#swarm.tickTimeMs + this.#slowestMs;
+  }
+
   // --- what is found on the way
 
   #threw(error: unknown, who: string): void {
@@ -280,8 +297,8 @@ class SeedRun {
     for (const server of this.#servers) server.start();
     this.#clients[0]?.prepare();
     this.#clients[0]?.start();
-    await this.#until("the first client prepares the tree", PREPARE_MS, () => this.#clients[0]?.prepared === true);
-    const early = this.#swarm.restoresOldData ? await this.#copyOfOne() : null;
+    await this.#time.until("the first client prepares the tree", PREPARE_MS, () => this.#clients[0]?.prepared === true);
+    const early = this.#swarm.ending === "oldData" ? await this.#copyOfOne() : null;
     for (const client of this.#clients.slice(1)) client.start();
     trace.add("-", "phase", `chaos for ${this.#swarm.chaosMs} ms`);
     this.#nemesis.begin();
@@ -291,19 +308,34 @@ class SeedRun {
     if (this.#swarm.readers > 0) await this.#loseQuorum();
     for (const client of this.#clients) client.finish();
     const healMs = this.#options.servers === 1 ? HEAL_MS : ELECTION_MS + HEAL_MS;
-    await this.#until("every server serves", healMs, () => this.#servers.every((server) => server.isServing));
-    await this.#until("every client has its answers", HEAL_MS, () => this.#clients.every((client) => client.finished));
+    await this.#time.until("every server serves", healMs, () => this.#servers.every((server) => server.isServing));
+    await this.#time.until("every client has its answers", HEAL_MS, () =>
+      this.#clients.every((client) => client.finished),
+    );
     await this.#everybodyLeaves();
     if (early !== null) await this.#restore(early);
-    if (this.#swarm.hasMistake) await this.#mistake();
-    await this.#shutDown(this.#servers);
-    await this.#checkFiles();
+    if (this.#swarm.ending === "mistake") await this.#mistake();
+    const survivors = await this.#disaster();
+    await this.#shutDown(survivors.servers);
+    await this.#checkFiles(survivors);
+  }
+
+  async #disaster(): Promise<Survivors> {
+    const options = {
+      world: this.#world,
+      time: this.#time,
+      servers: this.#servers,
+      truth: this.#truth,
+      quietMs: this.#quietMs,
+    };
+    if (this.#swarm.ending === "restore") return restoreFromBackup(options, this.#backupSets);
+    return this.#swarm.ending === "recover" ? recoverFromOne(options) : options;
   }
 
   /** One member is left alone for so long that it serves readers. */
   async #loseQuorum(): Promise<void> {
     const left = this.#world.dice("modes").pick(this.#servers);
-    await this.#until("every server serves", ELECTION_MS, () => this.#servers.every((server) => server.isServing));
+    await this.#time.until("every server serves", ELECTION_MS, () => this.#servers.every((server) => server.isServing));
     this.#world.trace.add("-", "phase", `all servers die but ${left.name}`);
     const others = this.#servers.filter((server) => server !== left);
     for (const server of others) server.kill();
@@ -314,6 +346,7 @@ class SeedRun {
   async #everybodyLeaves(): Promise<void> {
     await this.#tidyUp();
     await this.#leave();
+    await this.#finishBackups();
     await this.#powerFailure();
     this.#workload.judge();
     checkDoubles(this.#nemesis.doubles.splice(0), this.#truth);
@@ -322,16 +355,16 @@ class SeedRun {
 
   async #copyOfOne(): Promise<{ server: ServerNode; files: DataFiles }> {
     const server = this.#world.dice("restore").pick(this.#servers);
-    return { server, files: await this.#operates(server, server.files()) };
+    return { server, files: await this.#time.finish(`the operator is done at ${server.name}`, server.files()) };
   }
 
   /** An operator puts an early copy of a data directory back. All others are in step, and bring that server there too. */
   async #restore({ server, files }: { server: ServerNode; files: DataFiles }): Promise<void> {
     this.#world.trace.add("-", "phase", `${server.name} gets its data directory of the beginning back`);
     server.kill();
-    await this.#operates(server, server.putFiles(files));
+    await this.#time.finish(`the operator is done at ${server.name}`, server.putFiles(files));
     server.start();
-    await this.#until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
+    await this.#time.until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
     await this.#time.pass(this.#slowestMs);
     await this.#powerFailure();
   }
@@ -352,38 +385,25 @@ class SeedRun {
       server.kill();
       server.promises = { truth: this.#truth, leaders };
     }
-    for (const server of others) await this.#operates(server, server.wipe());
+    for (const server of others) await this.#time.finish(`the operator is done at ${server.name}`, server.wipe());
     for (const server of others) server.start();
     const client = this.#makeClient(this.#clients.length + 1);
     this.#clients.splice(0, this.#clients.length, client);
     client.prepare();
     client.start();
-    await this.#until("a client prepares the new tree", PREPARE_MS, () => client.prepared);
+    await this.#time.until("a client prepares the new tree", PREPARE_MS, () => client.prepared);
     late.start();
     for (const server of this.#servers) server.excuse();
     await this.#time.pass(dice.between(1000, 5000));
     if (late.isServing)
       this.#time.report(violation("who has another history stays out", `${late.name} serves`, late.name));
     late.kill();
-    await this.#operates(late, late.wipe());
+    await this.#time.finish(`the operator is done at ${late.name}`, late.wipe());
     late.start();
     client.finish();
-    await this.#until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
-    await this.#until("the client has its answers", HEAL_MS, () => client.finished);
+    await this.#time.until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
+    await this.#time.until("the client has its answers", HEAL_MS, () => client.finished);
     await this.#everybodyLeaves();
-  }
-
-  /** What is done at a server's disk, which takes its time. */
-  async #operates<T>(server: ServerNode, work: Promise<T>): Promise<T> {
-    let isDone = false;
-    work.then(
-      () => {
-        isDone = true;
-      },
-      (error) => this.#threw(error, server.name),
-    );
-    await this.#until(`the operator is done at ${server.name}`, HEAL_MS, () => isDone);
-    return work;
   }
 
   async #tidyUp(): Promise<void> {
@@ -404,8 +424,7 @@ class SeedRun {
       if (at % 2 === 0) client.kill();
       else client.close().catch((error) => this.#threw(error, client.name));
     }
-    const { tickTimeMs } = this.#swarm;
-    await this.#time.pass(longestSessionMs(this.#swarm) + 3 * tickTimeMs + this.#slowestMs);
+    await this.#time.pass(this.#quietMs);
     checkNothingLeft(this.#truth);
     for (const { name, running } of this.#servers) checkNoLocalLeft(name, running.server.sessions.local, this.#truth);
     this.#time.stopIfBroken();
@@ -418,9 +437,12 @@ class SeedRun {
     await this.#shutDown(this.#servers.filter(() => dice.chance(CLEAN_STOP_SHARE)));
     this.#world.trace.add("-", "phase", "the power fails everywhere");
     for (const server of this.#servers) server.powerOff();
-    await this.#checkFiles();
+    await this.#checkFiles({ servers: this.#servers, truth: this.#truth });
+    await this.#checkBackups();
     for (const server of this.#servers) server.start();
-    await this.#until("every server serves again", HEAL_MS, () => this.#servers.every((server) => server.isServing));
+    await this.#time.until("every server serves again", HEAL_MS, () =>
+      this.#servers.every((server) => server.isServing),
+    );
     this.#checkServers();
   }
 
@@ -428,28 +450,51 @@ class SeedRun {
     if (servers.length === 0) return;
     this.#world.trace.add("-", "phase", `${servers.map(({ name }) => name).join(", ")} stop cleanly`);
     for (const server of servers) server.shutDown();
-    await this.#until("servers stop", HEAL_MS, () => servers.every((server) => server.isDown));
+    await this.#time.until("servers stop", HEAL_MS, () => servers.every((server) => server.isDown));
   }
 
-  /** All servers are down, and each had time to log everything that is committed. */
-  async #checkFiles(): Promise<void> {
-    for (const { name, config, machine } of this.#servers) {
-      await checkFiles({ name, config, files: machine.disk.contents() }, this.#truth);
+  /** These servers are down, and each had time to log everything that is committed. */
+  async #checkFiles({ servers, truth }: Survivors): Promise<void> {
+    for (const { name, config, machine, isDamaged } of servers) {
+      const member = { name, config, isDamaged, files: machine.disk.contents() };
+      await checkFiles(member, truth);
+      await checkDamagedFiles(member, truth, this.#world.dice("damage"));
     }
     this.#time.stopIfBroken();
+  }
+
+  /** The first time that all servers are down: the backups must have survived the power failure too. */
+  async #checkBackups(): Promise<void> {
+    if (this.#backups === null || this.#backupSets.length > 0) return;
+    const { clockDrift, faults } = this.#swarm;
+    const areClocksTrue = clockDrift === 0 && faults.wallJump === undefined;
+    const wallOffsetMs = areClocksTrue ? WALL_START_MS + this.#world.loop.nowMs - this.#world.loop.elapsedMs : null;
+    for (const set of await this.#backups.read()) {
+      await checkBackups({ ...set, truth: this.#truth, dice: this.#world.dice("backup"), wallOffsetMs });
+      this.#backupSets.push(set);
+    }
+    this.#time.stopIfBroken();
+  }
+
+  async #finishBackups(): Promise<void> {
+    const backups = this.#backups;
+    if (backups === null || this.#backupSets.length > 0) return;
+    for (let waitedMs = 0; !backups.catchUp() && waitedMs < HEAL_MS; waitedMs += BACKUP_RETRY_MS) {
+      await this.#time.pass(BACKUP_RETRY_MS);
+    }
+    await this.#time.until("the backups and the archive reach the end of the history", 0, () => backups.catchUp());
+    backups.stop();
   }
 
   #checkServers(): void {
     for (const { name, running, membership } of this.#servers) {
       checkTree(name, running.server.tree, this.#truth);
       this.#memberships.settled(name, membership);
+      const { digestAlarm } = running.facts();
+      if (digestAlarm !== "closed") {
+        this.#time.report(violation("equal zxid, equal digest", `the digest alarm of ${name} is ${digestAlarm}`, name));
+      }
     }
-    this.#time.stopIfBroken();
-  }
-
-  async #until(what: string, limitMs: number, done: () => boolean): Promise<void> {
-    await this.#time.pass(limitMs, done);
-    if (!done()) this.#time.report(violation("a whole world works", `${what}: not within ${limitMs} ms`));
     this.#time.stopIfBroken();
   }
 

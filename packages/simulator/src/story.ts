@@ -39,7 +39,7 @@ export function replayCommand({ seed, servers, worlds, workload, members, detect
 }
 
 function isTold({ kind, who, what }: TraceLine, about: readonly string[]): boolean {
-  if (ALWAYS.includes(kind)) return true;
+  if (ALWAYS.includes(kind) || about.includes(kind)) return true;
   return about.some((word) => who === word || what.includes(word));
 }
 

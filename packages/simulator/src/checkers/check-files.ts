@@ -5,12 +5,12 @@
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { ServerConfig } from "@vivarium/config";
-import { readTxn, zxidHex } from "@vivarium/protocol";
+import { readTxn, type Zxid, zxidHex } from "@vivarium/protocol";
 import { boundlessMemory, createLogger, SeededRandom } from "@vivarium/runtime";
 import { Database, portsOf, ServerStats } from "@vivarium/server";
-import { DataDirectories, listLogs, StorageError, scanLogFile } from "@vivarium/storage";
+import { DamagedDataError, DataDirectories, listLogs, readWatermark, scanLogFile } from "@vivarium/storage";
 import type { DataTree } from "@vivarium/tree";
-import { drawDamage } from "../faults/damage.ts";
+import { drawDamage, isBeyondWatermark, looksLikeTruncation } from "../faults/damage.ts";
 import type { Dice } from "../world/dice.ts";
 import { type Files, offlineClock, offlineDisk } from "../world/offline-disk.ts";
 import { checkTree } from "./check-tree.ts";
@@ -22,42 +22,51 @@ export interface MemberFiles {
   readonly name: string;
   readonly config: ServerConfig;
   readonly files: Files;
+  /** A storage fault was injected during the run, and the member may not have noticed it yet. */
+  readonly isDamaged: boolean;
 }
 
 const RULE = "a member recovers from its files alone";
 
-/** Checks the undamaged files of a member that is down and has logged every committed transaction. */
+/** Checks the files of a member that is down and has logged every committed transaction. */
 export async function checkFiles(member: MemberFiles, truth: Truth): Promise<void> {
   const { name } = member;
   try {
     checkRecovered(name, await recoverAlone(member), truth);
-    await checkLogs(member, truth);
+    if (!member.isDamaged) await checkLogs(member, truth);
   } catch (error) {
+    if (member.isDamaged && error instanceof DamagedDataError) return;
     truth.report(violation(RULE, `${name}: ${(error as Error).message}`, name));
   }
 }
 
 /**
  * Damages one file in a copy of a member's files. Recovery must then refuse, or still produce the whole history.
+ * The one exception is damage beyond the watermark, which only an unclean stop leaves: recovery may then end earlier,
+ * but not before the watermark.
  * @param dice chooses the file and the damage
  */
 export async function checkDamagedFiles(member: MemberFiles, truth: Truth, dice: Dice): Promise<void> {
   const damage = drawDamage(dice, member.files);
-  if (damage === null) return;
+  if (damage === null || member.isDamaged || (await looksLikeTruncation(damage, member.files))) return;
   const name = `${member.name} with ${damage.what}`;
   const files = new Map(member.files);
   if (damage.content === null) files.delete(damage.path);
   else files.set(damage.path, damage.content);
   try {
-    checkRecovered(name, await recoverAlone({ ...member, files }), truth);
+    const tree = await recoverAlone({ ...member, files });
+    const { watermark } = await readWatermark(offlineDisk(member.files), new DataDirectories(member.config));
+    const mayBeShort = watermark?.isClean !== true && (await isBeyondWatermark(damage, member.files));
+    if (mayBeShort) checkReaches(name, tree, truth.last(watermark?.zxid ?? 0), truth);
+    else checkRecovered(name, tree, truth);
   } catch (error) {
-    if (error instanceof StorageError) return;
+    if (error instanceof DamagedDataError) return;
     truth.report(violation("damage is refused or repaired", `${name}: ${(error as Error).message}`, member.name));
   }
 }
 
 /** Runs the server's own recovery on a copy of the files. @throws what a starting server would, or the first error it logs */
-export async function recoverAlone({ config, files }: MemberFiles): Promise<DataTree> {
+async function recoverAlone({ config, files }: MemberFiles): Promise<DataTree> {
   const errors: string[] = [];
   const database = await Database.open({
     config,
@@ -84,15 +93,16 @@ export async function recoverAlone({ config, files }: MemberFiles): Promise<Data
 const UNREAD_STATS = new ServerStats();
 
 /** A recovered tree must hold the whole committed history. */
-export function checkRecovered(name: string, tree: DataTree, truth: Truth): void {
-  const { lastProcessedZxid } = tree;
-  if (lastProcessedZxid < truth.lastZxid) {
-    const what = `the files of ${name} end at 0x${zxidHex(lastProcessedZxid)}, but 0x${zxidHex(truth.lastZxid)} was committed`;
-    truth.report(violation("what is committed survives", what, name));
-    return;
-  }
+function checkRecovered(name: string, tree: DataTree, truth: Truth): void {
+  checkReaches(name, tree, truth.lastZxid, truth);
   checkTree(`the files of ${name}`, tree, truth);
   truth.compareDigest(`the files of ${name}`, truth.lastZxid, tree.digest());
+}
+
+function checkReaches(name: string, { lastProcessedZxid }: DataTree, owed: Zxid, truth: Truth): void {
+  if (lastProcessedZxid >= owed) return;
+  const what = `the files of ${name} end at 0x${zxidHex(lastProcessedZxid)}, but 0x${zxidHex(owed)} was committed`;
+  truth.report(violation("what is committed survives", what, name.split(" ")[0] as string));
 }
 
 /** Recovery skips the logs before the newest snapshot, but backups, learners and a fallback to an older snapshot read them. */

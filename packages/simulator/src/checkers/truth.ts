@@ -6,7 +6,7 @@
  *
  * @see ServerView for when a server's transactions count as committed.
  */
-import { type Zxid, zxidHex } from "@vivarium/protocol";
+import { OpCode, type Zxid, zxidCounter, zxidHex } from "@vivarium/protocol";
 import { type Committed, isSame } from "./committed.ts";
 import { hex, Model } from "./model.ts";
 import { type Report, violation } from "./violation.ts";
@@ -39,6 +39,44 @@ export class Truth {
   /** Undefined if nothing is committed under this zxid. */
   get(zxid: Zxid): Committed | undefined {
     return this.history[this.#at.get(zxid) ?? -1];
+  }
+
+  /** True for a committed transaction, and for the start of an epoch, which is a state but not a transaction. */
+  isCommitted(zxid: Zxid): boolean {
+    return zxidCounter(zxid) === 0 || this.#at.has(zxid);
+  }
+
+  /** A copy of the history and the model as they were at `zxid`. */
+  until(zxid: Zxid): Truth {
+    const past = new Truth(this.report);
+    for (const txn of this.history) if (txn.zxid <= zxid) past.#append("-", { ...txn });
+    return past;
+  }
+
+  /**
+   * The history that `restore` or `recover` starts from the state at `base`.
+   * @param proposed transactions after the committed ones that the new history takes over
+   */
+  forked({
+    base,
+    keepSessions,
+    proposed = [],
+  }: {
+    base: Zxid;
+    keepSessions: boolean;
+    proposed?: readonly Committed[];
+  }): Truth {
+    const next = this.until(base);
+    for (const txn of proposed) next.#append("-", txn);
+    const last = next.history.at(-1);
+    if (keepSessions || last === undefined) return next;
+    for (const { id, closedAt } of next.model.sessions.values()) {
+      if (closedAt !== null) continue;
+      const closes = next.model.ephemeralsOf(id);
+      next.model.apply({ ...last, zxid: base, type: OpCode.closeSession, sessionId: id, effects: [], closes });
+      last.digest = null;
+    }
+    return next;
   }
 
   /** What any server has applied under this zxid, committed or not. */

@@ -12,7 +12,7 @@ import { makeZxid, type Txn, type Zxid } from "@vivarium/protocol";
 import { boundlessMemory, createLogger, type LogRecord } from "@vivarium/runtime";
 
 import type { RunningServer } from "@vivarium/server";
-import { writeFileAtomically } from "@vivarium/storage";
+import { DamagedDataError, writeFileAtomically } from "@vivarium/storage";
 import type { DataTree } from "@vivarium/tree";
 import type { Leaders } from "../checkers/leaders.ts";
 import { ServerView } from "../checkers/server-view.ts";
@@ -73,6 +73,12 @@ export class ServerNode {
   #role: string | null = null;
   #reached: Zxid = 0;
   starts = 0;
+  /** A storage fault was injected into its files. It may log errors from then on. */
+  isDamaged = false;
+  /** Called when a start has succeeded. */
+  onUp: () => void = () => {};
+  /** Called when it refuses to start because of damaged files. Returns whether that is the expected outcome. */
+  onRefusal: (error: DamagedDataError) => boolean = () => false;
 
   constructor(options: ServerNodeOptions) {
     const { world, id, address, clockRate, configText } = options;
@@ -84,6 +90,10 @@ export class ServerNode {
   }
 
   /** The zoo.cfg of its next lives. */
+  get configText(): string {
+    return this.#configText;
+  }
+
   set configText(text: string) {
     this.#configText = text;
   }
@@ -164,7 +174,7 @@ export class ServerNode {
   }
 
   /** What its next lives must keep. */
-  set promises(promises: Pick<ServerNodeOptions, "truth" | "leaders">) {
+  set promises(promises: Pick<ServerNodeOptions, "truth" | "leaders" | "onMembership">) {
     this.#options = { ...this.#options, ...promises };
   }
 
@@ -176,7 +186,7 @@ export class ServerNode {
   /** A copy of its data directory, by name; it may be up or down. */
   async files(): Promise<DataFiles> {
     const { disk } = this.machine;
-    return this.#atDisk(async () => {
+    return this.atDisk(async () => {
       const files = new Map<string, Uint8Array>();
       for (const name of await disk.readDirectory(FOLDER)) {
         const file = await disk.open(`${FOLDER}/${name}`, "read");
@@ -191,7 +201,7 @@ export class ServerNode {
   /** An operator puts these files in the place of all that is in its data directory. It must be down. */
   async putFiles(files: DataFiles): Promise<void> {
     const { disk } = this.machine;
-    await this.#atDisk(async () => {
+    await this.atDisk(async () => {
       await disk.makeDirectory(FOLDER);
       for (const name of await disk.readDirectory(FOLDER)) await disk.unlink(`${FOLDER}/${name}`);
       for (const [name, content] of files) {
@@ -203,8 +213,8 @@ export class ServerNode {
     });
   }
 
-  /** A disk answers only who runs on its machine. */
-  async #atDisk<T>(act: () => Promise<T>): Promise<T> {
+  /** Runs an operator's work on this machine. A disk answers only a running process, so one is started if needed. */
+  async atDisk<T>(act: () => Promise<T>): Promise<T> {
     if (this.machine.runs) return act();
     this.machine.boot();
     const result = await act();
@@ -251,6 +261,12 @@ export class ServerNode {
     return start(this.#parsed.config);
   }
 
+  /** The configuration that the next start would use. */
+  async readConfig(): Promise<ServerConfig> {
+    const text = this.#configText;
+    return text.includes("reconfigEnabled=true") ? this.#configOnDisk(text) : configOf(this.id, text);
+  }
+
   /** Where members change, the servers write into their zoo.cfg themselves. */
   async #configOnDisk(text: string): Promise<ServerConfig> {
     const { disk } = this.machine;
@@ -269,11 +285,13 @@ export class ServerNode {
       () => this.#ended("stopped", life),
       (error: Error) => this.#ended(error.message, life),
     );
+    this.onUp();
   }
 
   #notStarted(error: unknown, life: Process): void {
     const message = error instanceof Error ? error.message : String(error);
-    if (!this.#hasExcuse) {
+    const isExpected = error instanceof DamagedDataError && this.onRefusal(error);
+    if (!this.#hasExcuse && !isExpected) {
       this.#options.truth.report(
         violation("a server starts from its own files", `${this.name}: ${message}`, this.name),
       );
@@ -302,7 +320,7 @@ export class ServerNode {
     const { world, truth } = this.#options;
     const text = `${level} ${message}${fieldsText(fields)}`;
     world.trace.add(this.name, "log", text);
-    if (level === "error" && !this.#hasExcuse) {
+    if (level === "error" && !this.#hasExcuse && !this.isDamaged) {
       truth.report(violation("a server that nothing ails logs no error", `${this.name}: ${text}`, this.name));
     }
     if (message === "local session expired") this.#options.onLocalExpiry?.(BigInt(String(fields["session"])));

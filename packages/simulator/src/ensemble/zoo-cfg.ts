@@ -41,6 +41,7 @@ export function zooCfg(id: number, swarm: SwarmOptions): string {
     ...(swarm.localSessions ? ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"] : []),
     ...(swarm.readers > 0 ? ["readonlymode.enabled=true"] : []),
     ...(servers === 1 ? [] : ["initLimit=10", `syncLimit=${swarm.syncLimit}`]),
+    ...(swarm.faults.damagedFile === undefined ? [] : ["repair.maxAttempts=1000"]),
     ...(id > servers ? ["peerType=observer"] : []),
     ...(swarm.faults.memberChange === undefined
       ? []

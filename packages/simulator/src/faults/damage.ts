@@ -1,9 +1,10 @@
 /** Storage faults: what a disk, a file system or an operator can do to a file that was written and synced correctly. */
-import { basename } from "node:path";
+import { basename, dirname } from "node:path";
+import { LogContinuity, readWatermark, scanLogFile } from "@vivarium/storage";
 import type { Dice } from "../world/dice.ts";
-import type { Files } from "../world/offline-disk.ts";
+import { type Files, offlineDisk } from "../world/offline-disk.ts";
 
-export interface Damage {
+export interface FileDamage {
   readonly path: string;
   /** What the file holds afterwards. Null: the file is missing. */
   readonly content: Uint8Array | null;
@@ -14,19 +15,25 @@ export interface Damage {
 }
 
 const SECTOR_BYTES = 512;
+/** A log record's checksum, length and end mark. */
+const RECORD_OVERHEAD_BYTES = 13;
 
-type Harm = (content: Uint8Array, offset: number, dice: Dice) => Omit<Damage, "path">;
+type Harm = (content: Uint8Array, offset: number, dice: Dice) => Omit<FileDamage, "path">;
 
 const flipBit: Harm = (original, offset, dice) => {
   const bit = dice.int(8);
-  const content = original.map((byte, at) => (at === offset ? byte ^ (1 << bit) : byte));
+  const content = original.with(offset, (original[offset] as number) ^ (1 << bit));
   return { content, offset, what: `bit ${bit} of byte ${offset} flipped in` };
 };
 
 const zeroSector: Harm = (original, within) => {
   const offset = within - (within % SECTOR_BYTES);
   const content = original.slice().fill(0, offset, offset + SECTOR_BYTES);
-  return { content, offset, what: `the sector at ${offset} zeroed in` };
+  return {
+    content,
+    offset: original.findIndex((byte, at) => at >= offset && byte !== 0),
+    what: `the sector at ${offset} zeroed in`,
+  };
 };
 
 const loseTail: Harm = (original, within) => {
@@ -43,9 +50,9 @@ const LOG = /\/log\.[0-9a-f]+$/;
 const SNAPSHOT = /\/snapshot\.[0-9a-f]+(\.\w+)?$/;
 
 /** Chooses one file of a data directory and a fault. Null: there is no file of the kind that was chosen. */
-export function drawDamage(dice: Dice, files: Files): Damage | null {
+export function drawDamage(dice: Dice, files: Files): FileDamage | null {
   const paths = [...files.keys()].filter((path) => DATA_FILE.test(path));
-  const logs = newestFirst(paths.filter((path) => LOG.test(path)));
+  const logs = logsOf(files);
   const snapshots = newestFirst(paths.filter((path) => SNAPSHOT.test(path)));
   const metadata = paths.filter((path) => !LOG.test(path) && !SNAPSHOT.test(path));
   // Recovery depends on the newest files. After a SNAP sync, the newest snapshot is the only copy of part of the history.
@@ -60,11 +67,48 @@ export function drawDamage(dice: Dice, files: Files): Damage | null {
   if (candidates.length === 0) return null;
   const path = dice.pick(candidates);
   const original = files.get(path) as Uint8Array;
-  // Preallocated space at the end of a log holds nothing to damage.
-  const usedBytes = original.findLastIndex((byte) => byte !== 0) + 1;
+  const usedBytes = usedPart(original).length;
   const harm = usedBytes === 0 ? loseFile : dice.pick(HARMS);
   const { what, ...damage } = harm(original, dice.int(Math.max(usedBytes, 1)), dice);
   return { ...damage, path, what: `${what} ${basename(path)}` };
+}
+
+/**
+ * Whether the first log record that the damage touches lies beyond the watermark. After an unclean stop, recovery cannot
+ * tell such damage from a torn write: the one case in which acknowledged transactions may disappear from a member.
+ * @param files before the damage
+ */
+export async function isBeyondWatermark({ path, offset }: FileDamage, files: Files): Promise<boolean> {
+  if (!LOG.test(path)) return false;
+  const disk = offlineDisk(files);
+  const { watermark } = await readWatermark(disk, { logs: dirname(path), snapshots: dirname(path) });
+  let touched = Number.POSITIVE_INFINITY;
+  await scanLogFile(await disk.open(path, "read"), (entry, zxid, start) => {
+    if (start + RECORD_OVERHEAD_BYTES + entry.remaining <= offset) return true;
+    touched = zxid;
+    return false;
+  });
+  return touched > (watermark?.zxid ?? -1);
+}
+
+/**
+ * Whether the damage shortens a log while an epoch file is ahead of the watermark, as it is for a moment in each
+ * election. Recovery takes that for a truncation by Apache ZooKeeper.
+ */
+export async function looksLikeTruncation({ path }: FileDamage, files: Files): Promise<boolean> {
+  if (!LOG.test(path)) return false;
+  const directory = dirname(path);
+  return (await LogContinuity.read(offlineDisk(files), { logs: directory, snapshots: directory })).hasForeignEpoch;
+}
+
+/** The paths of the log files, newest first. */
+export function logsOf(files: Files): string[] {
+  return newestFirst([...files.keys()].filter((path) => DATA_FILE.test(path) && LOG.test(path)));
+}
+
+/** The content without the preallocated zeros at its end. */
+export function usedPart(content: Uint8Array): Uint8Array {
+  return content.subarray(0, content.findLastIndex((byte) => byte !== 0) + 1);
 }
 
 function newestFirst(paths: readonly string[]): string[] {

@@ -46,6 +46,10 @@ export const FILE_FAULTS = [
   "slowFile",
   /** A server deletes its old snapshots and logs. */
   "purge",
+  /** A bit flips, a sector is zeroed or lost, or a file disappears, on a minority of the servers. */
+  "damagedFile",
+  /** An operator takes a backup. In a world with backups, one server also archives continuously. */
+  "backup",
 ] as const;
 
 /** Not a fault: an operator changes the membership. */

@@ -33,6 +33,7 @@ const SETTINGS: Readonly<Record<string, readonly number[]>> = {
   txnLogSizeLimitInKb: [1, 4, 16],
   snapSizeLimitInKb: [4, 32],
   snapshotSizeFactor: [-1, -1, 0.01],
+  watermarkInterval: [20, 200],
   maxUnflushedBytes: [16_384, 65_536],
 };
 

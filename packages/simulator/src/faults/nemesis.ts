@@ -4,6 +4,7 @@
  */
 import type { DiskOperation } from "@vivarium/runtime";
 import type { ServerNode } from "../ensemble/server-node.ts";
+import type { Backups } from "../operations/backups.ts";
 import { SessionDouble } from "../workload/session-double.ts";
 import type { WorldClient } from "../workload/workload.ts";
 import type { Dice } from "../world/dice.ts";
@@ -11,6 +12,7 @@ import type { Machine } from "../world/machine.ts";
 import type { World } from "../world/world.ts";
 import { FAULTS, type FaultKind, OUTER_FAULTS } from "./faults.ts";
 import { Operator } from "./operator.ts";
+import { StorageFaults } from "./storage-faults.ts";
 import type { SwarmOptions } from "./swarm.ts";
 
 export interface NemesisOptions {
@@ -18,6 +20,8 @@ export interface NemesisOptions {
   swarm: SwarmOptions;
   servers: readonly ServerNode[];
   clients: readonly WorldClient[];
+  /** Null in a world without backups. */
+  backups: Backups | null;
 }
 
 const CRASH_POINT_REACH = 60;
@@ -45,12 +49,14 @@ export class Nemesis {
   /** What takes back the faults that last. */
   readonly #undo = new Set<() => void>();
   readonly #operator: Operator;
+  readonly #storageFaults: StorageFaults;
+  readonly #backups: Backups | null;
   #active = false;
   /** Who spoke for the sessions of clients. */
   readonly doubles: SessionDouble[] = [];
   readonly counts: Partial<Record<FaultKind, number>> = {};
 
-  constructor({ world, swarm, servers, clients }: NemesisOptions) {
+  constructor({ world, swarm, servers, clients, backups }: NemesisOptions) {
     this.#world = world;
     this.#swarm = swarm;
     this.#servers = servers;
@@ -58,6 +64,8 @@ export class Nemesis {
     this.#dice = world.dice("crash");
     this.#inner = world.dice("inner");
     this.#operator = new Operator(world, servers);
+    this.#storageFaults = new StorageFaults(world, servers, swarm.servers);
+    this.#backups = backups;
   }
 
   /** The world as it is without faults. */
@@ -162,6 +170,11 @@ export class Nemesis {
         return this.#slowFile(this.#inner.pick(this.#servers), this.#inner.pick(SLOW_FILES));
       case "purge":
         return this.#inner.pick(this.#servers).purge();
+      case "damagedFile":
+        void this.#damageFile();
+        return false;
+      case "backup":
+        return this.#backups?.takeOne() === true;
       case "ownFault":
         return this.#plantFault(this.#inner.pick(this.#servers));
       case "doubledSession":
@@ -252,6 +265,16 @@ export class Nemesis {
       }
     });
     return true;
+  }
+
+  /** Counts itself, because it only learns asynchronously whether it struck. */
+  async #damageFile(): Promise<void> {
+    const struck = await this.#storageFaults.strike();
+    if (struck === null) return;
+    const { server, isNewestLog } = struck;
+    this.counts.damagedFile = (this.counts.damagedFile ?? 0) + 1;
+    // Most damage stays unnoticed until the next start. A log that grows further could not be put back by the operator.
+    if (!server.isDown && (isNewestLog || this.#inner.chance(0.5))) this.#kill(server);
   }
 
   #slowFile({ name, machine }: ServerNode, files: RegExp): boolean {

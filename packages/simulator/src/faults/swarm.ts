@@ -21,6 +21,16 @@ export type WorldChoice = (typeof WORLD_SIZES)[number];
 export const MEMBERS = ["mixed", "fixed", "changing"] as const;
 export type MembersChoice = (typeof MEMBERS)[number];
 
+/**
+ * What an operator does at the end of a run.
+ *
+ * - `oldData`: puts an early copy of one server's data directory back.
+ * - `mistake`: empties all data directories but one, whose server comes back late with the old data.
+ * - `restore`: restores all members from a backup.
+ * - `recover`: makes one member a cluster of its own.
+ */
+export type Ending = "plain" | "oldData" | "mistake" | "restore" | "recover";
+
 export interface SwarmOptions {
   readonly size: WorldSize;
   /** How long things last that take a while, such as cuts and the time until somebody starts a dead server again: this part of the usual. */
@@ -57,16 +67,13 @@ export interface SwarmOptions {
   /** Mean milliseconds between two faults of a kind. */
   readonly faults: Readonly<Partial<Record<FaultKind, number>>>;
   readonly actions: readonly string[];
-  /** In the end an operator puts an early copy of a server's data directory in the place of what it has. */
-  readonly restoresOldData: boolean;
-  /** In the end an operator empties the data directories of all servers but some, which come late with the old ones. */
-  readonly hasMistake: boolean;
+  readonly ending: Ending;
   readonly knobs: Knobs;
 }
 
 const DRIFT_LIMIT = 0.001;
-/** Of ensembles, for each kind. */
-const MISTAKE_SHARE = 1 / 8;
+/** Of worlds in which an ending other than the plain one is possible. */
+const ENDING_SHARE = 1 / 2;
 /** Of ensembles. */
 const LOCAL_SESSIONS_SHARE = 1 / 4;
 const READERS_SHARE = 1 / 4;
@@ -77,10 +84,10 @@ const INNER_SHARE = 0.25;
 /** Of ensembles, where the seed chooses. */
 const CHANGING_SHARE = 1 / 4;
 /** The share of worlds that have each file fault. */
-const FILE_FAULT_SHARES = { slowFile: 1 / 2, purge: 1 / 4 } as const;
+const FILE_FAULT_SHARES = { slowFile: 1 / 2, purge: 1 / 4, damagedFile: 1 / 3, backup: 1 / 3 } as const;
 
 /** All but the mistakes of operators and the modes of servers, which have dice of their own. */
-type Drawn = Omit<SwarmOptions, "restoresOldData" | "hasMistake" | "localSessions" | "readers" | "knobs">;
+type Drawn = Omit<SwarmOptions, "ending" | "localSessions" | "readers" | "knobs">;
 
 export interface WorldWish {
   readonly servers: number;
@@ -93,8 +100,6 @@ export interface WorldWish {
 export function drawSwarm(world: World, { servers, worlds, certain = [], members = "mixed" }: WorldWish): SwarmOptions {
   const isLong = world.dice("size").chance(LONG_SHARE) ? worlds !== "short" : worlds === "long";
   const dice = world.dice("swarm");
-  const hasMistake = servers > 1 && world.dice("mistake").chance(MISTAKE_SHARE);
-  const restoresOldData = servers > 1 && world.dice("restore").chance(MISTAKE_SHARE);
   const modes = world.dice("modes");
   const localSessions = servers > 1 && modes.chance(LOCAL_SESSIONS_SHARE);
   const readers = servers > 1 && modes.chance(READERS_SHARE) ? 1 : 0;
@@ -104,19 +109,32 @@ export function drawSwarm(world: World, { servers, worlds, certain = [], members
     ...drawInnerFaults(world.dice("inner"), swarm.chaosMs, certain),
     ...drawFileFaults(world.dice("files"), swarm.chaosMs),
   };
-  const knobs = drawKnobs(world.dice("knobs"));
-  const drawn = { ...swarm, faults, restoresOldData, hasMistake, localSessions, readers, knobs };
   const isChanging = members === "mixed" ? world.dice("members").chance(CHANGING_SHARE) : members === "changing";
-  if (!isChanging || servers === 1) return drawn;
-  const memberChange = swarm.chaosMs / world.dice("members").between(2, 8);
-  // Who empties data directories, or puts old ones back, has to take the files of the membership along.
-  return { ...drawn, faults: { ...faults, memberChange }, restoresOldData: false, hasMistake: false };
+  if (isChanging && servers > 1) faults.memberChange = swarm.chaosMs / world.dice("members").between(2, 8);
+  // No set of servers stays a minority while the voters change.
+  if (faults.memberChange !== undefined) delete faults.damagedFile;
+  // A planted throw inside the archive would end the real process of the simulator, as it ends a server's.
+  if (faults.ownFault !== undefined) delete faults.backup;
+  const ending = drawEnding(world.dice("mistake"), servers, faults);
+  return { ...swarm, faults, ending, localSessions, readers, knobs: drawKnobs(world.dice("knobs")) };
+}
+
+function drawEnding(dice: Dice, servers: number, faults: SwarmOptions["faults"]): Ending {
+  // Unnoticed damage would change what an operator's action leads to.
+  if (faults.damagedFile !== undefined) return "plain";
+  // Who empties or replaces data directories would have to take the files of a changed membership along.
+  const isFixed = faults.memberChange === undefined;
+  const possible: Ending[] = [];
+  if (servers > 1) possible.push("recover");
+  if (servers > 1 && isFixed) possible.push("oldData", "mistake");
+  if (isFixed && faults.backup !== undefined) possible.push("restore", "restore", "restore");
+  return possible.length > 0 && dice.chance(ENDING_SHARE) ? dice.pick(possible) : "plain";
 }
 
 /** The same world with one kind of fault, which is rare and lasts long: so that people can follow what it does. */
 export function withOnly(fault: FaultKind, swarm: SwarmOptions): SwarmOptions {
   const faults = { [fault]: swarm.chaosMs };
-  return { ...swarm, faults, pace: 1, observers: 0, restoresOldData: false, hasMistake: false, knobs: NO_KNOBS };
+  return { ...swarm, faults, pace: 1, observers: 0, ending: "plain", knobs: NO_KNOBS };
 }
 
 function drawFileFaults(dice: Dice, chaosMs: number): SwarmOptions["faults"] {

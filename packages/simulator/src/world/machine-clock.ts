@@ -5,7 +5,7 @@ import type { Computer } from "./computer.ts";
 import type { EventLoop, Process } from "./event-loop.ts";
 
 /** Some moment in 2024: traces and Stats show times that look like times. */
-const WALL_START_MS = 1_720_000_000_000;
+export const WALL_START_MS = 1_720_000_000_000;
 
 export class MachineClock implements Clock {
   readonly #machine: Computer;

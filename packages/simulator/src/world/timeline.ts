@@ -1,9 +1,12 @@
 /** Time as a seed or a play lets it pass: the world runs until something is so, and no further than the first broken promise. */
-import type { Violation } from "../checkers/violation.ts";
+import { type Violation, violation } from "../checkers/violation.ts";
 import type { World } from "./world.ts";
 
 /** Thrown by all that waits, once there is a violation. */
 export class Broken extends Error {}
+
+/** No operation on a disk without faults takes this long. */
+const WORK_LIMIT_MS = 60_000;
 
 export class Timeline {
   readonly #world: World;
@@ -34,5 +37,25 @@ export class Timeline {
     loop.schedule(endMs, null, () => {});
     await loop.run(() => this.#violation !== null || done() || loop.nowMs >= endMs);
     this.stopIfBroken();
+  }
+
+  /** Lets time pass until `done`. Reports a violation if that takes longer than `limitMs`. */
+  async until(what: string, limitMs: number, done: () => boolean): Promise<void> {
+    await this.pass(limitMs, done);
+    if (!done()) this.report(violation("a whole world works", `${what}: not within ${limitMs} ms`));
+    this.stopIfBroken();
+  }
+
+  /** Lets time pass until an operator's work on a simulated machine is done. Reports a violation if it fails. */
+  async finish<T>(what: string, work: Promise<T>): Promise<T> {
+    let isDone = false;
+    work.then(
+      () => {
+        isDone = true;
+      },
+      (error: Error) => this.report(violation("an operator's command succeeds", `${what}: ${error.message}`)),
+    );
+    await this.until(what, WORK_LIMIT_MS, () => isDone);
+    return work;
   }
 }

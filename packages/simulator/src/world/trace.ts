@@ -19,6 +19,7 @@ export type EventKind =
   | "crash"
   | "net"
   | "disk"
+  | "backup"
   | "commit"
   | "session"
   | "call"

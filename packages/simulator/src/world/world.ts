@@ -26,6 +26,7 @@ export type StreamName =
   | "files"
   | "damage"
   | "backup"
+  | "disaster"
   | "shutdown";
 
 export class World {

@@ -1,0 +1,90 @@
+/** A restore gives exactly the committed state at the requested point, or it fails, or it warns that it may not. */
+import { type Backup, BackupError, endOf, findMoment, loadBackup, type Moment } from "@vivarium/backup";
+import { type Zxid, zxidHex } from "@vivarium/protocol";
+import type { Dice } from "../world/dice.ts";
+import { checkTree } from "./check-tree.ts";
+import type { Truth } from "./truth.ts";
+import { violation } from "./violation.ts";
+
+export interface BackupCheck {
+  /** The folder, for messages. */
+  readonly name: string;
+  /** Newest first. */
+  readonly backups: readonly Backup[];
+  /** The last transaction that a backup run has reported as saved; 0 for none. */
+  readonly reported: Zxid;
+  readonly truth: Truth;
+  readonly dice: Dice;
+  /** Wall time minus simulated time. Null if clocks drift or jump, so that a time identifies no transaction. */
+  readonly wallOffsetMs: number | null;
+}
+
+const RULE = "a restore gives the committed state";
+
+export async function checkBackups(check: BackupCheck): Promise<void> {
+  const { name, backups, reported, truth, dice } = check;
+  const wrong = (what: string): void => truth.report(violation(RULE, `${name}: ${what}`, "backup"));
+  try {
+    for (const backup of backups) await loadBackup(backup, endOf(backup.manifest));
+    const latest = await restore(check, undefined);
+    if (reported > 0 && (latest?.through ?? -1) < reported) {
+      wrong(`the latest restore point is not 0x${zxidHex(reported)} or later, which was reported as saved`);
+    }
+    if (backups.length === 0) return;
+    // One past a transaction is the next one, or, at the end of an epoch, a zxid that was never committed.
+    const { zxid } = dice.pick(truth.history);
+    const endsOfEpochs = truth.history.filter((txn) => truth.get(txn.zxid + 1) === undefined);
+    for (const at of [zxid, dice.pick(endsOfEpochs).zxid + 1]) await checkAtZxid(check, at, wrong);
+    await checkAtTime(check, wrong);
+  } catch (error) {
+    wrong((error as Error).message);
+  }
+}
+
+async function checkAtZxid(check: BackupCheck, zxid: Zxid, wrong: (what: string) => void): Promise<void> {
+  const found = await restore(check, { zxid });
+  const asked = `--at 0x${zxidHex(zxid)}`;
+  if (found !== null && found.through !== zxid) wrong(`${asked} ends at 0x${zxidHex(found.through)}`);
+  if (found !== null || check.truth.get(zxid) === undefined) return;
+  const holder = check.backups.find(
+    ({ manifest }) =>
+      manifest.snapshot.wholeFrom <= zxid && zxid <= (manifest.committed ?? -1) && zxid <= endOf(manifest),
+  );
+  if (holder !== undefined) wrong(`${asked} is refused, but ${holder.path} lists it in its range`);
+}
+
+/** A restore to a time has every transaction that clients could see by then, and none that was made later. */
+async function checkAtTime(check: BackupCheck, wrong: (what: string) => void): Promise<void> {
+  const { truth, dice, wallOffsetMs } = check;
+  if (wallOffsetMs === null) return;
+  const timeMs = dice.pick(truth.history).time + dice.pick([0, 1, 100]);
+  const found = await restore(check, { timeMs });
+  if (found === null || found.warnings.length > 0) return;
+  const misplaced = truth.history.find(({ zxid, time, atMs }) =>
+    zxid <= found.through ? time > timeMs : atMs + wallOffsetMs < timeMs,
+  );
+  if (misplaced === undefined) return;
+  const at = `--at ${timeMs} ends at 0x${zxidHex(found.through)}`;
+  wrong(`${at}, but 0x${zxidHex(misplaced.zxid)} was made at ${misplaced.time}`);
+}
+
+/** Restores as the command does, and compares the tree with the model. Null: the restore was refused. */
+async function restore({ name, backups, truth }: BackupCheck, moment: Moment | undefined) {
+  const found = await findMoment(backups, moment).catch((error: Error) => {
+    if (error instanceof BackupError) return null;
+    throw error;
+  });
+  if (found === null) return null;
+  const { tree } = await loadBackup(found.backup, found.through);
+  // A copy of a data directory may end with proposals that were never committed; the restore must then warn.
+  if (found.warnings.length > 0 && !truth.isCommitted(found.through)) return found;
+  const who = `${found.backup.path} at 0x${zxidHex(found.through)}`;
+  if (truth.isCommitted(found.through)) {
+    const isSameTransaction = (truth.get(found.through)?.digest ?? tree.digest()) === tree.digest();
+    // After a power failure, a standalone server gives the zxids of lost proposals to other transactions.
+    if (isSameTransaction || found.warnings.length === 0) checkTree(who, tree, truth.until(found.through));
+  } else {
+    truth.report(violation(RULE, `${name}: ${who} was never committed, and there is no warning`, "backup"));
+  }
+  return found;
+}

@@ -1,0 +1,95 @@
+// The simulator finds each of these bugs with the options of `npm run sim -- --servers 1,3,5`. The first three are real
+// ones that 100,000 seeds once missed, with their fixes reverted. The others show that restores are checked.
+import assert from "node:assert/strict";
+import { register } from "node:module";
+import { test } from "node:test";
+import type { SwarmOptions } from "./faults/swarm.ts";
+import { runSeed } from "./run-seed.ts";
+import type { Edit } from "./scenarios/scenario.ts";
+import { story } from "./story.ts";
+import { findSeed } from "./testing/find-seed.ts";
+
+interface Bug {
+  readonly title: string;
+  readonly edits: readonly Edit[];
+  readonly from: number;
+  readonly fails: RegExp;
+  readonly suits?: (swarm: SwarmOptions) => boolean;
+}
+
+const bugs: readonly Bug[] = [
+  {
+    title: "memory of log entries is reused while a reconfig holds them back",
+    edits: [
+      {
+        file: "ensemble/release-watermark.ts",
+        from: "return Math.min(logged, applied, committedLog.before);",
+        to: "return committedLog.before;",
+      },
+      { file: "storage/storage.ts", from: 'assertEntryZxid(entry, zxid, "appended to the log");', to: "" },
+    ],
+    from: 53,
+    fails: /recovers from its files alone|starts from its own files|logs no error|do not throw/,
+    suits: ({ faults, knobs }) =>
+      faults.memberChange !== undefined &&
+      knobs.commitLogCount !== undefined &&
+      knobs.sizes.entryChunkBytes !== undefined,
+  },
+  {
+    title: "corruption in the middle of a log is taken for a torn write",
+    edits: [
+      {
+        file: "storage/log-continuity.ts",
+        from: "if (watermark === null || zxid >= watermark.zxid) return null;",
+        to: "return null;",
+      },
+    ],
+    from: 11,
+    fails: /what is committed survives: .* zeroed in log\./,
+  },
+  {
+    title: "recovery replays across the gap that a SNAP sync leaves in the log",
+    edits: [
+      {
+        file: "storage/log-continuity.ts",
+        from: "const replaced = this.",
+        to: "if (next > last) return UNPROVEN; const replaced = this.",
+      },
+    ],
+    from: 7,
+    fails: /snapshot\./,
+    suits: ({ servers }) => servers > 1,
+  },
+  {
+    title: "a restore to a zxid goes on to the end of the backup",
+    edits: [
+      {
+        file: "backup/moment.ts",
+        from: "return { backup, through };",
+        to: "return { backup, through: endOf(backup.manifest) };",
+      },
+    ],
+    from: 1,
+    fails: /a restore gives the committed state/,
+    suits: ({ faults }) => faults.backup !== undefined,
+  },
+  {
+    title: "recover keeps the sessions of the old history",
+    edits: [{ file: "ensemble/recover-member.ts", from: "salt: random.", to: "keepSessions: true, salt: random." }],
+    from: 1,
+    fails: /equal zxid, equal digest|every server has the whole tree|can be carried out/,
+    suits: ({ ending }) => ending === "recover",
+  },
+];
+
+register("./testing/mutant-hooks.js", import.meta.url, { data: bugs.map(({ edits }) => edits) });
+
+for (const [number, { title, from, fails, suits }] of bugs.entries()) {
+  test(`the simulator finds it if ${title}`, async (t) => {
+    const mutant = (await import(`./run-seed.js?mutant=${number}`)) as { runSeed: typeof runSeed };
+    const optionsOf = (seed: number) => ({ seed, servers: [1, 3, 5][seed % 3] as number });
+    const options = await findSeed(t, { from, limit: 500, optionsOf, suits, run: mutant.runSeed, fails });
+    const fixed = await runSeed(options);
+    assert.equal(fixed.violation, null, story(fixed));
+  });
+}

@@ -1,0 +1,90 @@
+/**
+ * Damages files of running and stopped servers. Only a fixed minority of the voters, and the observers, are ever
+ * affected, so the ensemble must lose nothing and recover by itself. A standalone server must refuse to start instead.
+ *
+ * Three cases cannot be detected by design, and are not injected:
+ *
+ * - Damage to log records beyond the watermark looks like a write that a power failure tore, and is truncated.
+ * - Damage to the watermark file is harmless alone, but hides any other damage.
+ * - An epoch file that turns into a higher number looks like one that Apache ZooKeeper wrote. The format has no checksum.
+ */
+import { basename } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { Damage, type DamagedDataError, WATERMARK_FILE } from "@vivarium/storage";
+import { text } from "../checkers/committed.ts";
+import type { ServerNode } from "../ensemble/server-node.ts";
+import type { Dice } from "../world/dice.ts";
+import type { Files } from "../world/offline-disk.ts";
+import type { World } from "../world/world.ts";
+import { drawDamage, type FileDamage, isBeyondWatermark, logsOf, looksLikeTruncation, usedPart } from "./damage.ts";
+
+interface Injected extends FileDamage {
+  readonly original: Uint8Array;
+}
+
+function raisesEpoch({ path, content }: FileDamage, files: Files): boolean {
+  return path.endsWith("Epoch") && Number(text(content)) > Number(text(files.get(path) ?? null));
+}
+
+export class StorageFaults {
+  readonly #world: World;
+  readonly #dice: Dice;
+  /** The damage done to each server that may be affected, oldest first. */
+  readonly #injected = new Map<ServerNode, Injected[]>();
+
+  /** @param voters how many of the servers vote; they come first */
+  constructor(world: World, servers: readonly ServerNode[], voters: number) {
+    this.#world = world;
+    this.#dice = world.dice("damage");
+    const first = this.#dice.int(voters);
+    const minority = Math.max(1, (voters - 1) >> 1);
+    for (const [at, server] of servers.entries()) {
+      if (at < voters && (at + first) % voters >= minority) continue;
+      this.#injected.set(server, []);
+      server.onRefusal = (error) => this.#refused(server, error);
+    }
+  }
+
+  /**
+   * Damages one file of one server. Completes before the next event of the world.
+   * @returns the server, or null if the chosen damage is one of the excluded cases
+   */
+  async strike(): Promise<{ server: ServerNode; isNewestLog: boolean } | null> {
+    const [server, injected] = this.#dice.pick([...this.#injected]);
+    const { disk } = server.machine;
+    const files = disk.contents();
+    const damage = drawDamage(this.#dice, files);
+    if (damage === null || (await isBeyondWatermark(damage, files))) return null;
+    if (raisesEpoch(damage, files) || (await looksLikeTruncation(damage, files))) return null;
+    const paths = [...injected, damage].map(({ path }) => basename(path));
+    if (paths.length > 1 && paths.includes(WATERMARK_FILE)) return null;
+    // The decision relied on this watermark, so a power failure must not bring an older one back.
+    for (const [path, content] of files) if (basename(path) === WATERMARK_FILE) disk.setContent(path, content);
+    this.#world.trace.add(server.name, "fault", `now has ${damage.what}`);
+    injected.push({ ...damage, original: files.get(damage.path) as Uint8Array });
+    server.isDamaged = true;
+    disk.setContent(damage.path, damage.content);
+    return { server, isNewestLog: damage.path === logsOf(files)[0] };
+  }
+
+  /**
+   * The operator puts the last damaged file back. The server must then have all its data: a refusal destroys nothing.
+   * @returns false if the server should have repaired itself. Peers can replace everything but its epoch files.
+   */
+  #refused(server: ServerNode, { damage }: DamagedDataError): boolean {
+    const { disk } = server.machine;
+    const files = disk.contents();
+    const injected = this.#injected.get(server) ?? [];
+    const suspects = injected.filter(({ path }) => path.endsWith("Epoch") === (damage === Damage.epoch));
+    const last = suspects.findLast(({ path, content }) => {
+      const current = files.get(path);
+      return current === undefined || content === null
+        ? current === undefined && content === null
+        : isDeepStrictEqual(usedPart(current), usedPart(content));
+    });
+    if (last === undefined) return false;
+    this.#world.trace.add(server.name, "fault", `the operator puts ${basename(last.path)} back`);
+    disk.setContent(last.path, last.original);
+    return !server.config.isDistributed || damage === Damage.epoch;
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * Runs the real backup code during the chaos, in two ways:
+ *
+ * - One server archives continuously to its own disk, so the archive shares that server's crashes and disk faults.
+ * - An operator takes backups from changing members into one folder on another machine: from the running server, or
+ *   from its data directory.
+ */
+import {
+  Archive,
+  type Backup,
+  BackupFolder,
+  endOf,
+  type Origin,
+  originOf,
+  originOfServer,
+  takeBackup,
+} from "@vivarium/backup";
+import { isFault } from "@vivarium/foundation";
+import { type Zxid, zxidHex } from "@vivarium/protocol";
+import { type Clock, createLogger, type Disk } from "@vivarium/runtime";
+import type { Truth } from "../checkers/truth.ts";
+import { violation } from "../checkers/violation.ts";
+import type { ServerNode } from "../ensemble/server-node.ts";
+import type { Dice } from "../world/dice.ts";
+import type { Process } from "../world/event-loop.ts";
+import { offlineDisk } from "../world/offline-disk.ts";
+import type { World } from "../world/world.ts";
+
+const ARCHIVE = "/archive";
+const BACKUPS = "/backups";
+
+export interface BackupsOptions {
+  readonly world: World;
+  readonly truth: Truth;
+  readonly servers: readonly ServerNode[];
+  readonly chaosMs: number;
+}
+
+/** The backups in one folder, newest first. */
+export interface BackupSet {
+  readonly name: string;
+  readonly backups: readonly Backup[];
+}
+
+export class Backups {
+  readonly #options: BackupsOptions;
+  readonly #dice: Dice;
+  readonly #archiver: ServerNode;
+  /** The disk of the operator's machine. */
+  readonly #store = offlineDisk(new Map());
+  /** The server process that the running backup reads from. */
+  #reading: Process | null = null;
+  #isArchiving = true;
+  /** The end of the last backup that the operator took, and of the archive's last run. */
+  #backedUp: Zxid = -1;
+  #archived: Zxid = -1;
+
+  constructor(options: BackupsOptions) {
+    this.#options = options;
+    this.#dice = options.world.dice("backup");
+    this.#archiver = this.#dice.pick(options.servers);
+    this.#archiver.onUp = () => this.#openArchive();
+  }
+
+  #openArchive(): void {
+    if (!this.#isArchiving) return;
+    const { world, chaosMs } = this.#options;
+    const server = this.#archiver;
+    const { disk, clock, process: life } = server.machine;
+    const { running, config } = server;
+    const archiveClock: Clock = {
+      monotonicMs: () => world.loop.nowMs,
+      wallMs: () => clock.wallMs(),
+      defer: (callback) => clock.defer(callback),
+      setTimer: (delayMs, callback) => world.loop.after(delayMs, life, () => this.#isArchiving && callback()),
+    };
+    let safeAtStart: Zxid = -1;
+    new Archive({
+      openFolder: async () => folderOn(disk, ARCHIVE),
+      origin: () => {
+        safeAtStart = running.facts().lastSafe;
+        return originOfServer(disk, config, () => running.facts());
+      },
+      clock: archiveClock,
+      logger: createLogger({ now: () => 0, write: ({ message }) => world.trace.add(server.name, "backup", message) }),
+      intervalMs: chaosMs / this.#dice.between(3, 8),
+      renewalMs: this.#dice.pick([chaosMs / 2, 100 * chaosMs]),
+      retention: this.#dice.pick([undefined, { count: 1 }, { count: 2 }]),
+      onArchived: () => {
+        this.#archived = safeAtStart;
+      },
+    });
+  }
+
+  /** Starts a backup from a random member. False: the member is down, or a backup is still running. */
+  takeOne(): boolean {
+    const server = this.#dice.pick(this.#options.servers);
+    return this.#take(server, { isLive: this.#dice.chance(0.7), isFull: this.#dice.chance(0.2) });
+  }
+
+  /**
+   * For the end of a run: starts a backup unless one is running, or the last one has reached the end of the history.
+   * @returns true once the operator's folder and the archive have both reported that they hold the whole history
+   */
+  catchUp(): boolean {
+    const { truth, servers } = this.#options;
+    const isBackedUp = this.#backedUp >= truth.lastZxid;
+    const source = servers.find(({ isDamaged }) => !isDamaged);
+    if (!isBackedUp && source !== undefined) this.#take(source, { isLive: true, isFull: false });
+    return (isBackedUp || source === undefined) && (this.#archived >= truth.lastZxid || this.#archiver.isDamaged);
+  }
+
+  #take(server: ServerNode, { isLive, isFull }: { isLive: boolean; isFull: boolean }): boolean {
+    if (!server.isUp || this.#reading?.alive === true) return false;
+    const { running, config, machine } = server;
+    const origin = isLive
+      ? originOfServer(machine.disk, config, () => running.facts())
+      : originOf(machine.disk, config);
+    if (origin === null) return false;
+    // A backup whose server died never continues. Treat it as a power failure of the operator's machine.
+    if (this.#reading !== null) this.#store.crash();
+    this.#reading = machine.process;
+    const { world, truth } = this.#options;
+    const note = (what: string): void => world.trace.add(server.name, "backup", what);
+    note(`${isFull ? "full" : "incremental"} backup from ${isLive ? "the server" : "its data directory"}`);
+    const owed = isLive ? truth.last(running.facts().lastSafe) : 0;
+    this.#run(origin, { isFull, note, nowMs: () => machine.clock.wallMs() })
+      .then((end) => {
+        note(`backed up to 0x${zxidHex(end)}`);
+        if (isLive) this.#backedUp = end;
+        if (end >= owed) return;
+        const what = `a backup from ${server.name} ends at 0x${zxidHex(end)}, but the server had 0x${zxidHex(owed)}`;
+        truth.report(violation("a successful backup is up to date", what, server.name));
+      })
+      .catch((error: Error) => {
+        note(`failed: ${error.message}`);
+        if (isFault(error)) truth.report(violation("programs do not throw", `backup: ${error.message}`, server.name));
+      })
+      .finally(() => {
+        this.#reading = null;
+      });
+    return true;
+  }
+
+  async #run(origin: Origin, how: { isFull: boolean; note: (what: string) => void; nowMs: () => number }) {
+    const folder = folderOn(this.#store, BACKUPS);
+    const lock = await folder.lock("the simulator");
+    try {
+      const { backup } = await takeBackup({ folder, origin, isFull: how.isFull, nowMs: how.nowMs, onNotice: how.note });
+      return endOf(backup.manifest);
+    } finally {
+      await lock.release();
+    }
+  }
+
+  /** Stops the archive after its current run. */
+  stop(): void {
+    this.#isArchiving = false;
+  }
+
+  /** Copies of both folders, each with the zxid that it was reported to hold. The archiving server must be down. */
+  async read(): Promise<(BackupSet & { readonly reported: Zxid })[]> {
+    const { truth } = this.#options;
+    const read = async (name: string, disk: Disk, reported: Zxid) => {
+      await disk.makeDirectory(name);
+      const backups = await folderOn(disk, name).backups((problem) =>
+        truth.report(violation("a backup can be restored", problem.message, "backup")),
+      );
+      return { name, backups, reported: truth.last(reported) };
+    };
+    return [
+      await read(BACKUPS, offlineDisk(this.#store.contents()), this.#backedUp),
+      await read(ARCHIVE, offlineDisk(this.#archiver.machine.disk.contents()), this.#archived),
+    ];
+  }
+}
+
+function folderOn(disk: Disk, path: string): BackupFolder {
+  return new BackupFolder({ disk, path, key: null });
+}

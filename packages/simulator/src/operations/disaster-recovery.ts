@@ -1,0 +1,160 @@
+/**
+ * Ends a run with a disaster and the operator's answer to it, using the code of `vivarium restore` and `vivarium recover`.
+ * Both start a new history from a prefix of the old one. The servers must then serve exactly that prefix without its
+ * sessions, accept writes, and keep out members that still have the old history.
+ */
+import { endOf, findMoment, loadBackup, restoreDirectory } from "@vivarium/backup";
+import { withOnlyServer } from "@vivarium/config";
+import { recoverMember } from "@vivarium/ensemble";
+import { Role, type Txn, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import { createLogger } from "@vivarium/runtime";
+import { checkNothingLeft } from "../checkers/check-sessions.ts";
+import { checkTree } from "../checkers/check-tree.ts";
+import { type Committed, committedFrom } from "../checkers/committed.ts";
+import { Leaders } from "../checkers/leaders.ts";
+import type { Truth } from "../checkers/truth.ts";
+import { violation } from "../checkers/violation.ts";
+import type { ServerNode } from "../ensemble/server-node.ts";
+import type { Timeline } from "../world/timeline.ts";
+import type { World } from "../world/world.ts";
+import type { BackupSet } from "./backups.ts";
+import { ProbeClient } from "./probe-client.ts";
+
+export interface DisasterOptions {
+  readonly world: World;
+  readonly time: Timeline;
+  /** All of them serve. */
+  readonly servers: readonly ServerNode[];
+  /** The old history. */
+  readonly truth: Truth;
+  /** After this time, every session without a client has expired and every server has logged that. */
+  readonly quietMs: number;
+}
+
+/** The servers that hold the new history. They serve, and have logged all of it. */
+export interface Survivors {
+  readonly servers: readonly ServerNode[];
+  readonly truth: Truth;
+}
+
+const LIMIT_MS = 180_000;
+const WRITES = 5;
+const KEEP_SESSIONS_SHARE = 1 / 4;
+
+/** All data directories are replaced by a backup at a random transaction. One member may be forgotten at first. */
+export async function restoreFromBackup(options: DisasterOptions, sets: readonly BackupSet[]): Promise<Survivors> {
+  const { world, time, servers, truth } = options;
+  const dice = world.dice("disaster");
+  const { backups } = dice.pick(sets);
+  const points = truth.history.filter(({ zxid }) =>
+    backups.some(
+      ({ manifest }) =>
+        manifest.snapshot.wholeFrom <= zxid && zxid <= Math.min(endOf(manifest), manifest.committed ?? -1),
+    ),
+  );
+  if (points.length === 0) return options;
+  const { backup, through } = await findMoment(backups, { zxid: dice.pick(points).zxid });
+  const lastEpoch = Math.max(...backups.map(({ manifest }) => zxidEpoch(endOf(manifest))));
+  const keepSessions = dice.chance(KEEP_SESSIONS_SHARE);
+  const forgotten = servers.length > 1 && dice.chance(0.5) ? [dice.pick(servers)] : [];
+  const restored = servers.filter((server) => !forgotten.includes(server));
+  const names = restored.map(({ name }) => name).join(", ");
+  world.trace.add("-", "phase", `${names} are restored to 0x${zxidHex(through)} from ${backup.path}`);
+  for (const server of servers) server.kill();
+  for (const server of restored) {
+    const { disk, clock } = server.machine;
+    const { tree } = await loadBackup(backup, through);
+    await time.finish(`${server.name} is emptied`, server.wipe());
+    const restore = () =>
+      restoreDirectory({ disk, clock, dataDir: server.config.dataDir, tree, lastEpoch, keepSessions });
+    await time.finish(`${server.name} is restored`, server.atDisk(restore));
+    server.powerOff();
+  }
+  const next = truth.forked({ base: through, keepSessions });
+  await serveNewHistory(options, { servers: restored, truth: next }, forgotten);
+  return { servers: restored, truth: next };
+}
+
+/** All servers die during writes, and one of them becomes a cluster of its own. Then some of the others come back. */
+export async function recoverFromOne(options: DisasterOptions): Promise<Survivors> {
+  const { world, time, servers, truth } = options;
+  const dice = world.dice("disaster");
+  const listed = servers.filter(({ id, membership }) => membership.includes(`server.${id}=`));
+  const survivor = dice.pick(listed);
+  const probe = new ProbeClient(world, 1, servers);
+  probe.write(4 * WRITES);
+  await time.until("a client writes", LIMIT_MS, () => probe.created.length > 0);
+  await time.pass(dice.ms(0, 50));
+  const owed = truth.last(survivor.running.facts().lastSafe);
+  survivor.powerOff();
+  await time.pass(dice.ms(0, 100));
+  probe.kill();
+  for (const server of servers) server.kill();
+  world.trace.add("-", "phase", `all servers are lost, and ${survivor.name} is recovered`);
+
+  const keepSessions = dice.chance(KEEP_SESSIONS_SHARE);
+  const { disk, clock } = survivor.machine;
+  const replayed = new Map<number, Committed>();
+  // Closing the old sessions reuses the last zxid, and is not part of the log.
+  const onApplied = (txn: Txn): void => {
+    if (!replayed.has(txn.header.zxid) && txn.header.time > 0)
+      replayed.set(txn.header.zxid, committedFrom(txn, null, 0));
+  };
+  const ports = { disk, clock, random: world.stream("programs").fork("recover"), onApplied };
+  const logger = createLogger({ now: () => 0, write: ({ message }) => world.trace.add(survivor.name, "log", message) });
+  const recover = async () => {
+    const config = await survivor.readConfig();
+    const self = config.membership.members.find(({ id }) => id === survivor.id);
+    // Where the simulator keeps the configuration in memory, the command has no file to rewrite.
+    if (config.file === undefined && self !== undefined) {
+      survivor.configText = withOnlyServer(survivor.configText, { ...self, role: Role.participant });
+    }
+    return recoverMember({ config, logger, ports, keepSessions });
+  };
+  const { baseZxid, isFuzzy } = await time.finish(`${survivor.name} is recovered`, survivor.atDisk(recover));
+  survivor.powerOff();
+  if (baseZxid < owed) {
+    const what = `${survivor.name} is recovered at 0x${zxidHex(baseZxid)}, but it had 0x${zxidHex(owed)}`;
+    truth.report(violation("what is committed survives", what, survivor.name));
+  }
+  // No snapshot leads to an exact state, and the command warns of that. There is nothing to compare the result with.
+  if (isFuzzy) return { servers: [], truth };
+  const proposed = [...replayed.values()].filter(({ zxid }) => zxid > truth.lastZxid).sort((a, b) => a.zxid - b.zxid);
+  const survivors = { servers: [survivor], truth: truth.forked({ base: baseZxid, keepSessions, proposed }) };
+  const returning = servers.filter((server) => server !== survivor && dice.chance(0.5));
+  await serveNewHistory(options, survivors, returning);
+  return survivors;
+}
+
+/**
+ * @param old these start too. They are still checked against the old history, so serving anything of the new one is a
+ * violation; a quorum of them may continue the old one.
+ */
+async function serveNewHistory(
+  { world, time, quietMs }: DisasterOptions,
+  { servers, truth }: Survivors,
+  old: readonly ServerNode[],
+): Promise<void> {
+  const leaders = new Leaders(truth.report);
+  const areServing = (): boolean => servers.every(({ isServing }) => isServing);
+  for (const server of servers) {
+    server.promises = { truth, leaders, onMembership: () => {} };
+    server.start();
+  }
+  await time.until("the new history is served", LIMIT_MS, areServing);
+  for (const server of old) server.start();
+  // Both sides log errors about each other.
+  if (old.length > 0) for (const server of [...servers, ...old]) server.excuse();
+  const probe = new ProbeClient(world, 2, servers);
+  probe.write(WRITES);
+  await time.until("the new history accepts writes", LIMIT_MS, () => probe.created.length === WRITES);
+  probe.kill();
+  await time.pass(quietMs);
+  for (const server of old) server.kill();
+  await time.until("the new history is still served", LIMIT_MS, areServing);
+  const lost = probe.created.find((path) => !truth.model.nodes.has(path));
+  if (lost !== undefined) truth.report(violation("acknowledged writes are committed", `${lost} does not exist`, lost));
+  checkNothingLeft(truth);
+  for (const { name, running } of servers) checkTree(name, running.server.tree, truth);
+  time.stopIfBroken();
+}

@@ -1,0 +1,44 @@
+import { CreateMode, ZooKeeper } from "@vivarium/client";
+import type { ServerNode } from "../ensemble/server-node.ts";
+import { CLIENT_PORT } from "../ensemble/zoo-cfg.ts";
+import { Machine } from "../world/machine.ts";
+import type { World } from "../world/world.ts";
+
+const SESSION_TIMEOUT_MS = 4000;
+
+/** A client that creates nodes one after another, for the phases after the workload's clients have left. */
+export class ProbeClient {
+  /** The persistent nodes whose creation was acknowledged. */
+  readonly created: string[] = [];
+  readonly #machine: Machine;
+  readonly #zk: ZooKeeper;
+
+  /** @param number distinguishes the probes of one world */
+  constructor(world: World, number: number, servers: readonly ServerNode[]) {
+    this.#machine = new Machine(world, { name: `probe${number}`, address: `10.0.5.${number}`, clockRate: 1 });
+    this.#machine.boot();
+    this.#zk = new ZooKeeper(servers.map(({ machine }) => `${machine.address}:${CLIENT_PORT}`).join(), {
+      sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      backoff: { maxMs: 100 },
+      clock: this.#machine.clock,
+      network: this.#machine.network,
+      random: world.stream("programs").fork(this.#machine.name),
+    });
+  }
+
+  /** Creates an ephemeral node and `count` sequential ones. Stops at the first error: the caller checks `created`. */
+  write(count: number): void {
+    const write = async (): Promise<void> => {
+      await this.#zk.create("/probe-session-", "", { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
+      while (this.created.length < count) {
+        this.created.push((await this.#zk.create("/probe-", "", { mode: CreateMode.PERSISTENT_SEQUENTIAL })).path);
+      }
+    };
+    write().catch(() => {});
+  }
+
+  /** Dies without closing its session. */
+  kill(): void {
+    this.#machine.kill();
+  }
+}

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { drawSwarm, type SwarmOptions } from "../faults/swarm.ts";
+import type { SeedOptions, SeedReport } from "../run-seed.ts";
+import { World } from "../world/world.ts";
+
+export interface Search {
+  /** The seed that found the bug when the test was last updated. */
+  readonly from: number;
+  /** How many suitable seeds are tried. */
+  readonly limit: number;
+  readonly optionsOf: (seed: number) => SeedOptions;
+  /** Skips worlds that lack the faults that the bug needs. */
+  readonly suits?: ((swarm: SwarmOptions) => boolean) | undefined;
+  readonly run: (options: SeedOptions) => Promise<SeedReport>;
+  /** The violation to look for, as "rule: description". Default: any. */
+  readonly fails?: RegExp;
+}
+
+/**
+ * Finds a seed that shows a planted bug. Any change to the server or the simulator gives a seed another course, so the
+ * search continues after the kept seed, and prints the one to keep instead.
+ */
+export async function findSeed(t: TestContext, search: Search): Promise<SeedOptions> {
+  const { from, limit, optionsOf, suits = () => true, run, fails = /./ } = search;
+  for (let seed = from, tried = 0; tried < limit; seed++) {
+    const options = optionsOf(seed);
+    if (!suits(drawSwarm(new World(seed), { servers: 1, worlds: "mixed", ...options }))) continue;
+    tried++;
+    const { violation } = await run(options);
+    if (violation === null || !fails.test(`${violation.rule}: ${violation.what}`)) continue;
+    if (seed !== from)
+      t.diagnostic(`found after ${tried} seeds; to make this test fast again, change ${from} to ${seed}`);
+    return options;
+  }
+  assert.fail(`no violation in ${limit} seeds from ${from} on`);
+}
