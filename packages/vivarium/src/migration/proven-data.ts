@@ -7,6 +7,7 @@ import { nodeKind, readTxn, type Zxid } from "@vivarium/protocol";
 import { NodeDisk } from "@vivarium/runtime";
 import {
   DataDirectories,
+  LogContinuity,
   loadNewestSnapshot,
   readTxnLog,
   refuseUnfinishedRepair,
@@ -45,6 +46,7 @@ export async function proveData(config: ProvenConfig, through: Zxid): Promise<Pr
       differsAt ??= zxid;
     },
   };
+  const continuity = await LogContinuity.read(disk, { snapshots, logs });
   const snapshot = await loadNewestSnapshot({
     ...{ disk, directory: snapshots, onWarning: () => {} },
     createSink: (zxid) => new SnapshotLoader(treeOptions, zxid),
@@ -56,7 +58,7 @@ export async function proveData(config: ProvenConfig, through: Zxid): Promise<Pr
   const after = snapshot.file.zxid;
   if (through > after) {
     await readTxnLog({
-      ...{ disk, directory: logs, after, through },
+      ...{ disk, directory: logs, after, through, continuity },
       visit(entry) {
         tree.apply(readTxn(entry));
         return true;

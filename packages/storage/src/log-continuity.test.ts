@@ -1,0 +1,134 @@
+/** Gaps in the log: healthy where a snapshot covers them, and never replayed. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { makeZxid, type Zxid, zxidHex } from "@vivarium/protocol";
+import { changeFile, flipBit, range, receiveSnapshot, writeAll } from "./testing/data-files.ts";
+import { type Life, makeWorld, start, type World } from "./testing/memory-storage.ts";
+
+const FIRST_EPOCH = range(makeZxid(1, 1), makeZxid(1, 5));
+
+async function afterFirstEpoch(): Promise<{ world: World; life: Life }> {
+  const world = makeWorld();
+  const life = await start(world);
+  await world.settle(life.storage.takeSnapshot(life.state.source()));
+  await writeAll(world, life, FIRST_EPOCH);
+  return { world, life };
+}
+
+const removeWatermark = (world: World): void => changeFile(world, "vivarium.watermark", () => null);
+
+for (const [name, received, later] of [
+  ["within an epoch", makeZxid(1, 20), [makeZxid(1, 21)]],
+  ["that a new epoch follows", makeZxid(1, 20), [makeZxid(2, 1)]],
+  ["at the start of an epoch", makeZxid(2, 0), [makeZxid(2, 1)]],
+  ["that no write follows", makeZxid(1, 20), []],
+] as [string, Zxid, Zxid[]][]) {
+  const snapshot = `snapshot.${zxidHex(received)}`;
+  const synced = async (): Promise<World> => {
+    const { world, life } = await afterFirstEpoch();
+    await receiveSnapshot(world, life, received);
+    await writeAll(world, life, later);
+    world.disk.crash();
+    return world;
+  };
+
+  test(`a SNAP sync ${name}: the member recovers, and its log is not read across the gap`, async () => {
+    const world = await synced();
+    const { recovered, storage } = await start(world);
+    assert.equal(recovered.lastProcessedZxid, later[0] ?? received);
+    const gap = world.settle(storage.readLog(makeZxid(1, 2), () => true));
+    await assert.rejects(gap, { damage: "gap", coveredBy: received });
+  });
+
+  for (const [loss, change] of [
+    ["damaged", flipBit(30)],
+    ["deleted", () => null],
+  ] as const) {
+    test(`a SNAP sync ${name}: recovery refuses if the received snapshot is ${loss}`, async () => {
+      const world = await synced();
+      changeFile(world, snapshot, change);
+      await assert.rejects(start(world), { damage: /gap|corrupt|missing/ });
+    });
+  }
+
+  test(`a SNAP sync by Apache ${name}: the name of the damaged snapshot shows the gap`, async () => {
+    const world = await synced();
+    removeWatermark(world);
+    changeFile(world, snapshot, flipBit(30));
+    await assert.rejects(start(world), { damage: /gap|corrupt/ });
+  });
+
+  test(`a SNAP sync by Apache ${name}: one start remembers the gap`, async () => {
+    const world = await synced();
+    removeWatermark(world);
+    await world.settle((await start(world)).storage.close());
+    changeFile(world, snapshot, () => null);
+    await assert.rejects(start(world), { damage: /gap|missing/ });
+  });
+}
+
+test("the state that a snapshot replaced is not rebuilt from the log, even if the log reaches its zxid", async () => {
+  const { world, life } = await afterFirstEpoch();
+  await receiveSnapshot(world, life, makeZxid(1, 5));
+  world.disk.crash();
+  changeFile(world, "snapshot.100000005", flipBit(30));
+  await assert.rejects(start(world), { damage: "gap" });
+});
+
+/** Three log files, of which the second ends epoch 1 and the third starts epoch 2. */
+async function twoEpochs(): Promise<World> {
+  const { world, life } = await afterFirstEpoch();
+  for (const zxid of [makeZxid(1, 6), makeZxid(2, 1)]) {
+    life.storage.rollLog();
+    await writeAll(world, life, [zxid]);
+  }
+  await world.settle(life.storage.close());
+  return world;
+}
+
+test("the first transaction of an epoch must follow the one that it followed when it was written", async () => {
+  const world = await twoEpochs();
+  changeFile(world, "log.100000006", () => null);
+  await assert.rejects(start(world), {
+    damage: "gap",
+    coveredBy: null,
+    message: /after 0x100000005 up to 0x100000006/,
+  });
+});
+
+test("an epoch boundary is reported as unproven only if the watermark does not know it", async () => {
+  const world = await twoEpochs();
+  const first = await start(world);
+  assert.deepEqual(first.recovered.unprovenBoundaries, []);
+  await world.settle(first.storage.close());
+  removeWatermark(world);
+  assert.deepEqual((await start(world)).recovered.unprovenBoundaries, [
+    { last: 0, next: makeZxid(1, 1) },
+    { last: makeZxid(1, 6), next: makeZxid(2, 1) },
+  ]);
+});
+
+test("after a purge, a member with a gap recovers from each snapshot that remains", async () => {
+  const { world, life } = await afterFirstEpoch();
+  await receiveSnapshot(world, life, makeZxid(1, 20));
+  for (const zxid of range(makeZxid(2, 1), makeZxid(2, 2))) {
+    await writeAll(world, life, [zxid]);
+    await world.settle(life.storage.takeSnapshot(life.state.source()));
+    life.storage.rollLog();
+  }
+  assert.deepEqual(await world.settle(life.storage.purge()), ["/data/version-2/snapshot.0"]);
+  for (const name of ["snapshot.200000002", "snapshot.200000001"]) {
+    world.disk.crash();
+    changeFile(world, name, flipBit(30));
+    assert.equal((await start(world)).recovered.lastProcessedZxid, makeZxid(2, 2));
+  }
+});
+
+for (const zxid of [makeZxid(1, 5), makeZxid(1, 7), makeZxid(2, 2)]) {
+  test(`appending 0x${zxidHex(zxid)} after 0x100000005 breaks an invariant, also after a restart`, async () => {
+    const { world } = await afterFirstEpoch();
+    world.disk.crash();
+    const life = await start(world);
+    assert.throws(() => life.write(zxid), /a transaction follows the one before it or starts an epoch/);
+  });
+}

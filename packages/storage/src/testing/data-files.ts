@@ -1,0 +1,40 @@
+/** Builds and damages the files of a data directory on a MemoryDisk. */
+import { Writer } from "@vivarium/jute";
+import type { Zxid } from "@vivarium/protocol";
+import { readWatermark } from "../index.ts";
+import { writeLogHeader, writeRecord } from "../txn-log-format.ts";
+import { type Life, VERSION_DIR, type World } from "./memory-storage.ts";
+import { createEntry } from "./test-state.ts";
+
+export const range = (first: Zxid, last: Zxid): Zxid[] => Array.from({ length: last - first + 1 }, (_, i) => first + i);
+
+export async function writeAll(world: World, life: Life, zxids: readonly Zxid[]): Promise<void> {
+  for (const zxid of zxids) life.write(zxid);
+  await world.settle(life.storage.drained());
+}
+
+/** As a SNAP sync does it. */
+export async function receiveSnapshot(world: World, life: Life, zxid: Zxid): Promise<void> {
+  life.state.lastZxid = zxid;
+  await world.settle(life.storage.replace(life.state.source()));
+}
+
+/** @param change returns the new content, or null to delete the file */
+export function changeFile(world: World, name: string, change: (content: Uint8Array) => Uint8Array | null): void {
+  const path = `${VERSION_DIR}/${name}`;
+  world.disk.setContent(path, change(world.disk.contents().get(path) ?? new Uint8Array(0)));
+}
+
+export const flipBit = (at: number) => (content: Uint8Array) => content.with(at, (content[at] as number) ^ 1);
+
+export function logContent(entries: readonly (Zxid | Uint8Array)[]): Uint8Array {
+  const writer = new Writer();
+  writeLogHeader(writer);
+  for (const entry of entries) writeRecord(writer, typeof entry === "number" ? createEntry(entry) : entry);
+  return writer.copy();
+}
+
+export async function watermarkZxid(world: World): Promise<Zxid | undefined> {
+  const directories = { logs: VERSION_DIR, snapshots: VERSION_DIR };
+  return (await world.settle(readWatermark(world.disk, directories))).watermark?.zxid;
+}

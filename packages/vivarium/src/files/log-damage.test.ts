@@ -1,0 +1,159 @@
+/** What the log tools make of gaps and damage in a directory that has a watermark. */
+import assert from "node:assert/strict";
+import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { Reader, Writer } from "@vivarium/jute";
+import { makeZxid, OpCode, readTxn, writeTxn, type Zxid } from "@vivarium/protocol";
+import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/runtime";
+import { Storage } from "@vivarium/storage";
+import { DataTree, SnapshotLoader } from "@vivarium/tree";
+import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { logCommand } from "./log-command.ts";
+
+const TREE = { extendedTypes: false, emulate353Ttl: false, digest: false };
+const ignore = (): void => {};
+
+/** Runs `work` on the storage of a server, and stops it cleanly. */
+async function withStorage<T>(
+  directories: { dataDir: string; dataLogDir?: string },
+  work: (storage: Storage, tree: DataTree) => Promise<T>,
+): Promise<T> {
+  const storage = await Storage.open({
+    ...directories,
+    disk: new NodeDisk(),
+    clock: new NodeClock(),
+    random: new SeededRandom(1),
+    holder: "a test",
+    onFlushed: ignore,
+    onFatal: assert.ifError,
+    onSnapshotDue: ignore,
+    onWarning: ignore,
+  });
+  try {
+    const { state } = await storage.recover<DataTree>({
+      createEmpty: () => new DataTree(TREE),
+      createSink: (zxid) => new SnapshotLoader(TREE, zxid),
+      apply: (tree, txn) => void tree.apply(txn),
+    });
+    return await work(storage, state);
+  } finally {
+    await storage.close();
+  }
+}
+
+function createEntry(zxid: Zxid): Uint8Array {
+  const writer = new Writer();
+  const data = new Uint8Array(100).fill(120);
+  writeTxn(writer, {
+    header: { clientId: 1n, cxid: 1, zxid, time: 1_700_000_000_000, type: OpCode.create },
+    body: { type: OpCode.create, path: `/n${zxid.toString(16)}`, data, acl: [], ephemeral: false, parentCVersion: -1 },
+    digest: null,
+  });
+  return writer.copy();
+}
+
+/** A member that logged 0x1 to 0x5, received 0x6 to 0xa as a snapshot, and then logged 20 transactions of epoch 1. */
+async function member(t: TestContext, logDir?: string): Promise<string> {
+  const dataDir = await mkdtemp(join(tmpdir(), "vivarium-log-"));
+  t.after(() => rm(dataDir, { recursive: true }));
+  await withStorage({ dataDir, dataLogDir: join(dataDir, logDir ?? "") }, async (storage, tree) => {
+    const write = (first: Zxid, count: number, isLogged: boolean): void => {
+      for (let zxid = first; zxid < first + count; zxid++) {
+        if (isLogged) storage.append(createEntry(zxid), zxid);
+        tree.apply(readTxn(new Reader(createEntry(zxid))));
+      }
+    };
+    await storage.takeSnapshot(tree.snapshotSource());
+    write(1, 5, true);
+    write(6, 5, false);
+    await storage.replace(tree.snapshotSource());
+    write(makeZxid(1, 1), 20, true);
+  });
+  return dataDir;
+}
+
+async function log(...words: string[]): Promise<string> {
+  const terminal = new FakeTerminal();
+  const code = await logCommand({ words, terminal });
+  return `${code} ${terminal.printed}${terminal.complaints}`;
+}
+
+type Change = (directory: string) => Promise<unknown>;
+const LAST_LOG = "log.100000001";
+const remove =
+  (...names: string[]): Change =>
+  (directory) =>
+    Promise.all(names.map((name) => rm(join(directory, "version-2", name))));
+const zero =
+  (name: string, from: number, to?: number): Change =>
+  async (directory) => {
+    const path = join(directory, "version-2", name);
+    await writeFile(path, (await readFile(path)).fill(0, from, to));
+  };
+const both =
+  (first: Change, second: Change): Change =>
+  async (directory) => [await first(directory), await second(directory)];
+const zeroedSector = zero(LAST_LOG, 1024, 1536);
+const unreadableLog: Change = (directory) => mkdir(join(directory, "version-2", "log.200000001"));
+
+for (const [name, change, words, expected] of [
+  ["a gap that a snapshot covers is healthy", remove(), "verify", /^0 .*note: .*snapshot\.a has them/s],
+  ["the covering snapshot is damaged", zero("snapshot.a", 20, 60), "verify", /^1 .*no intact snapshot has them/s],
+  ["the covering snapshot is deleted", remove("snapshot.a"), "verify", /^1 .*after 0x5 up to 0xa are missing/s],
+  ["a zeroed sector", zeroedSector, "verify", /^1 .*damaged.*intact transactions follow.*to 0x100000014/s],
+  ["a zeroed tail", zero(LAST_LOG, 2048), "verify", /^1 .*up to 0x100000014 were durable/s],
+  ["the last log is deleted", remove(LAST_LOG), "verify", /^1 .*up to 0x100000014 were durable/s],
+  ["all logs are deleted", remove("log.1", LAST_LOG), "verify", /^1 .*up to 0x100000014 were durable/s],
+  ["the start of the log is deleted", remove("log.1", "snapshot.a"), "verify", /^1 .*before the first record/s],
+  [
+    "a zeroed sector without a watermark",
+    both(zeroedSector, remove("vivarium.watermark")),
+    "verify",
+    /^5 .*could not check: .*intact transactions follow/s,
+  ],
+  ["a file cannot be read", unreadableLog, "verify", /^5 .*could not check: .*EISDIR/s],
+  ["damage and an unreadable file", both(remove("snapshot.a"), unreadableLog), "verify", /^1 /],
+  ["intact records after a tear are reported", zeroedSector, "dump", /^1 .*intact transactions follow/s],
+  ["a gap is reported", remove(), "history /n7", /^1 .*after 0x5 up to 0xa are missing.*not listed/s],
+  ["a gap is bridged by its snapshot", remove(), "diff / --from 0x5 --to 0x100000001", /^0 .*\/n6.*\/na/s],
+  ["a gap is not replayed", zero("snapshot.a", 20, 60), "undo / --to 0x100000001", /^1 .*are missing/s],
+  ["a point in a gap is refused", remove(), "undo / --to 0x7", /^1 .*only a snapshot at 0xa or later/s],
+] as [string, Change, string, RegExp][]) {
+  test(`log ${words}: ${name}`, async (t) => {
+    const directory = await member(t);
+    await change(directory);
+    assert.match(await log(...words.split(" "), directory), expected);
+  });
+}
+
+test("log verify needs the snapshots to check a gap in a separate dataLogDir", async (t) => {
+  const dataDir = await member(t, "logs");
+  assert.match(await log("verify", join(dataDir, "logs")), /^5 .*could not check: .*--data-dir/s);
+  assert.match(await log("verify", join(dataDir, "logs"), "--data-dir", dataDir), /^0 /);
+});
+
+test("the loss of a whole dataLogDir is detected by the copy of the watermark in dataDir", async (t) => {
+  const dataDir = await member(t, "logs");
+  const dataLogDir = join(dataDir, "logs");
+  await rm(dataLogDir, { recursive: true });
+  await assert.rejects(
+    withStorage({ dataDir, dataLogDir }, async () => {}),
+    { damage: "missing" },
+  );
+});
+
+for (const [name, change, file, last] of [
+  ["a zeroed sector", zeroedSector, LAST_LOG, makeZxid(1, 5)],
+  ["a missing last file", remove(LAST_LOG), "log.1", 0xa],
+] as [string, Change, string, Zxid][]) {
+  test(`after log repair of ${name}, the server starts with what remains`, async (t) => {
+    const dataDir = await member(t);
+    await change(dataDir);
+    const recover = () => withStorage({ dataDir }, async (_, tree) => tree.lastProcessedZxid);
+    await assert.rejects(recover(), /were durable/);
+    assert.match(await log("repair", join(dataDir, "version-2", file), "--yes"), /^0 .*0x100000014 were durable/s);
+    assert.equal(await recover(), last);
+  });
+}
