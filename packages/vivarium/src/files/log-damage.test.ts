@@ -5,14 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Reader, Writer } from "@vivarium/jute";
-import { makeZxid, OpCode, readTxn, writeTxn, type Zxid } from "@vivarium/protocol";
+import { digestFromBigInt, makeZxid, OpCode, readTxn, writeTxn, type Zxid } from "@vivarium/protocol";
 import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/runtime";
 import { Storage } from "@vivarium/storage";
 import { DataTree, SnapshotLoader } from "@vivarium/tree";
 import { FakeTerminal } from "../testing/fake-terminal.ts";
 import { logCommand } from "./log-command.ts";
 
-const TREE = { extendedTypes: false, emulate353Ttl: false, digest: false };
+const TREE = { extendedTypes: false, emulate353Ttl: false, digest: true };
 const ignore = (): void => {};
 
 /** Runs `work` on the storage of a server, and stops it cleanly. */
@@ -43,13 +43,13 @@ async function withStorage<T>(
   }
 }
 
-function createEntry(zxid: Zxid): Uint8Array {
+function createEntry(zxid: Zxid, digest: bigint | null): Uint8Array {
   const writer = new Writer();
   const data = new Uint8Array(100).fill(120);
   writeTxn(writer, {
     header: { clientId: 1n, cxid: 1, zxid, time: 1_700_000_000_000, type: OpCode.create },
     body: { type: OpCode.create, path: `/n${zxid.toString(16)}`, data, acl: [], ephemeral: false, parentCVersion: -1 },
-    digest: null,
+    digest: digest === null ? null : digestFromBigInt(digest),
   });
   return writer.copy();
 }
@@ -61,8 +61,8 @@ async function member(t: TestContext, logDir?: string): Promise<string> {
   await withStorage({ dataDir, dataLogDir: join(dataDir, logDir ?? "") }, async (storage, tree) => {
     const write = (first: Zxid, count: number, isLogged: boolean): void => {
       for (let zxid = first; zxid < first + count; zxid++) {
-        if (isLogged) storage.append(createEntry(zxid), zxid);
-        tree.apply(readTxn(new Reader(createEntry(zxid))));
+        tree.apply(readTxn(new Reader(createEntry(zxid, null))));
+        if (isLogged) storage.append(createEntry(zxid, tree.digest()), zxid);
       }
     };
     await storage.takeSnapshot(tree.snapshotSource());
