@@ -1,12 +1,14 @@
 /** Members of different histories never merge, and members of one history are never refused. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, dataOf, exists, getData, setData } from "@vivarium/probe";
+import { parseConfig } from "@vivarium/config";
+import { closeSession, create, dataOf, exists, getData, setData } from "@vivarium/probe";
 import { CreateMode, zxidEpoch } from "@vivarium/protocol";
 import { collectLogs, SeededRandom } from "@vivarium/runtime";
 import { Compression, readClusterId, writeClusterId, writeSnapshot } from "@vivarium/storage";
 import { loadConfig } from "./load-config.ts";
 import { recoverMember } from "./recover-member.ts";
+import { startServer } from "./start-server.ts";
 import { assertServes, corrupt, dataFiles, remove, VERSION_2, write } from "./testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
 import { type Member, ZOO_CFG } from "./testing/member.ts";
@@ -262,6 +264,43 @@ test("an ID file that is older than the data, as after a sync by Apache, causes 
   await ensemble.end();
 });
 
+/** Runs a standalone server on the member's disk, creates a znode, and stops it. */
+async function runStandalone(ensemble: Ensemble, member: Member, path: string) {
+  const { clock } = ensemble;
+  const settings = { dataDir: "/data", clientPort: "2181", clientPortAddress: member.host, preAllocSize: "0" };
+  const { config } = parseConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
+  const ports = { clock, disk: member.disk, network: ensemble.network.host(member.host), random: new SeededRandom(9) };
+  const server = await clock.runUntil(startServer({ config, logger: collectLogs().logger, ports }));
+  const client = await ensemble.client(member);
+  assert.equal(await client.outcome(create(path)), "OK");
+  await client.call(closeSession);
+  const { clusterId, lastSafe } = server.facts();
+  await clock.runUntil(server.stop());
+  return { clusterId, lastZxid: lastSafe };
+}
+
+test("a standalone server keeps its ID when it grows into an ensemble", async () => {
+  const ensemble = new Ensemble();
+  const { clusterId } = await runStandalone(ensemble, ensemble.member(1), "/alone");
+  for (const member of ensemble.members) await member.start();
+  assert.equal(await untilOneConfirmedId(ensemble), clusterId?.id);
+  await assertServes(ensemble, ensemble.member(3), ["/alone"]);
+  await ensemble.end();
+});
+
+for (const hasId of [true, false]) {
+  test(`a standalone server ${hasId ? "with" : "without"} an ID is not overwritten by new members that started first`, async () => {
+    const ensemble = await startOnly([2, 3]);
+    const alone = ensemble.member(1);
+    await runStandalone(ensemble, alone, "/alone");
+    if (!hasId) remove(alone, /^clusterId$/);
+    await write(ensemble, ["/new"]);
+    await alone.start();
+    await assertStaysRefused(ensemble, alone);
+    await ensemble.end();
+  });
+}
+
 async function recover(ensemble: Ensemble, member: Member, options: { keepSessions?: boolean } = {}) {
   const { clock } = ensemble;
   const { config } = await clock.runUntil(loadConfig({ file: ZOO_CFG, disk: member.disk }));
@@ -310,6 +349,7 @@ for (const hasId of [true, false]) {
     await ensemble.run(10_000);
     assert.deepEqual([recovered.role, old.role], ["leader", null]);
     assert.equal(old.peer.facts().ensemble?.membership.voters.length, 3, "it keeps its own membership");
+    assert.match(old.peer.facts().outOfService ?? "", /server 1 leads another history/);
     assert.deepEqual(matching(dataFiles(old), APACHE_FILES), before);
     await ensemble.end();
   });
@@ -327,6 +367,16 @@ test("a healthy member does not lend its vote to a foreign leader, which would t
   await ensemble.serving(others);
   assert.deepEqual(others.map(isRefused), [false, false]);
   await ensemble.end();
+});
+
+test("a standalone server continues a new history with its ID, above the old zxids", async () => {
+  const ensemble = await Ensemble.start(RECONFIG);
+  const member = ensemble.member(1);
+  await write(ensemble, ["/old"], member);
+  await ensemble.end();
+  const history = await recover(ensemble, member);
+  const { clusterId, lastZxid } = await runStandalone(ensemble, member, "/new");
+  assert.deepEqual([clusterId?.id, clusterId?.isConfirmed, zxidEpoch(lastZxid)], [history.clusterId, true, 1001]);
 });
 
 test("recover does not keep a snapshot that is ahead of the log", async () => {

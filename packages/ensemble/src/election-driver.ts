@@ -11,7 +11,7 @@ import {
   type Notification,
   OWN_CAPABILITIES,
   Role,
-  type ServerState,
+  ServerState,
 } from "@vivarium/protocol";
 import { type Logger, LogThrottle } from "@vivarium/runtime";
 import type { ServerPorts } from "@vivarium/server";
@@ -56,6 +56,7 @@ export class ElectionDriver {
   readonly #screen = new VoteScreen();
   readonly #now: () => number;
   readonly #declineMs: number;
+  #foreignLeader: string | undefined;
   readonly #oracle: OracleFile | null;
 
   constructor({ config, ports, handshakes, logger, settings, membership, voter, elected }: ElectionDriverOptions) {
@@ -126,6 +127,11 @@ export class ElectionDriver {
     this.#driver.input({ type: "look", ...basis });
   }
 
+  /** Why this server does not follow a leader that it has heard of in this election; undefined if there is none. */
+  get foreignLeader(): string | undefined {
+    return this.#foreignLeader;
+  }
+
   /** Ignores this vote for a while, because this server could not follow the leader that it elected. */
   decline(vote: Vote): void {
     this.#screen.decline(vote, this.#now() + this.#declineMs);
@@ -175,6 +181,9 @@ export class ElectionDriver {
         problem,
       });
     }
+    if (problem !== null && notification.state === ServerState.LEADING && this.#machine.state === ServerState.LOOKING) {
+      this.#foreignLeader = `server ${from} leads another history (${problem}); see docs/cluster-identity.md`;
+    }
     this.#driver.input({ type: "notification", from, ...screened });
   }
 
@@ -191,6 +200,7 @@ export class ElectionDriver {
       case "reconnect":
         return this.#transport.connectAll();
       case "elected":
+        this.#foreignLeader = undefined;
         this.#transport.forgetVotes();
         return this.#elected(output.state, output.vote);
     }

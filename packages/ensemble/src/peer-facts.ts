@@ -22,6 +22,8 @@ export interface PeerState {
   readonly database: Database | null;
   /** Null before it is loaded. */
   readonly identity: MemberIdentity | null;
+  /** See `ElectionDriver.foreignLeader`. */
+  readonly foreignLeader: string | undefined;
   /** Null before the database is open. */
   readonly repair: MemberRepair | null;
 }
@@ -33,7 +35,11 @@ export function peerFacts(state: PeerState): ServerFacts {
     serverState: term?.name ?? (server === null ? "follower" : "read-only"),
     serverId: membership.id,
     digestAlarm: database?.digestAlarm.state ?? "closed",
-    outOfService: database?.digestAlarm.quarantineReason ?? state.repair?.explanation ?? state.identity?.exclusion,
+    outOfService:
+      database?.digestAlarm.quarantineReason ??
+      state.repair?.explanation ??
+      state.identity?.exclusion ??
+      (server === null ? state.foreignLeader : undefined),
     clusterId: state.identity?.clusterId ?? null,
     lastSnapshot: database?.lastSnapshot ?? null,
     lastSafe: database?.lastSafe ?? 0,

@@ -143,6 +143,7 @@ export class QuorumPeer implements RunningServer {
       ...{ ...this.#port.numbers, term: this.#term, database: this.#database },
       repair: this.#memberRepair,
       identity: this.#memberIdentity,
+      foreignLeader: this.#election.foreignLeader,
       server: this.#port.listener.service === null ? null : this.server,
     });
   }
