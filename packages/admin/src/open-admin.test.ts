@@ -1,6 +1,7 @@
 // A server with its admin port, over real sockets: HTTP is the point. What commands answer in detail is compared with a
 // real Apache ZooKeeper by `npm run interop -- --only admin`.
 import assert from "node:assert/strict";
+import { mkdir, writeFile } from "node:fs/promises";
 import { createServer as createHttpServer } from "node:http";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
@@ -109,6 +110,19 @@ test("a member without a quorum is alive and not ready", async (t) => {
   const { serving } = (await answer.json()) as { serving: string };
   assert.deepEqual([answer.status, serving], [503, "it serves nobody: it has no leader"]);
   assert.equal((await bed.ask("/livez")).status, 200);
+});
+
+test("a quarantined member is alive and not ready, and its metrics say why", async (t) => {
+  const dataDir = join(directory, "quarantined");
+  await mkdir(join(dataDir, "version-2"), { recursive: true });
+  await writeFile(join(dataDir, "version-2", "digestAlarm"), "state=quarantined\nzxid=0x7\ncause=quorum\n");
+  const lines = { "server.1": "127.0.0.1:5:6", "server.2": "127.0.0.1:1:2", "server.3": "127.0.0.1:3:4" };
+  const bed = await start(t, { dataDir, initLimit: "5", syncLimit: "2", ...lines });
+  const answer = await bed.ask("/readyz");
+  assert.equal(answer.status, 503);
+  assert.match(((await answer.json()) as { serving: string }).serving, /quarantined because a quorum agreed/);
+  assert.equal((await bed.ask("/livez")).status, 200);
+  assert.match(await (await bed.ask("/metrics")).text(), /^digest_quarantined 1$/m);
 });
 
 test("the page for Prometheus has every figure, on its own port and on the admin port", async (t) => {

@@ -138,7 +138,7 @@ export const treeSettings = {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "10000",
-    doc: "The minimum pause between two digest comparisons under one leader. The pause is also at least ten times as long as the leader took to recompute its digest. Vivarium's own.",
+    doc: "The minimum pause between two digest comparisons of the same members. The pause is also at least ten times as long as the leader took to recompute its digest. Vivarium's own.",
   }),
   digestCompareTimeoutMs: built("digest.compareTimeoutMs", {
     form: "property",

@@ -74,3 +74,14 @@ for (const [scanMs, pauseMs] of [
     assert.deepEqual(machine.step(request, scanMs + pauseMs), [{ type: "start", zxid: 5 }]);
   });
 }
+
+test("a member that was not asked yet ends the pause, but members that come and go do not", () => {
+  const machine = new DigestComparison({ membership: three, intervalMs: 100, timeoutMs: 1000 });
+  const isCompared = (other: number) => {
+    const outputs = machine.step({ ...request, witnesses: [1, other] }, 0);
+    machine.step(report(1, 7n), 0);
+    machine.step(report(other, 8n), 0);
+    return outputs.length > 0;
+  };
+  assert.deepEqual([2, 2, 3, 2, 3].map(isCompared), [true, false, true, false, false]);
+});

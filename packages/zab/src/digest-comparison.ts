@@ -73,12 +73,15 @@ const PAUSE_FACTOR = 10;
 
 /**
  * The leader's part: runs one comparison at a time, with a pause between two. A request that arrives in between is
- * dropped, because a member repeats it for as long as its alarm is open.
+ * dropped, because a member repeats it for as long as its alarm is open. A member that has not been asked yet may
+ * complete a quorum, so it ends the pause, but only once.
  */
 export class DigestComparison {
   readonly #options: DigestComparisonOptions;
   #round: Round | null = null;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  /** The servers that have been asked since the last full pause. */
+  readonly #asked = new Set<number>();
 
   constructor(options: DigestComparisonOptions) {
     this.#options = options;
@@ -92,8 +95,11 @@ export class DigestComparison {
   step(input: DigestComparisonInput, nowMs: number): DigestComparisonOutput[] {
     const round = this.#round;
     if (round === null) {
-      if (input.type !== "request" || nowMs < this.#pausedUntilMs) return [];
+      if (input.type !== "request") return [];
       const { zxid, witnesses } = input;
+      if (nowMs >= this.#pausedUntilMs) this.#asked.clear();
+      if (witnesses.every((serverId) => this.#asked.has(serverId))) return [];
+      for (const serverId of witnesses) this.#asked.add(serverId);
       this.#round = { zxid, startedMs: nowMs, awaited: new Set(witnesses), reports: [], ownScanMs: 0 };
       return [{ type: "start", zxid }];
     }
