@@ -3,6 +3,7 @@ import { statfs } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { DigestReplay, PastTree, summarize, verifyLogs, zxidText } from "@vivarium/files";
+import type { Zxid } from "@vivarium/protocol";
 import { NodeDisk } from "@vivarium/runtime";
 import {
   checkDataDirectory,
@@ -12,6 +13,8 @@ import {
   listLogs,
   listSnapshots,
   readDigestAlarm,
+  readEpochs,
+  readRefusal,
   readRepairMarker,
   readWatermark,
   StorageError,
@@ -45,6 +48,22 @@ const GROWTH_WAIT_MS = 200;
 const disk = new NodeDisk();
 
 export async function examineFiles(files: ExaminedFiles): Promise<Diagnosis> {
+  const before = await newestLogVersion(files);
+  const diagnosis = await examineOnce(files);
+  const isInDoubt =
+    diagnosis.unchecked !== undefined || diagnosis.findings.some(({ kind }) => kind.startsWith("damaged-"));
+  // A log that grows between two reads can look as if it had a hole. Real damage is found again.
+  return isInDoubt && (await newestLogVersion(files)) !== before ? examineOnce(files) : diagnosis;
+}
+
+/** A text that changes whenever the server writes to its log. Errors are left to the examination to report. */
+async function newestLogVersion({ logs }: ExaminedFiles): Promise<string> {
+  const path = (await listLogs(disk, logs).catch(() => [])).at(-1)?.path;
+  const stat = path === undefined ? null : await disk.stat(path).catch(() => null);
+  return `${path} ${stat?.modifiedMs}`;
+}
+
+async function examineOnce(files: ExaminedFiles): Promise<Diagnosis> {
   const obstacle = await attempt(() => findObstacle(files));
   if (obstacle.findings.length > 0 || obstacle.unchecked !== undefined) return obstacle;
   const parts: Diagnosis[] = [];
@@ -186,6 +205,7 @@ async function recovery(files: ExaminedFiles): Promise<Diagnosis> {
   });
   const parts = [found(...examineTree(PastTree.of({ disk, ...files }, recovered.state), files))];
   parts.push(await attempt(() => checkEpochFiles(disk, files, recovered.lastProcessedZxid).then(() => found())));
+  parts.push(await attempt(() => refusal(files, recovered.lastProcessedZxid)));
   const { outcome, detail } = replay.result(recovered.state);
   const afterGap = replay.gapBefore(recovered);
   if (outcome === "could not check") parts.push(couldNotCheck(`${snapshots}: ${detail}.`));
@@ -205,6 +225,22 @@ async function recovery(files: ExaminedFiles): Promise<Diagnosis> {
     );
   }
   return diagnosisOf(parts);
+}
+
+/** A stored refusal applies only as long as the data is unchanged. */
+async function refusal({ snapshots }: ExaminedFiles, lastZxid: Zxid): Promise<Diagnosis> {
+  const stored = await readRefusal(disk, snapshots);
+  if (stored?.lastZxid !== lastZxid || stored.currentEpoch !== (await readEpochs(disk, snapshots)).currentEpoch) {
+    return found();
+  }
+  return found({
+    kind: "out-of-service",
+    severity: "error",
+    where: snapshots,
+    cause: "The cluster has refused this member, because its history is a different one.",
+    evidence: [`It ${stored.reason}.`],
+    remedy: REPAIR_ADVICE,
+  });
 }
 
 async function diskSpace({ snapshots, logs, isPurged }: ExaminedFiles): Promise<Diagnosis> {

@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import { connect } from "@vivarium/client";
 import { loadConfig, startServer } from "@vivarium/ensemble";
 import { NodeDisk, silentLogger } from "@vivarium/runtime";
-import { writeDigestAlarm } from "@vivarium/storage";
+import { writeDigestAlarm, writeRefusal } from "@vivarium/storage";
 import { ExitCode } from "../exit-code.ts";
 import { logCommand } from "../files/log-command.ts";
 import { snapshotCommand } from "../files/snapshot-command.ts";
@@ -101,6 +101,13 @@ const cases: readonly Case[] = [
     doctor: ["digest-mismatch"],
     snapshots: HEALTHY,
   },
+  ...[0x27, 0x26].map((lastZxid) => ({
+    about: `a refusal at zxid ${lastZxid}, of data that ends at ${0x27}`,
+    plant: (path: (name: string) => string) =>
+      writeRefusal(new NodeDisk(), path(""), { lastZxid, currentEpoch: 0, reason: "has forked" }),
+    doctor: lastZxid === 0x27 ? ["out-of-service"] : [],
+    snapshots: HEALTHY,
+  })),
   {
     about: "an unfinished repair",
     plant: (path) => writeFile(path("repair"), ""),
