@@ -1,3 +1,4 @@
+/** The state of an ensemble member as metrics, four-letter words and admin commands read it. */
 import type { Member } from "@vivarium/protocol";
 
 /** What a member of an ensemble says of it. */
