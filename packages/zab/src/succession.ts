@@ -1,3 +1,4 @@
+/** Leadership handover: the part of the Leader state machine that decides who leads after a membership change. */
 import type { Zxid } from "@vivarium/protocol";
 import type { LeaderOptions } from "./leader-io.ts";
 import type { LearnerLinks } from "./learner-links.ts";

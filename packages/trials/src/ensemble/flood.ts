@@ -1,3 +1,4 @@
+/** The full-speed writer of the reconfig crash trial. */
 import { decode } from "@vivarium/jute";
 import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, SetDataRequest, StatResponse } from "@vivarium/protocol";
 import { type Caller, ConnectionLost } from "../caller.ts";
