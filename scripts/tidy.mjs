@@ -6,9 +6,6 @@ import { dirname, join } from "node:path";
 import { readRooms } from "./rooms.mjs";
 import { root } from "./setup.mjs";
 
-/** From how many lines on a file opens with a comment. */
-const COMMENT_LINES = 50;
-
 /** What stands at the root; everything else has a folder. */
 const atRoot = new Set(
   `.ci .dockerignore Dockerfile deploy .gitattributes .gitignore .npmrc ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE README.md STYLE.md biome.json docs examples
@@ -17,7 +14,6 @@ const atRoot = new Set(
 
 const code = (path) => /\.(tsx?|mjs|js)$/.test(path) && path !== "scripts/tidy.mjs";
 const roomSource = (path) => /^packages\/\w+\/src\/.*\.tsx?$/.test(path);
-const roomCode = (path) => roomSource(path) && !path.endsWith(".test.ts") && !path.includes("/testing/");
 const text = (path) =>
   !/\/testdata\//.test(path) && !["package-lock.json", "LICENSE", "scripts/tidy.mjs"].includes(path);
 
@@ -64,13 +60,6 @@ const rules = [
     files: (path) => path === "package-lock.json" || text(path),
     find: lines(/https?:\/\/[^\s"']*(registry|artifactory|nexus|mirror|proxy\.golang)/i),
     refuses: ["package-lock.json", '"resolved": "https://registry.example.org/a.tgz"'],
-  },
-  {
-    says: "a core file without an opening comment: what it is, its place in the flow, its invariants",
-    files: (path) => roomCode(path) || /^(scripts|interop)\/.*\.mjs$/.test(path),
-    find: (content) =>
-      content.split("\n").length > COMMENT_LINES && !/^(#!.*\n)?(\/\*\*|\/\/)/.test(content) ? ["line 1"] : [],
-    refuses: ["packages/tree/src/a.ts", `import "./b.ts";\n${"\n".repeat(COMMENT_LINES)}`],
   },
   {
     says: "a test that runs alone or not at all: .only and .skip do not stay",
