@@ -104,4 +104,16 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
     members: "changing",
     found: "a joiner that was proposed at other ports than it had was elected again and again, and reached by nobody",
   },
+  {
+    seed: 395,
+    servers: 5,
+    worlds: "mixed",
+    found: "an observer switched between the election rounds of partitioned voters, and their notifications multiplied",
+  },
+  {
+    seed: 128,
+    servers: 5,
+    worlds: "mixed",
+    found: "recover started a new history from a fuzzy snapshot that was ahead of the log",
+  },
 ];

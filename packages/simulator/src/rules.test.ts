@@ -7,7 +7,7 @@ import { findSeed } from "./testing/find-seed.ts";
 
 type Rule = keyof NonNullable<SeedOptions["rules"]>;
 
-const SEEDS = 80;
+const SEEDS = 300;
 
 interface Case {
   readonly off: readonly Rule[];
@@ -27,11 +27,33 @@ const cases: readonly Case[] = [
     suits: ({ faults, chaosMs, pace }) =>
       faults.powerFailure === 500 && (faults.isolation ?? chaosMs) <= 1000 && chaosMs > 3000 && pace === 0.1,
   },
-  { off: ["noAckBeforeNewLeader"], from: 100 },
+  {
+    off: ["noAckBeforeNewLeader"],
+    from: 1,
+    options: { worlds: "short", members: "fixed" },
+    suits: ({ thinkMs }) => thinkMs === 10,
+  },
   { off: ["keepUncommittedAtNewLeader"], from: 1 },
-  { off: ["syncJoinsCommittedLog"], from: 1 },
+  {
+    off: ["syncJoinsCommittedLog"],
+    from: 7777,
+    options: { servers: 5, worlds: "short", members: "fixed" },
+    // A learner that has caught up must become leader without a restart, while another one is still behind.
+    suits: ({ knobs, faults, chaosMs, pace, thinkMs, tickTimeMs }) =>
+      knobs.commitLogCount === undefined &&
+      faults.isolation === 500 &&
+      chaosMs > 3000 &&
+      pace === 0.3 &&
+      thinkMs <= 30 &&
+      tickTimeMs === 100,
+  },
   { off: ["forwardFromDecision", "continuity"], from: 100 },
-  { off: ["foreignHistoryStaysOut"], from: 1 },
+  {
+    off: ["foreignHistoryStaysOut"],
+    from: 9,
+    options: { worlds: "short" },
+    suits: ({ ending }) => ending === "mistake",
+  },
 ];
 
 for (const { off, from, options, suits } of cases) {

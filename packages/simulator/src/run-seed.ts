@@ -104,6 +104,8 @@ export interface SeedReport {
 const ALONE_MS = 6000;
 const CLEAN_STOP_SHARE = 1 / 3;
 const BACKUP_RETRY_MS = 500;
+/** An average run has 10,000 events, and a long one some 100,000. */
+const MAX_EVENTS = 2_000_000;
 const PREPARE_MS = 60_000;
 const SLOWEST_MS = 9000;
 /** Servers that have long looked in vain ask each other once a minute. */
@@ -154,7 +156,7 @@ class SeedRun {
     this.#config = config;
     this.#rules = rules;
     this.#world = new World(seed, print);
-    this.#time = new Timeline(this.#world);
+    this.#time = new Timeline(this.#world, MAX_EVENTS);
     const swarm = drawSwarm(this.#world, { servers, worlds, certain, members });
     this.#swarm = fault === undefined ? swarm : withOnly(fault, swarm);
     this.#detectors = new Detectors(this.#world, detectors, this.#swarm);

@@ -57,6 +57,8 @@ export class FastLeaderElection {
   readonly #histories = new Map<number, History>();
   /** Who was told our vote once more. */
   readonly #repeatedTo = new Set<number>();
+  /** When this server may next return to an earlier round of each voter; see `#returnsToRoundOf`. */
+  readonly #nextReturnMs = new Map<number, number>();
   #abstains = false;
   /** While abstaining: the leader that each voter has reported since this election began. */
   readonly #reportedLeaders = new Map<number, number>();
@@ -251,8 +253,7 @@ export class FastLeaderElection {
 
   #hearLooking(from: number, notification: Notification, nowMs: number): void {
     if (this.#initial.zxid === -1 || notification.zxid === -1) return;
-    // Who does not stand has no round of its own, and somebody may need its support: a change found in the log makes it a voter.
-    if (notification.electionEpoch < this.#round && this.#stands) return;
+    if (notification.electionEpoch < this.#round && !this.#returnsToRoundOf(from, nowMs)) return;
     if (notification.electionEpoch !== this.#round) {
       this.#round = notification.electionEpoch;
       this.#received.clear();
@@ -264,6 +265,19 @@ export class FastLeaderElection {
     if (this.#isNewer(notification, this.#vote)) return this.#propose(notification, nowMs);
     if (this.#isNewer(this.#vote, notification)) this.#repeat(from);
     this.#checkQuorum(nowMs);
+  }
+
+  /**
+   * A server without a vote has no round of its own. It returns to a voter's earlier round, because that voter may need
+   * its support: a change found in the voter's log can give it a vote.
+   *
+   * It does so once per voter and interval. Each change of round is announced to all voters and answered by them, so
+   * partitioned voters in different rounds would otherwise cause an exponentially growing flood of notifications.
+   */
+  #returnsToRoundOf(voter: number, nowMs: number): boolean {
+    if (this.#stands || nowMs < (this.#nextReturnMs.get(voter) ?? nowMs)) return false;
+    this.#nextReturnMs.set(voter, nowMs + (this.#options.minNotificationIntervalMs ?? MIN_NOTIFICATION_INTERVAL_MS));
+    return true;
   }
 
   /** Perhaps it had a leader still when it was told our vote. Once, because it may not count what we say, and answer. */

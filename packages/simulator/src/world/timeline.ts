@@ -10,10 +10,13 @@ const WORK_LIMIT_MS = 60_000;
 
 export class Timeline {
   readonly #world: World;
+  readonly #maxEvents: number;
   #violation: Violation | null = null;
 
-  constructor(world: World) {
+  /** @param maxEvents more events than this in the whole run are a violation: the programs are in a loop */
+  constructor(world: World, maxEvents = Number.POSITIVE_INFINITY) {
     this.#world = world;
+    this.#maxEvents = maxEvents;
   }
 
   /** The first one; null while nothing wrong was seen. */
@@ -35,7 +38,9 @@ export class Timeline {
     const { loop } = this.#world;
     const endMs = loop.nowMs + ms;
     loop.schedule(endMs, null, () => {});
-    await loop.run(() => this.#violation !== null || done() || loop.nowMs >= endMs);
+    const isLooping = (): boolean => loop.count > this.#maxEvents;
+    await loop.run(() => this.#violation !== null || done() || loop.nowMs >= endMs || isLooping());
+    if (isLooping()) this.report(violation("messages do not multiply", `more than ${this.#maxEvents} events`));
     this.stopIfBroken();
   }
 
