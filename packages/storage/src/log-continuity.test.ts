@@ -108,6 +108,18 @@ test("an epoch boundary is reported as unproven only if the watermark does not k
   ]);
 });
 
+test("a boundary that one start has replayed stays unproven, and a later loss before it is refused", async () => {
+  const world = await twoEpochs();
+  removeWatermark(world);
+  for (let starts = 0; starts < 2; starts++) {
+    const { recovered, storage } = await start(world);
+    assert.equal(recovered.unprovenBoundaries.length, 2);
+    await world.settle(storage.close());
+  }
+  changeFile(world, "log.100000006", () => null);
+  await assert.rejects(start(world), { damage: "gap" });
+});
+
 test("after a purge, a member with a gap recovers from each snapshot that remains", async () => {
   const { world, life } = await afterFirstEpoch();
   await receiveSnapshot(world, life, makeZxid(1, 20));

@@ -3,7 +3,7 @@ import type { Disk } from "@vivarium/runtime";
 import type { LogGap } from "./damaged-data-error.ts";
 import { readEpochs } from "./epoch-files.ts";
 import { listSnapshots } from "./file-names.ts";
-import { readWatermark, type VersionDirectories, type Watermark } from "./watermark-file.ts";
+import { type EpochStart, readWatermark, type VersionDirectories, type Watermark } from "./watermark-file.ts";
 
 /** Whether one transaction directly follows another. */
 export type Succession =
@@ -51,7 +51,7 @@ export class LogContinuity {
   readonly replacedAt: readonly Zxid[];
   /** Oldest first. */
   readonly #snapshots: readonly Zxid[];
-  readonly #epochStarts: ReadonlyMap<Zxid, Zxid>;
+  readonly #epochStarts: ReadonlyMap<Zxid, EpochStart>;
 
   /**
    * Collects the evidence of a data directory, and changes nothing. On a running server, call it before reading the log.
@@ -61,8 +61,10 @@ export class LogContinuity {
     const { watermark } = await readWatermark(disk, directories);
     const snapshots = (await listSnapshots(disk, directories.snapshots)).map(({ zxid }) => zxid);
     if (watermark === null) return new LogContinuity({ snapshots });
-    const { acceptedEpoch, currentEpoch } = await readEpochs(disk, directories.snapshots);
-    const hasForeignEpoch = acceptedEpoch > watermark.acceptedEpoch || currentEpoch > watermark.currentEpoch;
+    const found = await readEpochs(disk, directories.snapshots);
+    const hasForeignEpoch = (["acceptedEpoch", "currentEpoch"] as const).some(
+      (name) => found[name] > Math.max(watermark[name], watermark.intendedEpochs?.[name] ?? 0),
+    );
     return new LogContinuity({ snapshots, watermark, hasForeignEpoch });
   }
 
@@ -72,7 +74,7 @@ export class LogContinuity {
     this.#snapshots = snapshots.toSorted((a, b) => a - b);
     // Another program may have truncated a received snapshot away.
     this.replacedAt = (watermark?.replacedAt ?? []).filter((zxid) => !hasForeignEpoch || snapshots.includes(zxid));
-    this.#epochStarts = new Map(watermark?.epochStarts);
+    this.#epochStarts = new Map(watermark?.epochStarts.map((start) => [start[0], start]));
   }
 
   /** Whether applying `next` to the state at `last` gives the state at `next`. */
@@ -85,8 +87,8 @@ export class LogContinuity {
     }
     const replaced = this.replacedAt.findLast((zxid) => zxid > last && zxid <= next);
     if (replaced !== undefined) return gap(last, replaced, snapshotReason(last, replaced));
-    const previous = this.#epochStarts.get(next);
-    if (previous === last) return CONTINUOUS;
+    const [, previous, isAssumed] = this.#epochStarts.get(next) ?? [];
+    if (previous === last && isAssumed !== true) return CONTINUOUS;
     if (previous !== undefined && previous > last) return gap(last, previous, missingReason(last, previous));
     const snapshot = this.#snapshots.findLast((zxid) => zxid > last && zxid < next);
     if (snapshot !== undefined) return gap(last, snapshot, snapshotReason(last, snapshot));

@@ -25,7 +25,7 @@ import { removeLogFile, truncateTail } from "./truncated-logs.ts";
 import { LOG_HEADER_BYTES, MAX_GROUP_BYTES } from "./txn-log-format.ts";
 import { type EpochBoundary, LogScan } from "./txn-log-reader.ts";
 import { readWatermark, type Watermark } from "./watermark-file.ts";
-import { withoutHistoryAfter, withReplacement } from "./watermark-keeper.ts";
+import { withEpochStart, withoutHistoryAfter, withReplacement } from "./watermark-keeper.ts";
 
 /** How storage builds a state it knows nothing about. */
 export interface StateBuilder<State> {
@@ -219,7 +219,7 @@ async function watermarkAfter<State>(
   const found = await readEpochs(options.disk, options.directories.snapshots);
   // Epoch files that contradict each other are damaged, and their values must not be remembered.
   const epochs = found.currentEpoch <= found.acceptedEpoch ? found : { acceptedEpoch: 0, currentEpoch: 0 };
-  const watermark: Watermark = {
+  let watermark: Watermark = {
     zxid: scan.last > 0 ? scan.last : -1,
     isClean: false,
     forceSync: options.forceSync,
@@ -228,6 +228,7 @@ async function watermarkAfter<State>(
     currentEpoch: Math.max(epochs.currentEpoch, previous?.currentEpoch ?? 0),
     ...withoutHistoryAfter({ epochStarts: previous?.epochStarts ?? [], replacedAt: continuity.replacedAt }, scan.last),
   };
+  for (const { last, next } of recovered.unprovenBoundaries) watermark = withEpochStart(watermark, [next, last, true]);
   // Remember a gap that so far only the name of the snapshot shows, in case that file is lost.
   const start = recovered.snapshot?.zxid ?? 0;
   return start > 0 && isAbsentFromLog(start, scan, watermark) ? withReplacement(watermark, start) : watermark;

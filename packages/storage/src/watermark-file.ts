@@ -20,6 +20,12 @@ export interface VersionDirectories {
   readonly logs: string;
 }
 
+/**
+ * The first transaction of an epoch and the zxid before it. `isAssumed` marks a pair that recovery found in the log, rather
+ * than saw being written: transactions may have been missing between the two already.
+ */
+export type EpochStart = readonly [first: Zxid, previous: Zxid, isAssumed?: true];
+
 export interface Watermark {
   /** The history up to this zxid was durable, in the log or in a snapshot. -1 if nothing was. */
   readonly zxid: Zxid;
@@ -32,8 +38,10 @@ export interface Watermark {
   /** The values of the epoch files. Higher values mean that another program has taken part in an ensemble since. */
   readonly acceptedEpoch: number;
   readonly currentEpoch: number;
-  /** The first transaction of each epoch and the zxid that it follows, oldest first. */
-  readonly epochStarts: readonly (readonly [first: Zxid, previous: Zxid])[];
+  /** What this server was about to write to the epoch files. Up to these values, they are its own work. */
+  readonly intendedEpochs?: { readonly acceptedEpoch?: number; readonly currentEpoch?: number };
+  /** Oldest first. */
+  readonly epochStarts: readonly EpochStart[];
   /** The zxids at which a snapshot replaced the state, oldest first. The log before one does not lead to that state. */
   readonly replacedAt: readonly Zxid[];
 }

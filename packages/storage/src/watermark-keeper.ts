@@ -3,7 +3,13 @@ import type { Zxid } from "@vivarium/protocol";
 import type { Clock, Disk, Timer } from "@vivarium/runtime";
 import type { Epochs } from "./epoch-files.ts";
 import type { TxnLogWriter } from "./txn-log-writer.ts";
-import { readWatermark, type VersionDirectories, type Watermark, writeWatermark } from "./watermark-file.ts";
+import {
+  type EpochStart,
+  readWatermark,
+  type VersionDirectories,
+  type Watermark,
+  writeWatermark,
+} from "./watermark-file.ts";
 
 export interface WatermarkKeeperOptions {
   readonly disk: Disk;
@@ -68,15 +74,21 @@ export class WatermarkKeeper {
   /** Records what the first transaction of an epoch follows. It is stored with the next write. */
   epochStarted(first: Zxid, previous: Zxid): void {
     if (this.#state === null) return;
-    const epochStarts = [...this.#state.epochStarts, [first, previous] as const].slice(-KEPT_BOUNDARIES);
-    this.#state = { ...this.#state, epochStarts };
+    this.#state = withEpochStart(this.#state, [first, previous]);
   }
 
-  /** Stores new epochs at once: until then, they look like the work of another program. */
+  /** Resolves once the epoch file may be written. Unannounced, a higher epoch looks like the work of another program. */
+  async epochIntended(epoch: Partial<Epochs>): Promise<void> {
+    if (this.#state === null) return;
+    this.#state = { ...this.#state, intendedEpochs: { ...this.#state.intendedEpochs, ...epoch } };
+    await this.#raise();
+  }
+
+  /** Records a durable epoch. It is stored with the next write. */
   epochStored(epoch: Partial<Epochs>): void {
     if (this.#state === null) return;
     this.#state = { ...this.#state, ...epoch };
-    void this.#raise();
+    this.schedule();
   }
 
   /** Makes the watermark say nothing beyond `zxid`, durably. The log must be closed. @throws StorageError */
@@ -183,4 +195,11 @@ export function withoutHistoryAfter<T extends History>(history: T, zxid: Zxid): 
 export function withReplacement<T extends History>(history: T, zxid: Zxid): T {
   const replacedAt = [...new Set([...history.replacedAt, zxid])].sort((a, b) => a - b).slice(-KEPT_BOUNDARIES);
   return { ...history, replacedAt };
+}
+
+/** Adds the start of an epoch, unless it is known. */
+export function withEpochStart<T extends History>(history: T, start: EpochStart): T {
+  if (history.epochStarts.some(([first]) => first === start[0])) return history;
+  const epochStarts = [...history.epochStarts, start].sort(([a], [b]) => a - b).slice(-KEPT_BOUNDARIES);
+  return { ...history, epochStarts };
 }

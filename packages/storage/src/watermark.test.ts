@@ -195,13 +195,21 @@ test("corruption in what another program appended after a clean stop is refused"
   await assert.rejects(start(world), { damage: "corrupt", message: /log\.1f: the record at offset 16 is corrupt/ });
 });
 
-test("the server's own new epoch does not make the watermark stale", async () => {
-  const { world, life } = await written();
-  await world.settle(life.storage.epochs.setAcceptedEpoch(1));
-  await world.clock.run(10);
-  world.disk.crash();
-  changeFile(world, "log.1", () => null);
-  await assert.rejects(start(world), { damage: "missing" });
+test("a crash at any step of storing an epoch does not make the watermark stale", async () => {
+  for (let allowed = 0, isDone = false; !isDone; allowed++) {
+    const { world, life } = await written();
+    await world.clock.run(INTERVAL_MS + 10);
+    let operations = 0;
+    world.disk.fault = () => (operations++ < allowed ? null : "EIO");
+    isDone = await world.settle(life.storage.epochs.setAcceptedEpoch(1)).then(
+      () => true,
+      () => false,
+    );
+    world.disk.crash();
+    world.disk.fault = () => null;
+    changeFile(world, "log.1", () => null);
+    await assert.rejects(start(world), { damage: "missing" }, `after ${allowed} operations`);
+  }
 });
 
 test("a directory that lost everything but the watermark starts empty only with the file `initialize`", async () => {
