@@ -22,8 +22,8 @@ export interface EpochRecord {
   /** The epochs that the files are known to have reached. */
   readonly epochs: Epochs;
   /** Awaited before an epoch file is written. */
-  epochIntended(epoch: Partial<Epochs>): Promise<void>;
-  epochStored(epoch: Partial<Epochs>): void;
+  epochIntended(name: keyof Epochs, epoch: number): Promise<void>;
+  epochStored(name: keyof Epochs, epoch: number): void;
 }
 
 export class EpochFiles {
@@ -114,12 +114,12 @@ export class EpochFiles {
   async #write(name: keyof Epochs, epoch: number): Promise<number> {
     invariant(Number.isInteger(epoch) && epoch >= 0 && epoch <= MAX_EPOCH, "only a valid epoch is made durable");
     const writing = this.#written.then(async () => {
-      if (epoch > (this.#record?.epochs[name] ?? 0)) await this.#record?.epochIntended({ [name]: epoch });
+      await this.#record?.epochIntended(name, epoch);
       await writeFileAtomically(this.#disk, join(this.#directory, name), String(epoch));
     });
     this.#written = writing.catch(() => {});
     await writing;
-    this.#record?.epochStored({ [name]: epoch });
+    this.#record?.epochStored(name, epoch);
     return epoch;
   }
 

@@ -77,17 +77,27 @@ export class WatermarkKeeper {
     this.#state = withEpochStart(this.#state, [first, previous]);
   }
 
-  /** Resolves once the epoch file may be written. Unannounced, a higher epoch looks like the work of another program. */
-  async epochIntended(epoch: Partial<Epochs>): Promise<void> {
-    if (this.#state === null) return;
-    this.#state = { ...this.#state, intendedEpochs: { ...this.#state.intendedEpochs, ...epoch } };
-    await this.#raise();
+  /**
+   * Resolves once the epoch file may be written, with a watermark that accepts both its old and its new value. Otherwise a
+   * higher epoch would look like the work of another program, and the lower epoch of a repair like damage.
+   * @throws StorageError
+   */
+  async epochIntended(name: keyof Epochs, epoch: number): Promise<void> {
+    const state = this.#state;
+    if (state === null || epoch === state[name]) return;
+    const intendedEpochs = { ...state.intendedEpochs, [name]: Math.max(state[name], epoch) };
+    this.#state = { ...state, [name]: Math.min(state[name], epoch), intendedEpochs };
+    const { disk, directories } = this.#options;
+    await this.#enqueue(async () => {
+      if (this.#state !== null) await writeWatermark(disk, directories, this.#state);
+    });
   }
 
   /** Records a durable epoch. It is stored with the next write. */
-  epochStored(epoch: Partial<Epochs>): void {
-    if (this.#state === null) return;
-    this.#state = { ...this.#state, ...epoch };
+  epochStored(name: keyof Epochs, epoch: number): void {
+    const state = this.#state;
+    if (state === null) return;
+    this.#state = { ...state, [name]: epoch, intendedEpochs: { ...state.intendedEpochs, [name]: epoch } };
     this.schedule();
   }
 

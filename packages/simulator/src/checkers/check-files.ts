@@ -10,7 +10,7 @@ import { boundlessMemory, createLogger, SeededRandom } from "@vivarium/runtime";
 import { Database, portsOf, ServerStats } from "@vivarium/server";
 import { DamagedDataError, DataDirectories, listLogs, readWatermark, scanLogFile } from "@vivarium/storage";
 import type { DataTree } from "@vivarium/tree";
-import { drawDamage, isBeyondWatermark, looksLikeTruncation } from "../faults/damage.ts";
+import { drawDamage, isBeyondWatermark } from "../faults/damage.ts";
 import type { Dice } from "../world/dice.ts";
 import { type Files, offlineClock, offlineDisk } from "../world/offline-disk.ts";
 import { checkTree } from "./check-tree.ts";
@@ -48,7 +48,7 @@ export async function checkFiles(member: MemberFiles, truth: Truth): Promise<voi
  */
 export async function checkDamagedFiles(member: MemberFiles, truth: Truth, dice: Dice): Promise<void> {
   const damage = drawDamage(dice, member.files);
-  if (damage === null || member.isDamaged || (await looksLikeTruncation(damage, member.files))) return;
+  if (damage === null || member.isDamaged) return;
   const name = `${member.name} with ${damage.what}`;
   const files = new Map(member.files);
   if (damage.content === null) files.delete(damage.path);

@@ -1,6 +1,6 @@
 /** Storage faults: what a disk, a file system or an operator can do to a file that was written and synced correctly. */
 import { basename, dirname } from "node:path";
-import { LogContinuity, readWatermark, scanLogFile } from "@vivarium/storage";
+import { readWatermark, scanLogFile } from "@vivarium/storage";
 import type { Dice } from "../world/dice.ts";
 import { type Files, offlineDisk } from "../world/offline-disk.ts";
 
@@ -89,16 +89,6 @@ export async function isBeyondWatermark({ path, offset }: FileDamage, files: Fil
     return false;
   });
   return touched > (watermark?.zxid ?? -1);
-}
-
-/**
- * Whether the damage shortens a log while an epoch file is ahead of the watermark, as it is for a moment in each
- * election. Recovery takes that for a truncation by Apache ZooKeeper.
- */
-export async function looksLikeTruncation({ path }: FileDamage, files: Files): Promise<boolean> {
-  if (!LOG.test(path)) return false;
-  const directory = dirname(path);
-  return (await LogContinuity.read(offlineDisk(files), { logs: directory, snapshots: directory })).hasForeignEpoch;
 }
 
 /** The paths of the log files, newest first. */

@@ -16,7 +16,7 @@ import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Dice } from "../world/dice.ts";
 import type { Files } from "../world/offline-disk.ts";
 import type { World } from "../world/world.ts";
-import { drawDamage, type FileDamage, isBeyondWatermark, logsOf, looksLikeTruncation, usedPart } from "./damage.ts";
+import { drawDamage, type FileDamage, isBeyondWatermark, logsOf, usedPart } from "./damage.ts";
 
 interface Injected extends FileDamage {
   readonly original: Uint8Array;
@@ -55,7 +55,7 @@ export class StorageFaults {
     const files = disk.contents();
     const damage = drawDamage(this.#dice, files);
     if (damage === null || (await isBeyondWatermark(damage, files))) return null;
-    if (raisesEpoch(damage, files) || (await looksLikeTruncation(damage, files))) return null;
+    if (raisesEpoch(damage, files)) return null;
     const paths = [...injected, damage].map(({ path }) => basename(path));
     if (paths.length > 1 && paths.includes(WATERMARK_FILE)) return null;
     // The decision relied on this watermark, so a power failure must not bring an older one back.
