@@ -5,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { create } from "@vivarium/probe";
 import { OpCode } from "@vivarium/protocol";
 import { DataDirectories, requestRepair } from "@vivarium/storage";
+import { recoverMember } from "./recover-member.ts";
 import { dataFiles, remove } from "./testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
@@ -210,13 +211,17 @@ test("digest.onMismatch=log only logs, and releases a quarantined member", async
   assert.equal(await victim.read(ALARM_FILE), null);
 });
 
-test("the operator's repair ends a quarantine", async (t) => {
+test("recover refuses a quarantined member, and the operator's repair ends the quarantine", async (t) => {
   const ensemble = await start(t);
   const [victim] = ensemble.followers as [Member];
   diverge(victim);
   await write(ensemble, "/b");
   await ensemble.until("it is quarantined", () => alarmOf(victim) === "quarantined");
+  const { config } = victim.peer.facts();
   await victim.stop();
+  const ports = { clock: ensemble.clock, disk: victim.disk };
+  const recovery = recoverMember({ config, logger: victim.logs.logger, ports });
+  await assert.rejects(ensemble.clock.runUntil(recovery), /it is quarantined/);
   const request = { cause: "operator", reason: "a test", epochsLost: false, wallMs: 0 } as const;
   await ensemble.clock.runUntil(requestRepair(victim.disk, new DataDirectories({ dataDir: "/data" }), request));
   await victim.start();

@@ -1,3 +1,4 @@
+/** The part of a digest comparison that is the same on leaders and learners; see docs/digests.md. */
 import { type DigestReport, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/protocol";
 import type { Timer } from "@vivarium/runtime";
 import type { DigestScan, RecomputedDigest } from "@vivarium/tree";

@@ -1,3 +1,4 @@
+/** Connects digest comparisons to the leader's links; see docs/digests.md. */
 import {
   DigestMessage,
   DigestMessageKind,

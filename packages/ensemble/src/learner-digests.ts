@@ -1,3 +1,4 @@
+/** Connects digest comparisons to a learner's link; see docs/digests.md. */
 import { DigestMessage, DigestMessageKind, digestPacket, packetData, type QuorumPacket } from "@vivarium/protocol";
 import { DigestWitness } from "./digest-witness.ts";
 import type { PeerContext } from "./peer-context.ts";

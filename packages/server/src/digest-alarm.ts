@@ -1,3 +1,4 @@
+/** The digest alarm of one server: opened by a mismatch, closed by other members or by the operator. */
 import { join } from "node:path";
 import { type Zxid, zxidHex } from "@vivarium/protocol";
 import type { Disk, Logger } from "@vivarium/runtime";

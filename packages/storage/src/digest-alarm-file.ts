@@ -1,3 +1,4 @@
+/** The file that keeps a digest alarm across restarts. Format: `key=value` lines. */
 import { join } from "node:path";
 import { type Zxid, zxidHex } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";

@@ -1,3 +1,4 @@
+/** Recomputing the digest from the nodes, for a comparison between members. */
 import type { NodeId } from "./node-memory.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { NONE, ROOT } from "./node-store.ts";

@@ -1,3 +1,4 @@
+/** What the digest mismatches of a replay say about the log. */
 import type { Zxid } from "@vivarium/protocol";
 import type { DataTree } from "./data-tree.ts";
 

@@ -1,3 +1,4 @@
+/** Collects digests and node counts from live members, by four-letter words. */
 import { setTimeout as delay } from "node:timers/promises";
 import { fourLetterWord, type ViewOptions } from "@vivarium/client";
 import type { ServerFacts } from "./ask-servers.ts";

@@ -1,3 +1,4 @@
+/** `vivarium snapshot verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
 import { dirname, resolve } from "node:path";
 import { type Verification, verifySnapshot, versionDirectory } from "@vivarium/files";
 import { NodeDisk } from "@vivarium/runtime";
@@ -7,7 +8,6 @@ import { jsonLine, operandsOf, type Tool } from "./tool.ts";
 
 type FileVerification = Verification & { readonly file: string };
 
-/** `vivarium snapshot verify` */
 export const verifySnapshots: Tool = {
   name: "verify",
   operands: "FILE|DIR ...",
