@@ -71,7 +71,7 @@ const POINTS: Readonly<Record<string, Point>> = {
       file: "storage/atomic-file.ts",
       from: 'throw storageErrorFrom(error, path, "writing");',
       to: "",
-      fails: /currentEpoch: it says 1, but it had reached 2/,
+      fails: /currentEpoch.*it says 1, but it had reached 2/,
     },
   },
 };
