@@ -116,4 +116,17 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
     worlds: "mixed",
     found: "recover started a new history from a fuzzy snapshot that was ahead of the log",
   },
+  {
+    seed: 157,
+    servers: 3,
+    worlds: "mixed",
+    found: "after a power failure during an election, a lost log file was taken for a truncation by Apache ZooKeeper",
+  },
+  {
+    seed: 227,
+    servers: 5,
+    worlds: "mixed",
+    found:
+      "the watermark missed the start of an epoch after a crash, so recovery later replayed across a lost log tail",
+  },
 ];
