@@ -12,6 +12,7 @@ import { checkNothingLeft } from "../checkers/check-sessions.ts";
 import { checkTree } from "../checkers/check-tree.ts";
 import { type Committed, committedFrom } from "../checkers/committed.ts";
 import { Leaders } from "../checkers/leaders.ts";
+import { hex } from "../checkers/model.ts";
 import type { Truth } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
@@ -137,11 +138,17 @@ async function serveNewHistory(
 ): Promise<void> {
   const leaders = new Leaders(truth.report);
   const areServing = (): boolean => servers.every(({ isServing }) => isServing);
+  const closed = [...truth.model.sessions.values()].filter(({ closedAt }) => closedAt !== null);
   for (const server of servers) {
     server.promises = { truth, leaders, onMembership: () => {} };
     server.start();
   }
   await time.until("the new history is served", LIMIT_MS, areServing);
+  for (const { name, running } of servers) {
+    const kept = closed.find(({ id }) => running.server.tree.sessions.has(id));
+    if (kept === undefined) continue;
+    truth.report(violation("a new history expires the old sessions", `${name} has session 0x${hex(kept.id)}`, name));
+  }
   for (const server of old) server.start();
   // Both sides log errors about each other.
   if (old.length > 0) for (const server of [...servers, ...old]) server.excuse();
