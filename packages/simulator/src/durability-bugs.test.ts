@@ -76,7 +76,7 @@ const bugs: readonly Bug[] = [
   {
     title: "recover keeps the sessions of the old history",
     edits: [{ file: "ensemble/recover-member.ts", from: "salt: random.", to: "keepSessions: true, salt: random." }],
-    from: 1,
+    from: 2,
     fails: /a new history expires the old sessions/,
     suits: ({ ending }) => ending === "recover",
   },

@@ -19,21 +19,21 @@ interface Case {
 }
 
 const cases: readonly Case[] = [
-  { off: ["ackAfterFlush"], from: 28 },
+  { off: ["ackAfterFlush"], from: 29 },
   {
     off: ["newLeaderAckAfterFlush"],
-    from: 1,
+    from: 652,
     options: { worlds: "short", config: ["flushDelay=150"] },
     suits: ({ faults, chaosMs, pace }) =>
       faults.powerFailure === 500 && (faults.isolation ?? chaosMs) <= 1000 && chaosMs > 3000 && pace === 0.1,
   },
   {
     off: ["noAckBeforeNewLeader"],
-    from: 1,
+    from: 3,
     options: { worlds: "short", members: "fixed" },
     suits: ({ thinkMs }) => thinkMs === 10,
   },
-  { off: ["keepUncommittedAtNewLeader"], from: 1 },
+  { off: ["keepUncommittedAtNewLeader"], from: 2 },
   {
     off: ["syncJoinsCommittedLog"],
     from: 7777,
