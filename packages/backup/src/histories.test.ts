@@ -203,6 +203,21 @@ test("after a rollback, a zxid of the old history comes from the old backup", as
   assert.match((await site.restore()).warnings, /several histories/);
 });
 
+test("a second restore of the same point does not displace the backup of the first", async () => {
+  const site = new Site();
+  for (const epoch of [1001, 2001]) {
+    const server = await site.server(`/data${epoch}`, 5);
+    const clusterId = { id: CLUSTER_B, isConfirmed: true, origin: { baseZxid: server.zxid, epoch }, epoch };
+    await writeClusterId(site.disk, `/data${epoch}/version-2`, clusterId);
+    await enterEpoch(server, epoch);
+    await server.create(3);
+    await site.backUp(`/data${epoch}`);
+    await server.create(1);
+    assert.equal((await site.backUp(`/data${epoch}`)).isNew, false);
+  }
+  assert.deepEqual(await site.keep({ count: 1 }), []);
+});
+
 test("clusters that share a folder are not chained, confused or displaced", async () => {
   const site = new Site();
   const a = await site.server("/a", 5, CLUSTER_A);

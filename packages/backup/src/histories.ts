@@ -42,8 +42,8 @@ export function predecessorOf(backups: readonly Backup[], cluster: ClusterId | n
 /** Whether the cluster ID shows that an origin has another history than a backup. A missing ID shows nothing. */
 export function isOtherCluster(manifest: Manifest, cluster: ClusterId | null): boolean {
   if (cluster === null) return false;
-  if (manifest.clusterId !== null) return manifest.clusterId !== cluster.id;
-  // The backup has no ID, but a restore or a recovery started the origin's history after it.
+  if (manifest.clusterId !== null && manifest.clusterId !== cluster.id) return true;
+  // A restore or a recovery started the origin's history after the backup. Restoring one point twice gives the same ID.
   const { origin } = cluster;
   return origin !== null && origin.baseZxid > 0 && origin.epoch > zxidEpoch(endOf(manifest));
 }

@@ -23,8 +23,10 @@ export async function* applyRetention(
     if (kept >= history.length) continue;
     const newest = history[0] as Backup;
     await checkFiles(newest);
+    // If clients have deleted every znode, the last backup that has some is the one that the operator needs.
+    const lastWithData = history.find(({ manifest }) => manifest.landmarks.length > 0);
     for (const old of history.slice(kept).reverse()) {
-      if (isAheadOf(old, newest)) continue;
+      if (isAheadOf(old, newest) || old === lastWithData) continue;
       await folder.remove(old);
       yield old;
     }

@@ -97,7 +97,7 @@ async function findLink({ manifest }: Backup, { folder, origin, source }: Run): 
   const { last, keyId, snapshot } = manifest;
   const unlinked = (reason: string) => ({ isLinked: false, reason }) as const;
   if (isOtherCluster(manifest, source.cluster))
-    return unlinked(`the server now belongs to cluster ${source.cluster?.id}`);
+    return unlinked(`the server now has another history, of cluster ${source.cluster?.id}`);
   if (keyId !== (folder.key?.id ?? null)) return unlinked("it has a different encryption key");
   if (last === null) {
     const isThere = (await listSnapshots(origin.disk, origin.snapshots)).some(({ zxid }) => zxid === snapshot.zxid);

@@ -50,7 +50,8 @@ FROM is a data directory, a zoo.cfg, or the address of an admin server: http://z
 
 ${optionsHelp(options)}
 
-Exit codes: 0 success, 1 damaged, too old or refused, 2 invalid arguments, 5 verify could not check.
+Exit codes: 0 success, 1 damaged, too old or refused, 2 invalid arguments, 5 verify could not check,
+10 the server's files are damaged or cannot be read.
 vivarium restore brings the data back. docs/backup.md tells the rest.
 `;
 

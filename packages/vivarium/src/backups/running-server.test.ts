@@ -89,3 +89,23 @@ test("the age of the archive is known before its first run, and after the metric
   assert.equal(typeof stats.archiveAgeMs?.(), "number");
   await archive.close();
 });
+
+test("log undo --server brings back a sequence counter", async (t) => {
+  const { hosts, zk, append, entries, dataDir } = await start(t);
+  for (const path of entries) await zk.delete(path);
+  const to = `0x${(await zk.exists("/log"))?.pzxid.toString(16)}`;
+  await zk.delete("/log");
+  const undone = await run(logCommand, "undo", "/log", dataDir, "--to", to, "--server", hosts, "--yes");
+  assert.equal(undone.code, 0, undone.err);
+  assert.equal(await append(), "/log/e-0000000010");
+});
+
+test("the last backup with znodes is kept after clients have deleted them all", async (t) => {
+  const { server, zk, entries, dataDir, folder } = await start(t);
+  const backUp = async () => (await run(backupCommand, dataDir, "--to", folder, "--full", "--keep", "1")).err;
+  await backUp();
+  for (const path of [...entries, "/log", "/other"]) await zk.delete(path);
+  await server.facts().takeSnapshot();
+  assert.doesNotMatch(await backUp(), /Deleted/);
+  assert.equal((await backUp()).match(/Deleted/g)?.length, 1, "only the other empty backup");
+});

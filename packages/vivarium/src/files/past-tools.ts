@@ -127,7 +127,7 @@ async function applyThere(
     const apply = ["apply", file, "--under", path, "--prune", ...sequenceArguments(line)];
     const words = ["--server", server, ...(line.has("yes") ? ["--yes"] : []), ...apply];
     const { stdin, stdout, stderr } = process;
-    const { onStopSignal } = terminal;
+    const onStopSignal = terminal.onStopSignal.bind(terminal);
     return (await runShell({ words, input: stdin, output: stdout, errors: stderr, onStopSignal })) as ExitCode;
   } finally {
     await rm(folder, { recursive: true });
