@@ -7,7 +7,7 @@
  */
 import { type Zxid, zxidHex } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
-import { Damage, DamagedDataError } from "./damaged-data-error.ts";
+import { DAMAGE_ADVICE, Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { LogContinuity, LogEnd } from "./log-continuity.ts";
 import { type LogFileEnd, scanFile } from "./log-file-scanner.ts";
 import { storageErrorFrom } from "./storage-error.ts";
@@ -127,6 +127,9 @@ export function damageAtEnd(continuity: LogContinuity, ending: LogEnding): Damag
   return corrupt === undefined ? null : new DamagedDataError(Damage.corrupt, corrupt.path, tailText(corrupt));
 }
 
+/** Files that end early without any unreadable bytes are also what an operator's own changes leave. */
+const SHORTENED_ADVICE = `${DAMAGE_ADVICE} If you deleted or replaced files on purpose, or copied them from a running server, move vivarium.watermark out of each version-2 directory: the server then starts without the missing transactions.`;
+
 function lossOf(durable: Zxid, { path, zxid, tails: [tail] }: LogEnding): DamagedDataError {
   const readable = zxid < 0 ? "there is no data" : `the readable data ends at 0x${zxidHex(zxid)}`;
   const loss = `${readable}, but transactions up to 0x${zxidHex(durable)} were durable (according to vivarium.watermark)`;
@@ -134,7 +137,7 @@ function lossOf(durable: Zxid, { path, zxid, tails: [tail] }: LogEnding): Damage
     return new DamagedDataError(Damage.corrupt, tail.path, `the log is damaged: ${tailText(tail)}; ${loss}`);
   }
   const cause = "a log file or a snapshot is missing, or the end of the log was cut off or zeroed";
-  return new DamagedDataError(Damage.missing, path, `the data is damaged: ${loss}; ${cause}`);
+  return new DamagedDataError(Damage.missing, path, `the data is damaged: ${loss}; ${cause}`, SHORTENED_ADVICE);
 }
 
 /** Whether a tail that is beyond the watermark, but does not look like an interrupted write, may be truncated. */

@@ -215,7 +215,10 @@ test("a crash at any step of storing an epoch does not make the watermark stale"
 test("a directory that lost everything but the watermark starts empty only with the file `initialize`", async () => {
   const world = await stopped();
   for (const name of ["log.1", "snapshot.0"]) changeFile(world, name, () => null);
-  await assert.rejects(start(world), { damage: "missing", message: /there is no data/ });
+  await assert.rejects(start(world), {
+    damage: "missing",
+    message: /there is no data.*on purpose.*move vivarium\.watermark/,
+  });
   world.disk.kill();
   world.disk.setContent("/data/initialize", new Uint8Array(0));
   assert.equal((await start(world)).recovered.lastProcessedZxid, 0);

@@ -13,8 +13,10 @@ import {
   type LogGap,
   listLogs,
   listSnapshots,
+  readWatermark,
   type Succession,
   type TornTail,
+  tailText,
 } from "@vivarium/storage";
 import { zxidText } from "../texts.ts";
 import { LogWalk } from "./log-walk.ts";
@@ -101,11 +103,14 @@ class DirectoryVerifier {
   readonly #logs: readonly LogFile[];
   readonly #cover: SnapshotCover;
   readonly #walk: LogWalk;
+  #corruptWatermarks: readonly string[] = [];
 
   static async open(disk: Disk, logs: string, { snapshots = logs }: VerifyLogsOptions): Promise<DirectoryVerifier> {
     const walk = new LogWalk(await LogContinuity.read(disk, { logs, snapshots }));
     const cover = new SnapshotCover(disk, await listSnapshots(disk, snapshots));
-    return new DirectoryVerifier(disk, logs, await listLogs(disk, logs), cover, walk);
+    const verifier = new DirectoryVerifier(disk, logs, await listLogs(disk, logs), cover, walk);
+    verifier.#corruptWatermarks = (await readWatermark(disk, { logs, snapshots })).corruptFiles;
+    return verifier;
   }
 
   private constructor(disk: Disk, directory: string, logs: readonly LogFile[], cover: SnapshotCover, walk: LogWalk) {
@@ -124,8 +129,9 @@ class DirectoryVerifier {
     const position = this.#logs.findIndex(({ path }) => path === resolve(file));
     if (position === 0 && first !== null) await this.#checkStart(first.zxid, report);
     const tail = await this.#walk.fileEnded(this.#disk, file, end);
-    if (tail !== null && isDamaged(end)) {
-      problems.push(endText(end));
+    if (tail !== null && (isDamaged(end) || this.#isHole(tail, position))) {
+      if (isDamaged(end)) problems.push(endText(end));
+      else problems.push(`${tailText(tail)}; the next log file shows that this was not the end of the log`);
       if (end.kind === "corrupt") problems.push(intactText(tail.intact));
       // The damage is reported, so it must not show again as a gap before the next file.
       this.#walk.last = tail.intact?.last ?? this.#walk.last;
@@ -144,6 +150,13 @@ class DirectoryVerifier {
       );
     }
     return report;
+  }
+
+  /** Whether the next file continues the intact records in a tail. After a power failure it would continue those before it. */
+  #isHole({ intact }: TornTail, position: number): boolean {
+    const next = position === -1 ? undefined : this.#logs[position + 1];
+    if (intact === null || next === undefined) return false;
+    return this.#walk.continuity.between(intact.last, next.zxid).kind === "continuous";
   }
 
   async #read(file: string): Promise<{ report: LogReport; breaks: Break[] }> {
@@ -195,6 +208,11 @@ class DirectoryVerifier {
       findings.problems.push(`${damage.problem}${await this.#coverText(continuity.watermark?.zxid ?? -1)}`);
       return;
     }
+    for (const file of this.#corruptWatermarks) {
+      const text = `${file} is corrupt, and a server writes a new one`;
+      if (continuity.watermark !== null) findings.notes.push(text);
+      else findings.unchecked.push(`${text}; without it nothing shows whether the end of the log is missing`);
+    }
     const gap = continuity.gapAtEnd(last ?? 0);
     if (gap !== null) await this.#checkGap(gap, `${gap.reason} after the last record`, tails, findings);
   }
@@ -209,7 +227,10 @@ class DirectoryVerifier {
 
   async #checkBreak({ step, last, next, place, tails }: Break, findings: LogFindings): Promise<void> {
     if (findings.problems.length >= LISTED) return;
-    if (step.kind === "gap") await this.#checkGap(step.gap, `${step.gap.reason} before ${place}`, tails, findings);
+    if (step.kind === "gap") {
+      const cause = tails[0] === undefined ? "" : ` (in ${basename(tails[0].path)}, ${tails[0].reason})`;
+      await this.#checkGap(step.gap, `${step.gap.reason} before ${place}${cause}`, tails, findings);
+    }
     if (step.kind === "out of order") {
       findings.problems.push(`transaction ${zxidText(next)} comes after ${zxidText(last)}, in ${place}`);
     }

@@ -45,6 +45,9 @@ export interface ExaminedFiles {
 /** How long an unreadable snapshot is watched, to see whether it is still being written. */
 const GROWTH_WAIT_MS = 200;
 
+const UNNEEDED_LOG_ADVICE =
+  "Do not delete any files, and do not restore a backup, which would lose later writes: a server can start from these files. Check the disk, and take a backup with --full.";
+
 const disk = new NodeDisk();
 
 export async function examineFiles(files: ExaminedFiles): Promise<Diagnosis> {
@@ -66,11 +69,18 @@ async function newestLogVersion({ logs }: ExaminedFiles): Promise<string> {
 async function examineOnce(files: ExaminedFiles): Promise<Diagnosis> {
   const obstacle = await attempt(() => findObstacle(files));
   if (obstacle.findings.length > 0 || obstacle.unchecked !== undefined) return obstacle;
-  const parts: Diagnosis[] = [];
-  for (const check of [digestAlarm, damagedLogs, damagedSnapshots, recovery, diskSpace]) {
-    parts.push(await attempt(() => check(files)));
-  }
-  const diagnosis = diagnosisOf(parts);
+  const alarm = await attempt(() => digestAlarm(files));
+  const recovered = await attempt(() => recovery(files));
+  const canStart =
+    recovered.unchecked === undefined &&
+    !recovered.findings.some(({ kind }) => kind.startsWith("damaged-") || kind === "digest-mismatch");
+  const diagnosis = diagnosisOf([
+    alarm,
+    await attempt(() => damagedLogs(files, canStart ? UNNEEDED_LOG_ADVICE : REPAIR_ADVICE)),
+    await attempt(() => damagedSnapshots(files)),
+    recovered,
+    await attempt(() => diskSpace(files)),
+  ]);
   // The check of single files and the recovery may both report the same log.
   const { findings } = diagnosis;
   const isRepeated = ({ kind, where }: Finding, index: number) =>
@@ -137,7 +147,7 @@ async function digestAlarm({ snapshots }: ExaminedFiles): Promise<Diagnosis> {
   });
 }
 
-async function damagedLogs({ logs, snapshots }: ExaminedFiles): Promise<Diagnosis> {
+async function damagedLogs({ logs, snapshots }: ExaminedFiles, remedy: string): Promise<Diagnosis> {
   const findings: Finding[] = [];
   const unchecked: string[] = [];
   const notes: string[] = [];
@@ -152,7 +162,7 @@ async function damagedLogs({ logs, snapshots }: ExaminedFiles): Promise<Diagnosi
       where: file,
       cause: "Transactions in this log are lost or cannot be trusted.",
       evidence: problems.map((problem) => `${problem}.`),
-      remedy: REPAIR_ADVICE,
+      remedy,
     });
   }
   return { findings, notes, unchecked };

@@ -1,7 +1,7 @@
 // The three outcomes of `doctor`, `snapshot verify` and the digests of `log verify`, on the same data directories.
 
 import assert from "node:assert/strict";
-import { cp, mkdir, mkdtemp, readdir, rm, symlink, truncate, writeFile } from "node:fs/promises";
+import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -160,3 +160,19 @@ test("a separate log directory is not taken for lost logs, but its loss is found
 test("servers that do not answer could not be checked", async () => {
   assert.deepEqual(await doctor("127.0.0.1:1", "--timeout", "100"), ["unchecked"]);
 });
+
+for (const [file, remedy] of [
+  ["log.1", /do not restore a backup/],
+  ["log.21", /restore a backup into a new directory/],
+] as const) {
+  test(`a restore is advised only if a server needs the damaged log: ${file}`, async (t) => {
+    const data = await folderOf(t);
+    await cp(new URL("../../../storage/src/testdata/apache-3.9.5/rolled", import.meta.url), data, { recursive: true });
+    const path = join(data, "version-2", file);
+    await writeFile(path, (await readFile(path)).fill("X", 600, 601));
+    const terminal = new FakeTerminal();
+    await doctorCommand({ words: [data, "--json"], terminal });
+    const { findings } = JSON.parse(terminal.printed) as Diagnosis;
+    assert.match(findings.find(({ kind }) => kind === "damaged-log")?.remedy ?? "", remedy);
+  });
+}

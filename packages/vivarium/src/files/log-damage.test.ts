@@ -96,6 +96,8 @@ const both =
   (first: Change, second: Change): Change =>
   async (directory) => [await first(directory), await second(directory)];
 const zeroedSector = zero(LAST_LOG, 1024, 1536);
+const logNextTransaction: Change = (dataDir) =>
+  withStorage({ dataDir }, async (storage) => storage.append(createEntry(makeZxid(1, 21), null), makeZxid(1, 21)));
 const unreadableLog: Change = (directory) => mkdir(join(directory, "version-2", "log.200000001"));
 
 for (const [name, change, words, expected] of [
@@ -112,6 +114,24 @@ for (const [name, change, words, expected] of [
     both(zeroedSector, remove("vivarium.watermark")),
     "verify",
     /^5 .*could not check: .*intact transactions follow/s,
+  ],
+  [
+    "a zeroed sector in an earlier file is reported for that file",
+    both(logNextTransaction, zeroedSector),
+    "verify",
+    /^1 (?!.*could not check).*log\.100000001: .*\n {2}! .*intact transactions follow.*log\.100000015: [^!]*$/s,
+  ],
+  [
+    "the watermark is corrupt",
+    zero("vivarium.watermark", 0),
+    "verify",
+    /^5 .*could not check: .*watermark is corrupt/s,
+  ],
+  [
+    "there is no snapshot for the digests",
+    remove("snapshot.0", "snapshot.a", "log.1"),
+    "verify",
+    /^5 .*could not check: there is no snapshot/s,
   ],
   ["a file cannot be read", unreadableLog, "verify", /^5 .*could not check: .*EISDIR/s],
   ["damage and an unreadable file", both(remove("snapshot.a"), unreadableLog), "verify", /^1 /],

@@ -90,9 +90,15 @@ async function* verify(places: readonly string[], line: CommandLine, terminal: T
   }
 }
 
-/** Null if the digests match, or if there is no snapshot to replay the logs onto. */
+/** Null if the digests match. */
 async function digestFindings(files: DataFiles): Promise<LogFindings | null> {
-  if ((await listSnapshots(files.disk, files.snapshots)).length === 0) return null;
+  if ((await listSnapshots(files.disk, files.snapshots)).length === 0) {
+    const { watermark, isSplit } = await readWatermark(files.disk, files);
+    const text = "there is no snapshot to replay the log onto, so the digests were not compared";
+    if (watermark !== null && !isSplit) return { problems: [], unchecked: [text], notes: [] };
+    // A dataLogDir never has snapshots, so it is checked like single log files.
+    return { problems: [], unchecked: [], notes: [`${text}; name dataDir with --data-dir`] };
+  }
   const { outcome, detail } = await verifyLogDigests(files);
   if (outcome === "healthy") return null;
   return outcome === "damaged"
