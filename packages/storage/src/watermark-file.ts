@@ -73,8 +73,11 @@ export async function readWatermark(disk: Disk, directories: VersionDirectories)
       continue;
     }
     const { format, split, ...content } = JSON.parse(line) as Watermark & { format: number; split?: boolean };
+    // The copy with the snapshots is ahead if dataLogDir was replaced by an older one. `log repair` lowers only the file
+    // with the logs, and leaves out `split`.
+    const isPreferred = watermark === null || (isSplit && content.zxid > watermark.zxid);
+    if (format === FORMAT && isPreferred) watermark = content;
     isSplit ||= split === true;
-    if (format === FORMAT) watermark ??= content;
   }
   return { watermark, corruptFiles, isSplit };
 }

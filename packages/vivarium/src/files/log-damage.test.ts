@@ -1,6 +1,6 @@
 /** What the log tools make of gaps and damage in a directory that has a watermark. */
 import assert from "node:assert/strict";
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -177,3 +177,23 @@ for (const [name, change, file, last] of [
     assert.equal(await recover(), last);
   });
 }
+
+test("an older dataLogDir is detected by the copy of the watermark in dataDir", async (t) => {
+  const dataDir = await member(t, "logs");
+  const [dataLogDir, older] = [join(dataDir, "logs"), join(dataDir, "older")];
+  await cp(dataLogDir, older, { recursive: true });
+  const next = makeZxid(1, 21);
+  await withStorage({ dataDir, dataLogDir }, async (storage) => storage.append(createEntry(next, null), next));
+  await assert.rejects(
+    withStorage({ dataDir, dataLogDir: older }, async () => {}),
+    /up to 0x100000015 were durable/,
+  );
+});
+
+test("log repair in a separate dataLogDir overrides the copy of the watermark in dataDir", async (t) => {
+  const dataDir = await member(t, "logs");
+  const dataLogDir = join(dataDir, "logs");
+  await zeroedSector(dataLogDir);
+  assert.match(await log("repair", join(dataLogDir, "version-2", LAST_LOG), "--yes"), /^0 /);
+  assert.equal(await withStorage({ dataDir, dataLogDir }, async (_, tree) => tree.lastProcessedZxid), makeZxid(1, 5));
+});
