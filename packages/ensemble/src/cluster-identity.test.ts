@@ -355,6 +355,25 @@ for (const hasId of [true, false]) {
   });
 }
 
+test("old members without a cluster ID take neither the epoch nor the ID of a recovered member", async () => {
+  const ensemble = await Ensemble.start(RECONFIG);
+  const [recovered, ...old] = ensemble.members as [Member, Member, Member];
+  await write(ensemble, ["/common"]);
+  await recovered.stop();
+  await write(ensemble, ["/onlyOld"]);
+  await ensemble.end();
+  for (const member of old) remove(member, /^clusterId$/);
+  const threeServers = (await recovered.read(ZOO_CFG)) ?? "";
+  const { clusterId } = await recover(ensemble, recovered);
+  await recovered.write(ZOO_CFG, threeServers);
+  for (const member of ensemble.members) await member.start();
+  await ensemble.until("the recovered member is refused", () => isRefused(recovered));
+  await ensemble.serving(old);
+  assert.ok(ensemble.leader.peer.database.storage.epochs.acceptedEpoch < 1000);
+  assert.notEqual(idOf(ensemble.leader)?.id, clusterId);
+  await ensemble.end();
+});
+
 test("a healthy member does not lend its vote to a foreign leader, which would then refuse it", async () => {
   const ensemble = await Ensemble.start(RECONFIG);
   const [recovered, ...others] = ensemble.members as [Member, Member, Member];

@@ -177,21 +177,26 @@ test("a member without digests is no witness against another", async (t) => {
   assert.deepEqual([silent, victim].map(alarmOf), ["closed", "mismatch"]);
 });
 
-test("a copy of a suspect leader's tree does not outvote the only good member", async (t) => {
-  const ensemble = await start(t);
-  const { leader } = ensemble;
-  const [good, copy] = ensemble.followers as [Member, Member];
-  await copy.kill();
-  copy.wipe();
-  copy.settings = { "db.autocreate": false };
-  diverge(leader);
-  leader.peer.database.digestAlarm.open("mismatch", leader.tree.lastProcessedZxid);
-  await write(ensemble, "/b");
-  await copy.start();
-  await ensemble.run(5 * INTERVAL_MS);
-  assert.equal(copy.tree.digest(), leader.tree.digest());
-  assert.deepEqual([good.role, alarmOf(good), alarmOf(leader)], ["follower", "mismatch", "mismatch"]);
-});
+for (const [copier, settings] of [
+  ["a follower", { "db.autocreate": false }],
+  ["a joining member", { joinExistingCluster: true }],
+] as const) {
+  test(`a suspect leader's tree, copied by ${copier}, does not outvote the only good member`, async (t) => {
+    const ensemble = await start(t);
+    const { leader } = ensemble;
+    const [good, copy] = ensemble.followers as [Member, Member];
+    await copy.kill();
+    copy.wipe();
+    copy.settings = settings;
+    diverge(leader);
+    leader.peer.database.digestAlarm.open("mismatch", leader.tree.lastProcessedZxid);
+    await write(ensemble, "/b");
+    await copy.start();
+    await ensemble.run(5 * INTERVAL_MS);
+    assert.equal(copy.tree.digest(), leader.tree.digest());
+    assert.deepEqual([good.role, alarmOf(good), alarmOf(leader)], ["follower", "mismatch", "mismatch"]);
+  });
+}
 
 test("digest.onMismatch=log only logs, and releases a quarantined member", async (t) => {
   const ensemble = await start(t);

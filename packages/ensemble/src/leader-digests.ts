@@ -7,7 +7,13 @@ import {
   type QuorumPacket,
   type Zxid,
 } from "@vivarium/protocol";
-import { DigestComparison, type DigestComparisonInput, type DigestComparisonOutput, type Link } from "@vivarium/zab";
+import {
+  aliasOf,
+  DigestComparison,
+  type DigestComparisonInput,
+  type DigestComparisonOutput,
+  type Link,
+} from "@vivarium/zab";
 import { DigestWitness } from "./digest-witness.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import type { PeerContext } from "./peer-context.ts";
@@ -101,7 +107,9 @@ export class LeaderDigests {
     const witnesses = new Map<Link, number>();
     for (const link of this.#options.links()) {
       const serverId = this.#options.serverOf(link);
-      if (serverId !== undefined && !this.#copies.has(serverId)) witnesses.set(link, serverId);
+      // A member that is repaired or joins copies the tree under its alias.
+      const isCopy = (id: number): boolean => this.#copies.has(id) || this.#copies.has(aliasOf(id));
+      if (serverId !== undefined && !isCopy(serverId)) witnesses.set(link, serverId);
     }
     return witnesses;
   }

@@ -360,6 +360,8 @@ export class LearnerTerm implements Term {
     const { identity, marks, rules } = this.#peer;
     if (!rules.foreignHistoryStaysOut) return this.#driver.input({ type: "leaderVerified" });
     const leader = this.#machine.leaderExtension;
+    const conflict = this.#peer.repair?.verifyCluster(leader?.clusterId) ?? null;
+    if (conflict !== null) return this.#peer.lookAgain({ reason: `this server ${conflict}`, reload: false });
     this.#work.do(identity.verifyLeader(leader, marks), {
       done: (reason) => {
         if (reason === null) return this.#driver.input({ type: "leaderVerified" });

@@ -439,7 +439,55 @@ test("the membership changes while a member is under repair", async () => {
   await ensemble.end();
 });
 
+test("an automatic repair does not copy from another cluster until the operator says so", async () => {
+  const ensemble = await ensembleWithData();
+  const [damaged, ...emptied] = ensemble.members as [Member, Member, Member];
+  await restartDamaged(damaged);
+  await ensemble.agree({ excused: damaged });
+  await damaged.stop();
+  await ensemble.end();
+  for (const member of emptied) member.wipe();
+  await restartDamaged(damaged);
+  for (const member of emptied) await member.start();
+  await ensemble.run(LONG_MS);
+  await ensemble.restart(damaged);
+  await ensemble.run(LONG_MS);
+  assert.deepEqual([damaged.role, repairState(damaged)], [null, "repairing"]);
+  assert.match(damaged.peer.facts().outOfService ?? "", /had cluster ID \w+, but the leader's is/);
+  assert.match(damaged.said("error").join("\n"), /cannot repair: this server had cluster ID/);
+  await damaged.stop();
+  await requestByOperator(ensemble, damaged);
+  await damaged.start();
+  await ensemble.agree({ excused: damaged });
+  await ensemble.end();
+});
+
 describe("joinExistingCluster", () => {
+  test("it applies to servers that were first started without it and never had a leader", async () => {
+    const ensemble = new Ensemble();
+    const empty = [ensemble.member(2), ensemble.member(3)];
+    for (const member of empty) {
+      await member.start();
+      await member.stop();
+      member.settings = { joinExistingCluster: true };
+    }
+    for (const member of empty) await member.start();
+    await ensemble.run(LONG_MS);
+    assert.deepEqual(empty.map(repairState), ["joining", "joining"]);
+    await ensemble.end();
+  });
+
+  test("it does not stop a cluster that has formed but has no transaction yet", async () => {
+    const ensemble = await Ensemble.start();
+    await ensemble.end();
+    for (const member of ensemble.members) {
+      member.settings = { joinExistingCluster: true };
+      await member.start();
+    }
+    await ensemble.agree();
+    await ensemble.end();
+  });
+
   test("empty servers neither elect a leader among themselves nor help one that lacks writes", async () => {
     const ensemble = await ensembleWithData();
     const [leader, first, second] = roles(ensemble);

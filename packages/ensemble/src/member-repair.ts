@@ -11,12 +11,13 @@
 import { basename, join } from "node:path";
 import type { ServerConfig } from "@vivarium/config";
 import { broken } from "@vivarium/foundation";
-import { type Zxid, zxidCounter, zxidHex } from "@vivarium/protocol";
+import { type ClusterId, type Zxid, zxidCounter, zxidHex } from "@vivarium/protocol";
 import type { Logger, Timer } from "@vivarium/runtime";
 import type { Database, RepairFacts, ServerPorts } from "@vivarium/server";
 import {
   areEpochsLost,
   checkForMissingFiles,
+  clusterIdAt,
   Damage,
   DamagedDataError,
   hasNoData,
@@ -27,6 +28,8 @@ import {
   quarantineDirectories,
   quarantineFiles,
   type RepairMarker,
+  readClusterId,
+  readEpochs,
   readRefusal,
   readRepairMarker,
   readWatermark,
@@ -56,6 +59,8 @@ export interface LoadedData {
   readonly needsSnapshot: boolean;
 }
 
+const NO_TRUSTED_DATA: LoadedData = { lastProcessedZxid: -1, needsSnapshot: false };
+
 /** How often a member that finds no leader to copy from tells the operator. */
 const REMINDER_INTERVAL_MS = 60_000;
 
@@ -69,6 +74,8 @@ export class MemberRepair {
   #marker: RepairMarker | null = null;
   #quarantines: readonly Quarantine[] = [];
   readonly #corruptLogs = new Set<string>();
+  /** Why this member did not copy from the last leader that it reached; null if nothing was wrong. */
+  #conflict: string | null = null;
   #reminder: Timer | null = null;
   #isClosed = false;
 
@@ -91,6 +98,7 @@ export class MemberRepair {
   get explanation(): string | undefined {
     const marker = this.#marker;
     if (marker === null) return undefined;
+    if (this.#conflict !== null) return `it is under repair (${marker.reason}) and ${this.#conflict}`;
     const progress = this.#options.hasLeader()
       ? "is copying the data from the leader"
       : "is waiting for a leader that a quorum of the other members follows";
@@ -111,9 +119,10 @@ export class MemberRepair {
     await this.#resume(await readRepairMarker(ports.disk, directories));
     const loaded = await this.#repairingDamage(async () => {
       await checkForMissingFiles(ports.disk, directories, { mayBeEmpty: await this.#mayBeEmpty() });
-      if (!this.isActive && config.joinExistingCluster && (await hasNoData(ports.disk, directories)))
-        await this.#join();
-      return this.#load();
+      const data = await this.#load();
+      if (this.isActive || !config.joinExistingCluster || !(await this.#isEmpty(data))) return data;
+      await this.#join();
+      return NO_TRUSTED_DATA;
     });
     this.#remindLater();
     return loaded;
@@ -137,6 +146,23 @@ export class MemberRepair {
    */
   get minLeaderEpoch(): number {
     return this.#trustsEpochs ? this.#options.database.storage.epochs.currentEpoch : 0;
+  }
+
+  /**
+   * An automatic repair copies only from the cluster that the damaged files belonged to. Otherwise the quarantine could hold
+   * the only copy of that cluster's writes, and the member would report a successful repair.
+   * @param cluster the leader's ID
+   * @returns why this member must not copy from that leader, as a predicate; null if it may
+   */
+  verifyCluster(cluster: ClusterId | undefined): string | null {
+    const own = this.#marker?.clusterId;
+    // A provisional ID with an origin belongs to a history that began elsewhere, such as a bootstrap in progress.
+    const isKnown = cluster !== undefined && (cluster.isConfirmed || cluster.origin !== null);
+    this.#conflict =
+      own !== undefined && isKnown && cluster.id !== own
+        ? `had cluster ID ${own}, but the leader's is ${cluster.id}, so it does not copy the leader's data. If that data is right, stop this server and run \`vivarium repair\` on it. Keep its quarantine, which may hold the only copy of some writes`
+        : null;
+    return this.#conflict;
   }
 
   /** Whether no leader or candidate of a later epoch can be counting on this member. See `RepairSyncOptions`. */
@@ -215,6 +241,13 @@ export class MemberRepair {
     });
   }
 
+  /** An earlier start without joinExistingCluster leaves an empty snapshot, which does not make the server a member. */
+  async #isEmpty({ lastProcessedZxid }: LoadedData): Promise<boolean> {
+    const { epochs, directories } = this.#options.database.storage;
+    if (lastProcessedZxid > 0) return false;
+    return epochs.currentEpoch === 0 || hasNoData(this.#options.ports.disk, directories);
+  }
+
   async #join(): Promise<void> {
     const { ports, logger, database } = this.#options;
     const marker: RepairMarker = {
@@ -242,7 +275,7 @@ export class MemberRepair {
     const loaded = await database.load();
     await database.storage.epochs.load(loaded.lastProcessedZxid);
     // An interrupted copy may come from a leader that was never established, so each attempt starts with a snapshot.
-    return this.isActive ? { lastProcessedZxid: -1, needsSnapshot: false } : loaded;
+    return this.isActive ? NO_TRUSTED_DATA : loaded;
   }
 
   async #repairingDamage(load: () => Promise<LoadedData>): Promise<LoadedData> {
@@ -306,7 +339,10 @@ export class MemberRepair {
     const { storage, digestAlarm } = this.#options.database;
     const { directories } = storage;
     await digestAlarm.saved();
-    const marker = await requestRepair(disk, directories, { ...request, wallMs: clock.wallMs() });
+    const { currentEpoch } = await readEpochs(disk, directories.snapshots);
+    const own = clusterIdAt(await readClusterId(disk, directories.snapshots), currentEpoch);
+    const clusterId = own?.isConfirmed ? own.id : undefined;
+    const marker = await requestRepair(disk, directories, { ...request, clusterId, wallMs: clock.wallMs() });
     this.#marker = marker;
     this.#marker = await storage.withFilesClosed(() => quarantineFiles(disk, directories, marker));
     this.#quarantines = await listQuarantines(disk, directories);
@@ -332,6 +368,9 @@ export class MemberRepair {
 
   #remind(): void {
     const { logger } = this.#options;
+    if (this.#conflict !== null) {
+      return logger.error(`cannot repair: this server ${this.#conflict}. See docs/repair.md`, this.#whereFilesAre);
+    }
     if (this.#marker?.cause === "join") {
       return logger.warn(
         "cannot join yet: no quorum of the other members has a leader. Start them, and check the server.N lines. Only the first servers of a new cluster may run without joinExistingCluster",

@@ -24,7 +24,7 @@ import type { MemberRepair } from "./member-repair.ts";
 export interface PeerContext {
   readonly role: Role;
   /** Set if this term only copies the data for a repair or a join. The role is then observer, and no client is served. */
-  readonly repair: Pick<MemberRepair, "minLeaderEpoch" | "isLeaderCurrent"> | null;
+  readonly repair: Pick<MemberRepair, "minLeaderEpoch" | "isLeaderCurrent" | "verifyCluster"> | null;
   readonly config: ServerConfig;
   readonly initLimit: number;
   readonly syncLimit: number;

@@ -68,6 +68,8 @@ export interface RepairRequest {
   readonly reason: string;
   /** The epoch files are missing or damaged. */
   readonly epochsLost: boolean;
+  /** The confirmed cluster ID of the damaged files, if any. */
+  readonly clusterId?: string | undefined;
   readonly wallMs: number;
 }
 
@@ -85,6 +87,7 @@ export async function requestRepair(
   // Files that belong together must not end up in two quarantine directories.
   const unfinished = before?.step === "quarantine" ? before.quarantine : null;
   const quarantine = unfinished ?? (await nextName(disk, directories, request.cause, request.wallMs));
+  const clusterId = before === null ? request.clusterId : before.clusterId;
   const marker: RepairMarker = {
     cause: request.cause === "operator" ? "operator" : (before?.cause ?? "damage"),
     reason: request.reason,
@@ -92,6 +95,7 @@ export async function requestRepair(
     quarantine,
     original: before === null ? quarantine : before.original,
     epochsLost: request.epochsLost || (before?.epochsLost ?? false),
+    ...(request.cause === "damage" && clusterId !== undefined && { clusterId }),
   };
   await writeRepairMarker(disk, directories, marker);
   return marker;

@@ -29,6 +29,8 @@ export interface RepairMarker {
   readonly original: string | null;
   /** The epoch files were missing or damaged, so they may say less than this member has promised. */
   readonly epochsLost: boolean;
+  /** The confirmed cluster ID of the damaged files. Absent if they had none, or if the operator requested the repair. */
+  readonly clusterId?: string;
 }
 
 /** An unreadable marker still means that the data is incomplete. Everything else is assumed to be the worst case. */

@@ -45,6 +45,18 @@ export function identityRefusal(cluster: ClusterId | null, learner: LearnerLink,
   return containsHistory({ clusterId: cluster, commonPoint: learner.commonPoint }, member) ? null : refused.reason;
 }
 
+/**
+ * A leader of the old history may have no cluster ID. A recovered or restored learner must pass neither its ID nor its
+ * raised epoch to that leader: both are what keeps the two histories apart.
+ * @returns why the learner is refused, as a predicate; null if it is not
+ */
+function laterHistoryRefusal({ extension }: LearnerLink, history: History, leaderZxid: Zxid): string | null {
+  const own = extension?.clusterId;
+  if (!own?.isConfirmed || history.lastZxid <= 0) return null;
+  const conflict = identityConflict(own, { clusterId: null, lastZxid: leaderZxid });
+  return conflict === null ? null : `belongs to cluster ${own.id}, in whose view the leader ${conflict}`;
+}
+
 export interface LeaderAdmissionParts {
   readonly discovery: Discovery;
   readonly options: LeaderOptions;
@@ -88,11 +100,12 @@ export class LeaderAdmission implements Admission {
   #refusal(learner: LearnerLink, history: History): Refusal | null {
     const { discovery, options, proposals, rules } = this.#parts;
     if (!rules.foreignHistoryStaysOut) return null;
-    const conflict = identityRefusal(this.clusterId, learner, history.lastZxid);
+    const lastZxid = Math.max(proposals.last, options.committedLog.last);
+    const conflict =
+      identityRefusal(this.clusterId, learner, history.lastZxid) ?? laterHistoryRefusal(learner, history, lastZxid);
     if (conflict !== null) return { reason: conflict, isFinal: this.isEstablished };
     if (!this.isEstablished) return null;
     const epoch = discovery.epoch ?? 0;
-    const lastZxid = Math.max(proposals.last, options.committedLog.last);
     if (!isForeign(history, { epoch, epochBefore: options.currentEpoch, lastZxid })) return null;
     const itsEpoch = Math.max(history.currentEpoch, zxidEpoch(history.lastZxid));
     const its = `epoch ${itsEpoch} and zxid 0x${zxidHex(history.lastZxid)}`;
