@@ -5,7 +5,14 @@ import { parseConfig } from "@vivarium/config";
 import { closeSession, create, dataOf, exists, getData, setData } from "@vivarium/probe";
 import { CreateMode, zxidEpoch } from "@vivarium/protocol";
 import { collectLogs, SeededRandom } from "@vivarium/runtime";
-import { Compression, readClusterId, writeClusterId, writeSnapshot } from "@vivarium/storage";
+import {
+  Compression,
+  EpochFiles,
+  readClusterId,
+  startNewHistory,
+  writeClusterId,
+  writeSnapshot,
+} from "@vivarium/storage";
 import { loadConfig } from "./load-config.ts";
 import { recoverMember } from "./recover-member.ts";
 import { startServer } from "./start-server.ts";
@@ -371,6 +378,42 @@ test("old members without a cluster ID take neither the epoch nor the ID of a re
   await ensemble.serving(old);
   assert.ok(ensemble.leader.peer.database.storage.epochs.acceptedEpoch < 1000);
   assert.notEqual(idOf(ensemble.leader)?.id, clusterId);
+  await ensemble.end();
+});
+
+test("a member restored with a larger epoch increment gets the writes of the epochs that it skipped", async () => {
+  const ensemble = await Ensemble.start();
+  const { clock } = ensemble;
+  const late = ensemble.member(3);
+  await write(ensemble, ["/restored"]);
+  const { tree } = ensemble.leader;
+  await ensemble.end();
+  for (const member of ensemble.members) {
+    member.wipe();
+    const { disk } = member;
+    const place = { disk, clock, directory: VERSION_2, unfinishedSuffix: "0" };
+    const format = { compression: Compression.none, lastProcessedZxid: true };
+    const control = { signal: new AbortController().signal, onWhole() {} };
+    await clock.runUntil(disk.makeDirectory(VERSION_2));
+    await clock.runUntil(
+      startNewHistory({
+        disk,
+        directory: VERSION_2,
+        epochs: new EpochFiles(disk, VERSION_2),
+        tree,
+        lastEpoch: 1,
+        epochIncrement: member === late ? 1002 : 1000,
+        writeSnapshot: (source) => writeSnapshot(source, { ...place, ...format, ...control }),
+      }),
+    );
+    if (member !== late) await member.start();
+  }
+  await ensemble.serving();
+  await write(ensemble, ["/epoch1002"]);
+  await restartLeader(ensemble, ensemble.up);
+  await write(ensemble, ["/epoch1003"]);
+  await late.start();
+  await ensemble.agree();
   await ensemble.end();
 });
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MAX_EPOCH } from "@vivarium/protocol";
 import { assertServes, ensembleWithData, PATHS, VERSION_2, write } from "./testing/damaged-files.ts";
-import type { Ensemble } from "./testing/ensemble.ts";
+import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
 const acceptedEpochOf = async (member: Member): Promise<number> =>
@@ -38,6 +38,19 @@ for (const files of [["acceptedEpoch"], ["acceptedEpoch", "currentEpoch"]]) {
       await ensemble.end();
     });
   }
+}
+
+for (const files of [["acceptedEpoch"], ["acceptedEpoch", "currentEpoch"]]) {
+  test(`a wrong ${files.join(" and ")} does not spread in an ensemble without any transaction`, async () => {
+    const ensemble = await Ensemble.start();
+    const [first, second, wrong] = ensemble.members as [Member, Member, Member];
+    await wrong.stop();
+    await setEpochs(wrong, files, 1_000_000);
+    await restartAll(ensemble, [wrong, first, second]);
+    await ensemble.serving([first, second]);
+    assert.ok((await acceptedEpochOf(first)) < 10);
+    await ensemble.end();
+  });
 }
 
 test("an epoch within maxEpochJump is followed by a new election, as after a failed leader", async () => {

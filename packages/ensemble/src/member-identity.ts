@@ -117,8 +117,9 @@ export class MemberIdentity {
 
   /** The highest epoch that this member accepts from a peer. @param knownEpoch one that the election has accepted */
   maxEpoch(knownEpoch = 0): number {
-    const { acceptedEpoch, lastZxid } = this.#history;
-    return maxLeaderEpoch({ epoch: Math.max(acceptedEpoch, knownEpoch), lastZxid }, this.#options.config.maxEpochJump);
+    const history = this.#history;
+    const epoch = Math.max(history.acceptedEpoch, knownEpoch);
+    return maxLeaderEpoch({ ...history, epoch }, this.#options.config.maxEpochJump);
   }
 
   /** Why this member must neither vote nor serve, as a sentence without its full stop; undefined if it may. */
@@ -128,7 +129,7 @@ export class MemberIdentity {
     }
     const history = this.#history;
     if (canProposeEpoch(history, this.#options.config.maxEpochJump)) return undefined;
-    return `acceptedEpoch is ${history.acceptedEpoch}, which is at the limit or implausibly far from currentEpoch ${history.currentEpoch} (see maxEpochJump); if the file is wrong, run \`vivarium repair\` on this server`;
+    return `acceptedEpoch is ${history.acceptedEpoch}, which is at the limit or implausibly far from currentEpoch ${history.currentEpoch} (see maxEpochJump); if the file is wrong, run \`vivarium repair\` on this server, or correct the file if no quorum exists without this server`;
   }
 
   /** Called before each election. @returns whether this member must abstain */

@@ -305,12 +305,21 @@ export class LearnerLinks {
 
   #acceptEpoch(learner: LearnerLink, packet: QuorumPacket): void {
     const history = { currentEpoch: packetData(int, packet), lastZxid: packet.zxid };
-    learner.zxid = packet.zxid;
+    learner.zxid = this.#hasOtherOrigin(learner, packet.zxid) ? -1 : packet.zxid;
     const refusal = this.#admission.accepted(learner, history);
     if (refusal !== null)
       return this.#admission.isEstablished ? this.#refuse(learner, refusal) : this.#close(learner.link, refusal);
     learner.phase = LinkPhase.accepted;
     this.#bringIntoStep(learner);
+  }
+
+  /**
+   * Zxid (e, 0) normally means that a learner has everything before epoch e. If `restore` or `recover` chose that zxid, it
+   * means so only in a cluster that began there too. Any other must send a snapshot.
+   */
+  #hasOtherOrigin({ extension }: LearnerLink, lastZxid: Zxid): boolean {
+    const epoch = extension?.clusterId?.origin?.epoch;
+    return epoch !== undefined && lastZxid === makeZxid(epoch, 0) && epoch !== this.#admission.clusterId?.origin?.epoch;
   }
 
   /** currentEpoch is on disk: whoever waits may be synced. */

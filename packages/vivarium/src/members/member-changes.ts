@@ -74,13 +74,16 @@ export function changeFor(wish: Wish, { config, members }: EnsembleConfig): Chan
 }
 
 /** The lines with which a new server copies the data and cannot start a cluster of its own. */
-export function joinInstructions(joining: EnsembleMember, { members }: EnsembleConfig): string {
+export function joinInstructions(joining: EnsembleMember, { members }: Pick<EnsembleConfig, "members">): string {
   const lines = [...members, { ...joining, role: Role.observer }].map(
     (one) => `server.${one.id}=${formatServerLine(one)}`,
   );
+  // With a single voter, a server would otherwise take its configuration for a standalone one.
+  const hasOneVoter = members.filter(({ role }) => role === Role.participant).length === 1;
+  const settings = ["reconfigEnabled=true", ...(hasOneVoter ? ["standaloneEnabled=false"] : [])];
   return `Server ${joining.id} does not serve this ensemble yet. It needs an empty data directory and these lines in its zoo.cfg:
 
-${["reconfigEnabled=true", "joinExistingCluster=true", ...lines].map((line) => `  ${line}\n`).join("")}
+${[...settings, "joinExistingCluster=true", ...lines].map((line) => `  ${line}\n`).join("")}
 `;
 }
 

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseConfig } from "@vivarium/config";
+import { parseMembership, Role } from "@vivarium/protocol";
+import { joinInstructions } from "./member-changes.ts";
+
+for (const voters of [1, 3]) {
+  test(`the lines that member add prints for joining ${voters} voters are a valid configuration`, () => {
+    const lines = Array.from({ length: voters + 1 }, (_, i) => `server.${i + 1}=zk${i + 1}:2888:3888;2181`);
+    const parsed = parseMembership(lines.join("\n"));
+    assert.ok("members" in parsed);
+    const [joining, ...members] = parsed.members;
+    assert.ok(joining !== undefined);
+    const printed = [...joinInstructions(joining, { members }).matchAll(/^ {2}([^=]+)=(.*)$/gm)];
+    const settings = [
+      ["dataDir", "/data"],
+      ["initLimit", "10"],
+      ["syncLimit", "5"],
+      ...printed.map((line) => line.slice(1)),
+    ];
+    // reconfigEnabled is accepted only from a file.
+    const overrides = settings
+      .map(([name = "", value = ""]) => ({ name, value }))
+      .filter(({ name }) => name !== "reconfigEnabled");
+    const { config } = parseConfig({ overrides, myid: { file: "/data/myid", text: "1" } });
+    assert.deepEqual([config.isDistributed, config.joinExistingCluster], [true, true]);
+    assert.equal(config.membership.members.find(({ id }) => id === 1)?.role, Role.observer);
+  });
+}
