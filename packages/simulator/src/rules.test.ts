@@ -47,7 +47,7 @@ const cases: readonly Case[] = [
       thinkMs <= 30 &&
       tickTimeMs === 100,
   },
-  { off: ["forwardFromDecision", "continuity"], from: 100 },
+  { off: ["forwardFromDecision", "continuity"], from: 102 },
   {
     off: ["foreignHistoryStaysOut"],
     from: 9,

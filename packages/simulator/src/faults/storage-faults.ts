@@ -85,6 +85,7 @@ export class StorageFaults {
     if (last === undefined) return false;
     this.#world.trace.add(server.name, "fault", `the operator puts ${basename(last.path)} back`);
     disk.setContent(last.path, last.original);
+    injected.splice(injected.indexOf(last), 1);
     return !server.config.isDistributed || damage === Damage.epoch;
   }
 }

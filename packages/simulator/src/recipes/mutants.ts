@@ -7,12 +7,17 @@ import type { Scenario } from "../scenarios/scenario.ts";
 import { story } from "../story.ts";
 import type { WorkloadChoice } from "../workload/workload.ts";
 
-/** @throws Error that tells the first violation */
-async function playSeeds(workload: WorkloadChoice, count: number): Promise<void> {
-  for (let seed = 1; seed <= count; seed++) {
-    const report = await runSeed({ seed, workload });
-    if (report.violation !== null) throw new Error(story(report));
-  }
+/** Changes to the server give seeds another course, so a mutant is sought in more seeds than the correct code is run with. */
+const SEARCH_SEEDS = 400;
+
+/** A play that throws at the first violation in `count` seeds, or, for a mutant, at the first that is the sought one. */
+function playSeeds(workload: WorkloadChoice, count: number): Scenario["play"] {
+  return async (_rules, sought) => {
+    for (let seed = 1; seed <= (sought === undefined ? count : SEARCH_SEEDS); seed++) {
+      const report = await runSeed({ seed, workload });
+      if (report.violation !== null && sought?.test(story(report)) !== false) throw new Error(story(report));
+    }
+  };
 }
 
 /** A node that nobody releases is found as such, or by those who wait for it in vain. */
@@ -36,7 +41,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-79", "CURATOR-206", "kazoo#760"],
     title: "locks keep their promises under faults",
-    play: () => playSeeds("recipes:mutex", 30),
+    play: playSeeds("recipes:mutex", 30),
     mutants: [
       {
         broken: "nobody looks for a node whose create was not answered",
@@ -62,7 +67,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["InterProcessReadWriteLock"],
     title: "readers and writers exclude each other under faults",
-    play: () => playSeeds("recipes:readWriteLock", 30),
+    play: playSeeds("recipes:readWriteLock", 30),
     mutants: [
       {
         broken: "a reader looks only at who is right ahead",
@@ -83,7 +88,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["InterProcessMultiLock"],
     title: "several locks are taken all or none under faults",
-    play: () => playSeeds("recipes:multiLock", 30),
+    play: playSeeds("recipes:multiLock", 30),
     mutants: [
       {
         broken: "they are taken in the order of each caller",
@@ -104,7 +109,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-315", "CURATOR-335", "CURATOR-462", "CURATOR-595"],
     title: "leases are never too many, and none is lost, under faults",
-    play: () => playSeeds("recipes:semaphore", 30),
+    play: playSeeds("recipes:semaphore", 30),
     mutants: [
       {
         broken: "who gives up waiting for a lease stays in line for it",
@@ -134,7 +139,7 @@ export const scenarios: readonly Scenario[] = [
       "CURATOR-696",
     ],
     title: "no two leaders write under faults",
-    play: () => playSeeds("recipes:leaderLatch", 30),
+    play: playSeeds("recipes:leaderLatch", 30),
     mutants: [
       {
         broken: "one who has led goes on",
@@ -154,7 +159,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["LeaderSelector"],
     title: "whoever is told to stop leading is no candidate any more under faults",
-    play: () => playSeeds("recipes:leaderSelector", 30),
+    play: playSeeds("recipes:leaderSelector", 30),
     mutants: [
       {
         broken: "the work ends, and the candidacy does not",
@@ -168,7 +173,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["DistributedAtomicValue", "kazoo-counter"],
     title: "transactions are made exactly once under faults",
-    play: () => playSeeds("recipes:transact", 30),
+    play: playSeeds("recipes:transact", 30),
     mutants: [
       {
         broken: "one without an answer is taken for one that was not made",
@@ -182,7 +187,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-164"],
     title: "a node that is not kept any more stays gone under faults",
-    play: () => playSeeds("recipes:persistentNode", 30),
+    play: playSeeds("recipes:persistentNode", 30),
     mutants: [
       {
         broken: "it is deleted once, whatever the answer",
@@ -196,7 +201,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-391", "ZOOKEEPER-4698", "CuratorCache"],
     title: "a cache is the tree at its zxid under faults",
-    play: () => playSeeds("recipes:treeCache", 30),
+    play: playSeeds("recipes:treeCache", 30),
     mutants: [
       {
         broken: "nothing is read again after a gap",
@@ -217,7 +222,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["DistributedQueue", "kazoo#175", "kazoo#501"],
     title: "queues lose nothing, and give nothing twice, under faults",
-    play: () => playSeeds("recipes:queue", 30),
+    play: playSeeds("recipes:queue", 30),
     mutants: [
       {
         broken: "an item is deleted before it is done",
@@ -245,7 +250,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["curator#1290", "CURATOR-80"],
     title: "nobody passes a barrier early under faults",
-    play: () => playSeeds("recipes:doubleBarrier", 30),
+    play: playSeeds("recipes:doubleBarrier", 30),
     mutants: [
       {
         broken: "those who begin need not be there any more",
@@ -266,7 +271,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZooKeeper's recipe for two-phase commit"],
     title: "sites commit together or not at all, and a tick has one job, under faults",
-    play: () => playSeeds("recipes:twoPhaseCommit,clusterJob", 20),
+    play: playSeeds("recipes:twoPhaseCommit,clusterJob", 20),
     mutants: [
       {
         broken: "one vote is enough",
@@ -287,7 +292,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["kazoo#283", "kazoo#392"],
     title: "no item of a set has two who write for it under faults",
-    play: () => playSeeds("recipes:setPartitioner", 30),
+    play: playSeeds("recipes:setPartitioner", 30),
     mutants: [
       {
         broken: "members trust what they see of each other, and each locks for itself",
@@ -301,7 +306,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-181", "CURATOR-320"],
     title: "services say nothing old again under faults",
-    play: () => playSeeds("recipes:discovery", 30),
+    play: playSeeds("recipes:discovery", 30),
     mutants: [
       {
         broken: "what is said later is written into the node, and forgotten with the session",
@@ -315,7 +320,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["a rollout and a value for all, in two nodes"],
     title: "everybody has the value of the configuration under faults",
-    play: () => playSeeds("recipes:configuration", 30),
+    play: playSeeds("recipes:configuration", 30),
     mutants: [
       {
         broken: "a value for all leaves an older rollout standing",
@@ -341,7 +346,7 @@ export const scenarios: readonly Scenario[] = [
         to: "if (version !== node.version + 1 && version !== -5)",
       },
     ],
-    play: () => playSeeds("recipes:atomicValue", 10),
+    play: playSeeds("recipes:atomicValue", 10),
     mutants: [
       {
         broken: "-1 is a version like others",

@@ -42,7 +42,10 @@ export interface Scenario {
   readonly title: string;
   /** What is otherwise for this play than in the world, for everyone: a limit that would take too long to reach. */
   readonly given?: readonly Edit[];
-  /** @throws Error when a promise is broken */
-  readonly play: (rules: Rules) => void | Promise<void>;
+  /**
+   * @param sought for a mutant, the failure that must be found; a play over random seeds searches for it
+   * @throws Error when a promise is broken
+   */
+  readonly play: (rules: Rules, sought?: RegExp) => void | Promise<void>;
   readonly mutants: readonly [Mutant, ...Mutant[]];
 }

@@ -18,7 +18,7 @@ export async function tryScenarios(testUrl: string): Promise<void> {
     for (const mutant of scenario.mutants) {
       const rules = "without" in mutant ? { [mutant.without]: false } : {};
       const title = `${scenario.title}: found out when ${sinOf(mutant)}`;
-      add(scenario, title, mutant, ({ play }) => assert.rejects(async () => play(rules), mutant.fails));
+      add(scenario, title, mutant, ({ play }) => assert.rejects(async () => play(rules, mutant.fails), mutant.fails));
     }
   }
   register("./mutant-hooks.js", import.meta.url, { data: casts });

@@ -43,6 +43,10 @@ export class MachineClock implements Clock {
 
   monotonicMs(): number {
     if (this.#fault !== null) this.#mayThrow();
+    return this.#localMs;
+  }
+
+  get #localMs(): number {
     return Math.max(this.#shownMs, this.#loop.nowMs * this.rate);
   }
 
@@ -57,7 +61,7 @@ export class MachineClock implements Clock {
   setTimer(delayMs: number, callback: () => void): Timer {
     const { process } = this.#machine;
     if (this.rate === 1) return this.#loop.after(Math.max(0, delayMs), process, callback);
-    const localMs = this.monotonicMs() + Math.max(0, delayMs);
+    const localMs = this.#localMs + Math.max(0, delayMs);
     return this.#loop.schedule(localMs / this.rate, process, () => {
       this.#shownMs = Math.max(this.#shownMs, localMs);
       callback();
