@@ -5,6 +5,9 @@ export type ListeningTime = Pick<ListeningClock, "at" | "stalledMs">;
 /** The listening time of a server that never stalls: the monotonic time itself. */
 export const NEVER_STALLED: ListeningTime = { at: (monotonicMs) => monotonicMs, stalledMs: () => 0 };
 
+/** Timers are not precise to the millisecond. With a tiny `tickTime`, that alone would otherwise stretch every timeout. */
+const MIN_GAP_MS = 10;
+
 /**
  * A clock that stops while a server cannot hear its clients. Session and connection timeouts are measured with it, so
  * that a long transaction, a garbage collection or a suspended process is not mistaken for the silence of a client.
@@ -26,9 +29,9 @@ export class ListeningClock {
   /** The total length of the stalls that have ended. */
   #stalledMs = 0;
 
-  /** @param options.maxGapMs the longest time between two heartbeats that is not a stall */
+  /** @param options.maxGapMs the longest time between two heartbeats that is not a stall; at least 10 ms are used */
   constructor({ maxGapMs, nowMs }: { maxGapMs: number; nowMs: number }) {
-    this.#maxGapMs = maxGapMs;
+    this.#maxGapMs = Math.max(maxGapMs, MIN_GAP_MS);
     this.#heartbeatMs = nowMs;
   }
 
