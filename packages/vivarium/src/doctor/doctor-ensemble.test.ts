@@ -77,6 +77,12 @@ test("a healthy ensemble has no trouble, and each that is planted is found", onL
   const healthy = await examine(hosts.join());
   assert.deepEqual(healthy, { code: 0, findings: [], notes: [] });
 
+  await t.test("in a named server that the membership does not list", async () => {
+    const stopped = `${network}.4:2181`;
+    const { code, findings } = await examine([...hosts, stopped].join());
+    assert.deepEqual([code, findings.map(({ kind, where }) => [kind, where])], [1, [["not-serving", stopped]]]);
+  });
+
   await t.test("in the tree and among clients", async () => {
     const names = Array.from({ length: 800 }, (_, index) => `/app/${"n".repeat(1000)}${index}`);
     await Promise.all(names.map((name) => zk.create(name)));

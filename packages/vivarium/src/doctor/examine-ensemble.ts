@@ -38,7 +38,7 @@ export async function examineEnsemble(options: ExamineOptions): Promise<Diagnosi
     const asking = { timeoutMs, tls: config === undefined ? identity.tls : undefined };
     if (config === undefined && views.every(({ answerMs }) => answerMs === null)) return unreachable(views);
     const members = await Promise.all(views.map((view) => askServer(view, asking)));
-    const outsiders = await askOutsiders(members, options);
+    const { outsiders, unidentified } = await askOutsiders(members, options);
     const servers = [...members, ...outsiders];
     const findings = serverChecks.flatMap((check) => check(servers));
     if (config === undefined) findings.push(noQuorum(hosts, problems));
@@ -48,6 +48,9 @@ export async function examineEnsemble(options: ExamineOptions): Promise<Diagnosi
       (server) =>
         `${server.name} does not answer ${server.refused.join(", ")}: with these in its 4lw.commands.whitelist, more can be told.`,
     );
+    for (const { name } of unidentified) {
+      notes.push(`${name} was taken for another address of a member. Add conf to 4lw.commands.whitelist to be sure.`);
+    }
     const serving = servers.filter(({ view }) => view.isServing);
     const states = await sampleMembers(serving, asking);
     findings.push(...severalLeaders(states), ...differentClusters(serving));
@@ -73,20 +76,31 @@ function unreachable(views: readonly ServerView[]): Diagnosis {
 }
 
 /**
- * Servers in `hosts` that the membership does not list, such as the other side of a fork. They are recognized by their
- * server ID, because one server can have several addresses.
+ * Servers in `hosts` that the membership does not list, such as the other side of a fork, or an old member after
+ * `recover`. One server can have several addresses, so a serving one is an outsider only if its server ID or its cluster
+ * ID shows that.
  */
-async function askOutsiders(members: readonly ServerFacts[], options: ExamineOptions): Promise<ServerFacts[]> {
+async function askOutsiders(
+  members: readonly ServerFacts[],
+  options: ExamineOptions,
+): Promise<{ outsiders: ServerFacts[]; unidentified: ServerFacts[] }> {
   const { hosts, identity, timeoutMs } = options;
   const asking = { timeoutMs };
   const ids = new Set(members.map(({ view }) => view.id));
-  if (ids.has(null) || identity.tls !== undefined) return [];
+  if (ids.has(null) || identity.tls !== undefined) return { outsiders: [], unidentified: [] };
   const addresses = new Set(members.map(({ view }) => view.client));
   const others = parseConnectString(hosts).hosts.filter((host) => !addresses.has(formatHostAndPort(host)));
   const asked = others.map((client) => ({ id: -1, role: "participant" as const, addresses: [], client }));
   const views = await viewMembers(asked, { hosts, ...asking });
   const servers = await Promise.all(views.map((view) => askServer({ ...view, id: null, role: null }, asking)));
-  return servers.filter(({ settings }) => settings.has("serverId") && !ids.has(Number(settings.get("serverId"))));
+  const isOutsider = (server: ServerFacts): boolean =>
+    !server.view.isServing ||
+    differentClusters([...members, server]).length > differentClusters(members).length ||
+    (server.settings.has("serverId") && !ids.has(Number(server.settings.get("serverId"))));
+  return {
+    outsiders: servers.filter(isOutsider),
+    unidentified: servers.filter((server) => !isOutsider(server) && !server.settings.has("serverId")),
+  };
 }
 
 function noQuorum(hosts: string, problems: readonly string[]): Finding {
