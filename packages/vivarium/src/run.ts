@@ -40,17 +40,17 @@ const help = `Vivarium: ZooKeeper on Node.js.
   vivarium ensemble [options]           run a whole ensemble on this machine, to try one
   vivarium shell [HOSTS] [command]      look into any ZooKeeper and change it: a prompt, a script or one command
   vivarium member list|add|remove|...   the members of an ensemble: how they are, who comes, goes and leads
-  vivarium recover zoo.cfg              begin anew with one server when an ensemble has lost its quorum for good
+  vivarium recover zoo.cfg              force a new single-server cluster after permanent quorum loss
   vivarium repair zoo.cfg               replace one member's data with a copy from the leader, and keep its old files
   vivarium backup FROM --to FOLDER      copy the data of a server while it serves
-  vivarium restore FOLDER --to DIR      bring it back, as it was at any moment
+  vivarium restore FOLDER --to DIR      restore a backup, optionally to a point in time
   vivarium purge zoo.cfg                delete the old snapshots and logs of a stopped server
   vivarium migrate zoo.cfg              a server of Apache's becomes one of ours while its ensemble serves, and back
   vivarium doctor HOSTS|zoo.cfg|DIR     find out what is wrong, and what to do about it
   vivarium top http://HOST:8080         the paths and clients that keep a server busy
   vivarium upgrade-check DIR            whether a server of Vivarium can go on with this data
-  vivarium log dump|verify|repair|...   transaction logs: what they hold, and mending them
-  vivarium snapshot info|tree|diff|...  snapshots: what they hold, and how they differ
+  vivarium log dump|verify|repair|...   inspect, verify and repair transaction logs
+  vivarium snapshot info|tree|diff|...  inspect, verify and compare snapshots
   vivarium gateway HOSTS [options]      serve any ZooKeeper by HTTP
   vivarium bench HOSTS [options]        load a ZooKeeper and measure it
   vivarium acl check USER PATH          who may do what with a node, and why; the roles of an ensemble

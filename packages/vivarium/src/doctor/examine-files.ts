@@ -131,7 +131,12 @@ async function findObstacle(files: ExaminedFiles): Promise<Diagnosis> {
   return couldNotCheck(`There is no data in ${snapshots} yet.`);
 }
 
-async function digestAlarm({ snapshots }: ExaminedFiles): Promise<Diagnosis> {
+/** The stored reasons not to trust data that loads without an error: a digest alarm, or a refusal by the cluster. */
+export async function storedVerdicts(snapshots: string, lastZxid: Zxid): Promise<readonly Finding[]> {
+  return diagnosisOf([await digestAlarm({ snapshots }), await refusal({ snapshots }, lastZxid)]).findings;
+}
+
+async function digestAlarm({ snapshots }: Pick<ExaminedFiles, "snapshots">): Promise<Diagnosis> {
   const alarm = await readDigestAlarm(disk, snapshots);
   if (alarm === null) return found();
   const isQuarantined = alarm.state === "quarantined";
@@ -238,7 +243,7 @@ async function recovery(files: ExaminedFiles): Promise<Diagnosis> {
 }
 
 /** A stored refusal applies only as long as the data is unchanged. */
-async function refusal({ snapshots }: ExaminedFiles, lastZxid: Zxid): Promise<Diagnosis> {
+async function refusal({ snapshots }: Pick<ExaminedFiles, "snapshots">, lastZxid: Zxid): Promise<Diagnosis> {
   const stored = await readRefusal(disk, snapshots);
   if (stored?.lastZxid !== lastZxid || stored.currentEpoch !== (await readEpochs(disk, snapshots)).currentEpoch) {
     return found();

@@ -3,6 +3,8 @@ import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { NodeDisk } from "@vivarium/runtime";
+import { writeDigestAlarm, writeRefusal } from "@vivarium/storage";
 import { FakeTerminal } from "../testing/fake-terminal.ts";
 import { upgradeCheckCommand } from "./upgrade-check.ts";
 
@@ -14,6 +16,21 @@ const plants: readonly [about: string, plant: (directory: string) => Promise<voi
   ["a log that no snapshot needs", (directory) => rm(join(directory, "log.1")), 0, /"zxid":"0x27"/],
   ["a hole in the log", (directory) => rm(join(directory, "log.11")), 1, /"canUpgrade":false.* are missing/],
   ["an unfinished repair", (directory) => writeFile(join(directory, "repair"), ""), 1, /"canUpgrade":false.*repair/],
+  [
+    "a quarantine",
+    (directory) => writeDigestAlarm(new NodeDisk(), directory, { state: "quarantined", cause: "quorum", zxid: 0x27 }),
+    1,
+    /"canUpgrade":false.*"quarantined"/,
+  ],
+  [
+    "a refusal by the cluster",
+    async (directory) => {
+      for (const name of ["currentEpoch", "acceptedEpoch"]) await writeFile(join(directory, name), "0");
+      await writeRefusal(new NodeDisk(), directory, { reason: "has another history", lastZxid: 0x27, currentEpoch: 0 });
+    },
+    1,
+    /"canUpgrade":false.*has another history/,
+  ],
   [
     "a damaged log",
     async (directory) => {

@@ -119,7 +119,7 @@ async function undo(work: Work): Promise<ExitCode> {
   if (marker.original === null) {
     return refuse(work, `the marker names no files to move back, because ${marker.reason}.`);
   }
-  terminal.print(`Server ${config.id} gets back the files that it had before the repair (${marker.reason}).
+  terminal.print(`This moves back the files that server ${config.id} had before the repair (${marker.reason}).
 
 - Damaged files are still damaged, and the next start moves them to quarantine again unless repair.automatic=false.
 - Do not let this member vote with files from which you have cut transactions: it may have acknowledged them.

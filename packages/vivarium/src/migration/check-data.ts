@@ -2,10 +2,9 @@
 import type { ServerConfig } from "@vivarium/config";
 import { zxidText } from "@vivarium/files";
 import type { Zxid } from "@vivarium/protocol";
-import { NodeDisk } from "@vivarium/runtime";
-import { DataDirectories, refuseUnfinishedRepair } from "@vivarium/storage";
-import { cannotStart } from "../doctor/examine-files.ts";
-import type { Finding } from "../doctor/finding.ts";
+import { DataDirectories } from "@vivarium/storage";
+import { cannotStart, storedVerdicts } from "../doctor/examine-files.ts";
+import { type Finding, REPAIR_ADVICE } from "../doctor/finding.ts";
 import { type ProvenConfig, type ProvenData, proveData } from "./proven-data.ts";
 
 /** A setting without which some nodes would not behave as they do now. */
@@ -31,12 +30,11 @@ const DEFAULT_SCHEMES = new Set(["world", "auth", "digest", "ip", "x509", "super
  * @param through the last zxid to read: a running server may be writing the ones after it
  */
 export async function checkData(config: ProvenConfig, through: Zxid): Promise<CheckedData> {
-  // Apache ZooKeeper ignores the repair marker, and would vote with the incomplete data.
-  const data = await refuseUnfinishedRepair(new NodeDisk(), new DataDirectories(config))
-    .then(() => proveData(config, through))
-    .catch(cannotStart);
+  const data = await proveData(config, through).catch(cannotStart);
   if (Array.isArray(data)) return { data: null, findings: data, requirements: [] };
   const findings = data.differsAt === null ? [] : [digestMismatch(config.dataDir, data.differsAt)];
+  // Apache ZooKeeper ignores a quarantine and a refusal, and would serve and vote with that data.
+  findings.push(...(await storedVerdicts(new DataDirectories(config).snapshots, data.zxid)));
   return { data, findings, requirements: requirementsOf(data) };
 }
 
@@ -47,8 +45,7 @@ function digestMismatch(where: string, zxid: Zxid): Finding {
     where,
     cause: "These files do not hold what the server's leader had.",
     evidence: [`The digest differs after transaction ${zxidText(zxid)}.`],
-    remedy:
-      "Check that a quorum of the other members is healthy. Then stop this server, move its version-2 directories to a safe place, and start it: it copies the data from the leader.",
+    remedy: REPAIR_ADVICE,
   };
 }
 

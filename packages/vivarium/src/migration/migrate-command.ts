@@ -79,7 +79,7 @@ export async function migrateCommand({ words, terminal, program }: MigrateComman
       return ExitCode.unexpected;
     }
     if (error instanceof ServiceError) {
-      complain(`${error.message}. Look whether a server runs here, and start one by hand.`);
+      complain(`${error.message.replace(/\.$/, "")}. Check whether a server runs here, and start one by hand.`);
       return ExitCode.unexpected;
     }
     const { exitCode, lines, expected } = describeFailure(error);

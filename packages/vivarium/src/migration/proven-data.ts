@@ -36,6 +36,7 @@ export interface ProvenData {
 export async function proveData(config: ProvenConfig, through: Zxid): Promise<ProvenData> {
   const disk = new NodeDisk();
   const { snapshots, logs } = new DataDirectories(config);
+  // Apache ZooKeeper ignores the repair marker, and would vote with the incomplete data.
   await refuseUnfinishedRepair(disk, { snapshots });
   let differsAt: Zxid | null = null;
   const treeOptions = {

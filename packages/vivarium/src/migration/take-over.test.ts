@@ -88,6 +88,17 @@ test("a stop command that fails after it has stopped the server is followed by a
   assert.ok(await serves());
 });
 
+test("the old server is not started on a directory whose repair the new one has begun", OPTIONS, async (t) => {
+  const { directory, dataDir, config, script, launch } = await oneServer(t);
+  await launch();
+  const old = await script("old", { start: `touch "${join(directory, "restarted")}"` });
+  const repairing = `touch "${join(dataDir, "version-2", "repair")}"; false`;
+  const { code, err } = await vivarium("migrate", config, "--back", "--yes", "--apache", repairing, "--vivarium", old);
+  assert.equal(code, 1);
+  assert.match(err, /the old server did not come back: .*the data is incomplete/);
+  assert.ok(!(await readdir(directory)).includes("restarted"));
+});
+
 test("the operator is told to disable the old systemd unit and to enable the new one", OPTIONS, async (t) => {
   const { config, script, launch } = await oneServer(t);
   await launch();

@@ -6,6 +6,8 @@ import { setTimeout as wait } from "node:timers/promises";
 import { fourLetterWord, viewMembers } from "@vivarium/client";
 import type { ServerConfig } from "@vivarium/config";
 import { zxidHex } from "@vivarium/protocol";
+import { NodeDisk } from "@vivarium/runtime";
+import { DataDirectories, refuseUnfinishedRepair } from "@vivarium/storage";
 import { hasCaughtUp } from "../members/catching-up.ts";
 import { type ProvenData, proveData } from "./proven-data.ts";
 import { type Service, ServiceError, StillRunningError } from "./service.ts";
@@ -75,9 +77,11 @@ async function stop(service: Service): Promise<Error | null> {
 
 /** Starts the old server again. No server may be running. @throws WentBack; ServiceError if that fails */
 async function goBack(options: TakeOver, reason: Error): Promise<never> {
-  const { from, tell } = options;
+  const { config, from, tell } = options;
   tell(`Going back: ${reason.message}.`);
   try {
+    // The new server may have begun a repair. Apache ZooKeeper ignores the marker, and would vote without its data.
+    await refuseUnfinishedRepair(new NodeDisk(), new DataDirectories(config));
     await from.start();
     await untilInStep({ ...options, isInterrupted: () => false }, from);
   } catch (error) {
