@@ -380,7 +380,7 @@ export class LearnerTerm implements Term {
     else if (refusal !== undefined) this.#peer.decline(this.#vote);
     if (!isAlarm) return;
     alarms.error(
-      "this server's data is not that of the ensemble, so it does not serve. If the ensemble's data is right, run `vivarium repair` on this server, which keeps a copy of its files. If this server's is right, stop the others and run `vivarium recover` on it. See docs/cluster-identity.md",
+      "this server's data is not that of the ensemble, so it does not serve. If the ensemble's data is right, run `vivarium repair` on this server, which keeps a copy of its files. If this server's data is right, stop the others and run `vivarium recover` on it. See docs/cluster-identity.md",
       {
         ...(refusal && { reason: `this server ${refusal.reason}` }),
         epoch: database.storage.epochs.currentEpoch,

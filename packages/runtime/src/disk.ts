@@ -74,7 +74,7 @@ export class DirectoryLockedError extends Error {
 
   constructor(directory: string, holder: string) {
     super(
-      `${directory} is in use by ${holder}. Two servers on one data directory would destroy it: stop the other one, or give this one a directory of its own.`,
+      `${directory} is in use by ${holder}. Only one process may use a data directory at a time: stop that process, or use another directory.`,
     );
     this.directory = directory;
     this.holder = holder;

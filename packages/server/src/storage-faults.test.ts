@@ -195,7 +195,7 @@ test("start: a data directory in use is refused, and the server that uses it doe
   const { running } = bed;
   const client = await bed.client();
   bed.settings = { clientPort: 2182 };
-  await assert.rejects(bed.start(), /\/data is in use by vivarium server, port 2181.*stop the other one/);
+  await assert.rejects(bed.start(), /\/data is in use by vivarium server, port 2181.*stop that process/);
   assert.equal(await client.outcome(create("/a")), "OK");
   await bed.clock.runUntil(running.stop());
 });

@@ -169,7 +169,7 @@ async function untilReady(
     const { state } = servers.at(-1) ?? {};
     if (state !== "leader" && state !== "standalone") return servers;
     throw new ChangeRefused(
-      `Server ${id} runs by itself (${state}) and learns from nobody: its zoo.cfg has to name the members, and itself as an observer, and set joinExistingCluster=true.`,
+      `Server ${id} runs by itself (${state}) and follows no leader. Its zoo.cfg must list the members, list itself as an observer, and set joinExistingCluster=true.`,
     );
   };
   const tell = (progress: string) => terminal.complain(`${progress}\n`);
