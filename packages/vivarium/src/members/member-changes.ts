@@ -81,7 +81,7 @@ export function joinInstructions(joining: EnsembleMember, { members }: Pick<Ense
   // With a single voter, a server would otherwise take its configuration for a standalone one.
   const hasOneVoter = members.filter(({ role }) => role === Role.participant).length === 1;
   const settings = ["reconfigEnabled=true", ...(hasOneVoter ? ["standaloneEnabled=false"] : [])];
-  return `Server ${joining.id} does not serve this ensemble yet. It needs an empty data directory and these lines in its zoo.cfg:
+  return `Server ${joining.id} does not serve this ensemble yet. It needs a new data directory with its myid, and these lines in its zoo.cfg:
 
 ${[...settings, "joinExistingCluster=true", ...lines].map((line) => `  ${line}\n`).join("")}
 `;
