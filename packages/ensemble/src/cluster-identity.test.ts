@@ -146,6 +146,29 @@ for (const end of ["stop", "kill"] as const) {
   });
 }
 
+test("a fork is refused by a leader that received the common history as a snapshot, and has no log of it", async () => {
+  const ensemble = await Ensemble.start();
+  const [forked, behind, empty] = ensemble.members as [Member, Member, Member];
+  await write(ensemble, paths("common", 10));
+  await ensemble.agree();
+  await behind.stop();
+  await write(ensemble, paths("acknowledged", 10));
+  await forked.stop();
+  await empty.kill();
+  empty.wipe();
+  for (const member of [behind, empty]) await member.start();
+  await ensemble.serving();
+  await write(ensemble, ["/more"]);
+  await ensemble.agree();
+  for (const member of ensemble.up) await member.stop();
+  for (const member of [empty, behind]) await member.start();
+  await ensemble.serving();
+  assert.equal(ensemble.leader, empty);
+  await forked.start();
+  await assertStaysRefused(ensemble, forked);
+  await ensemble.end();
+});
+
 test("a fork in a later epoch neither wins the next election nor raises the epoch", async () => {
   const other = await Ensemble.start({ servers: 1, settings: { standaloneEnabled: false } });
   for (let epoch = 1; epoch < 20; epoch++) await restartLeader(other, other.up);

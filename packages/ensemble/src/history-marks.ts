@@ -2,7 +2,7 @@
 import { ProtocolError } from "@vivarium/jute";
 import { type CommonPoint, type TxnMark, type Zxid, zxidCounter } from "@vivarium/protocol";
 import type { Disk } from "@vivarium/runtime";
-import { findCommonPoint, type Storage, StorageError, txnMarkOf } from "@vivarium/storage";
+import { findCommonPoint, findEpochEnd, type Storage, StorageError, txnMarkOf } from "@vivarium/storage";
 import type { CommittedLog } from "@vivarium/zab";
 
 /** A refused member asks for the same zxid every second, so this many results from the disk are remembered. */
@@ -12,6 +12,12 @@ const REMEMBERED_LOOKUPS = 16;
 export function recentMark(log: CommittedLog, zxid: Zxid): TxnMark | null {
   const entry = log.entryAt(zxid);
   return entry === undefined ? null : txnMarkOf(entry);
+}
+
+/** Old log files may be purged, damaged or end in a gap. That is unknown history, not a fork. */
+function unknownHistory(error: Error): null {
+  if (error instanceof StorageError || error instanceof ProtocolError) return null;
+  throw error;
 }
 
 /** Valid for one term: between terms the log may be truncated or replaced. */
@@ -48,11 +54,9 @@ export class HistoryMarks {
     if (known !== undefined) return known;
     const { directories, lastFlushed } = this.#storage;
     const through = lastFlushed === -1 ? this.#log.last : lastFlushed;
-    const lookup = findCommonPoint(this.#disk, directories, { zxid, through }).catch((error: Error) => {
-      // Old log files may be purged, damaged or end in a gap. That is unknown history, not a fork.
-      if (error instanceof StorageError || error instanceof ProtocolError) return null;
-      throw error;
-    });
+    const lookup = findCommonPoint(this.#disk, directories, { zxid, through })
+      .catch(unknownHistory)
+      .then((point) => point ?? findEpochEnd(this.#disk, directories, zxid).catch(unknownHistory));
     if (this.#lookups.size >= REMEMBERED_LOOKUPS) this.#lookups.clear();
     this.#lookups.set(zxid, lookup);
     return lookup;

@@ -14,7 +14,7 @@ import { adler32 } from "./adler32.ts";
 import { listLogs } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import { readTxnLog } from "./txn-log-reader.ts";
-import type { VersionDirectories } from "./watermark-file.ts";
+import { readWatermark, type VersionDirectories } from "./watermark-file.ts";
 
 /**
  * The mark covers what every server logs alike. It leaves out the tree digest, so a server with a wrong or disabled digest
@@ -27,6 +27,25 @@ export function txnMarkOf(entry: Uint8Array): TxnMark {
   const bodyEnd = entry.length - (digest === null ? 0 : TXN_DIGEST_BYTES);
   const end = header.type === OpCode.closeSession ? TXN_HEADER_BYTES : bodyEnd;
   return { zxid: header.zxid, checksum: adler32(entry, 0, end) | 0 };
+}
+
+/**
+ * Finds where the history skips `zxid` on its way to a later epoch. The watermark file remembers that even if the log
+ * before that epoch was purged or never received.
+ *
+ * @returns null if the watermark file records no such epoch start
+ * @throws StorageError on an I/O error
+ */
+export async function findEpochEnd(
+  disk: Disk,
+  directories: VersionDirectories,
+  zxid: Zxid,
+): Promise<CommonPoint | null> {
+  const { watermark } = await readWatermark(disk, directories);
+  const start = watermark?.epochStarts.find(
+    ([first, previous, isAssumed]) => !isAssumed && previous < zxid && zxid < first,
+  );
+  return start === undefined ? null : { zxid: start[1], checksum: null, isLast: true };
 }
 
 /**

@@ -14,7 +14,7 @@ export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData } from 
 export { EpochFiles, readEpochs } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
-export { findCommonPoint, txnMarkOf } from "./find-txn-mark.ts";
+export { findCommonPoint, findEpochEnd, txnMarkOf } from "./find-txn-mark.ts";
 export {
   CLUSTER_ID_FILE,
   clusterIdAt,
