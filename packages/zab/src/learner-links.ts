@@ -305,7 +305,8 @@ export class LearnerLinks {
 
   #acceptEpoch(learner: LearnerLink, packet: QuorumPacket): void {
     const history = { currentEpoch: packetData(int, packet), lastZxid: packet.zxid };
-    learner.zxid = this.#hasOtherOrigin(learner, packet.zxid) ? -1 : packet.zxid;
+    learner.zxid = packet.zxid;
+    if (this.#hasOtherOrigin(learner, packet.zxid)) learner.zxid = -1;
     const refusal = this.#admission.accepted(learner, history);
     if (refusal !== null)
       return this.#admission.isEstablished ? this.#refuse(learner, refusal) : this.#close(learner.link, refusal);
