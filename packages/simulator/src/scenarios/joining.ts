@@ -221,8 +221,8 @@ export const scenarios: readonly Scenario[] = [
         also: [
           {
             file: "ensemble/quorum-peer.ts",
-            from: "if (this.#committedLog.last !== database.tree.lastProcessedZxid) await this.#recall();",
-            to: "",
+            from: "if (this.#isBlank || this.#committedLog.last !== database.tree.lastProcessedZxid) await this.#recall();",
+            to: "if (this.#isBlank) await this.#recall();",
           },
         ],
         fails: /a transaction follows the one before it/,

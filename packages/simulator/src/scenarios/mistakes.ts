@@ -35,7 +35,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         without: "foreignHistoryStaysOut",
-        fails: /it is told so: not within|committed prefixes agree|session ids are unique/,
+        fails: /it is told so: not within|it goes on trying|committed prefixes agree|session ids are unique/,
       },
     ],
   },
