@@ -44,7 +44,7 @@ const bugs: readonly Bug[] = [
         to: "return null;",
       },
     ],
-    from: 11,
+    from: 14,
     fails: /what is committed survives: .* zeroed in log\./,
   },
   {

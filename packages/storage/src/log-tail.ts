@@ -123,12 +123,24 @@ export function damageAtEnd(continuity: LogContinuity, ending: LogEnding): Damag
   const isIntact = tails.every(({ offset, intact }) => offset === 0 && intact === null);
   const durable = continuity.durableBeyond({ zxid, timeMs, isIntact });
   if (durable !== null) return lossOf(durable, ending);
-  const corrupt = tails.find((tail) => !tail.looksInterrupted && !mayTruncate(continuity, tail, zxid));
+  const corrupt = tails.find(
+    (tail) =>
+      hidesLaterRecords(continuity, tail, zxid) || (!tail.looksInterrupted && !mayTruncate(continuity, tail, zxid)),
+  );
   return corrupt === undefined ? null : new DamagedDataError(Damage.corrupt, corrupt.path, tailText(corrupt));
 }
 
 /** Files that end early without any unreadable bytes are also what an operator's own changes leave. */
 const SHORTENED_ADVICE = `${DAMAGE_ADVICE} If you deleted or replaced files on purpose, or copied them from a running server, move vivarium.watermark out of each version-2 directory: the server then starts without the missing transactions.`;
+
+/**
+ * Whether the damage lies below the watermark and is followed by transactions that exist nowhere else. A snapshot can
+ * cover the damaged records and reach the watermark, but truncating the log there would still lose those transactions.
+ */
+function hidesLaterRecords({ watermark, hasForeignEpoch }: LogContinuity, { intact }: TornTail, last: Zxid): boolean {
+  if (watermark === null || hasForeignEpoch || intact === null) return false;
+  return intact.first <= watermark.zxid + 1 && intact.last > last;
+}
 
 function lossOf(durable: Zxid, { path, zxid, tails: [tail] }: LogEnding): DamagedDataError {
   const readable = zxid < 0 ? "there is no data" : `the readable data ends at 0x${zxidHex(zxid)}`;

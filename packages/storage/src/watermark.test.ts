@@ -224,6 +224,18 @@ test("a directory that lost everything but the watermark starts empty only with 
   assert.equal((await start(world)).recovered.lastProcessedZxid, 0);
 });
 
+test("damage below the watermark is refused if a snapshot covers it, but not the transactions after it", async () => {
+  for (const change of [zeroSector, flipBit(1100)]) {
+    const { world, life } = await written();
+    await world.settle(life.storage.takeSnapshot(life.state.source()));
+    await world.clock.run(INTERVAL_MS + 10);
+    await writeAll(world, life, [31]);
+    world.disk.crash();
+    changeFile(world, "log.1", change);
+    await assert.rejects(start(world), { damage: "corrupt", message: /intact transactions follow.*to 0x1f/ });
+  }
+});
+
 test("damage in a log that a snapshot covers loses nothing", async () => {
   for (const change of [zeroSector, flipBit(1100), flipBit(0), () => null]) {
     const { world, life } = await written();

@@ -8,8 +8,6 @@ export interface FileDamage {
   readonly path: string;
   /** What the file holds afterwards. Null: the file is missing. */
   readonly content: Uint8Array | null;
-  /** The offset of the first byte that is wrong or missing. */
-  readonly offset: number;
   /** For traces: "bit 3 of byte 17 flipped in log.1". */
   readonly what: string;
 }
@@ -23,7 +21,7 @@ type Harm = (content: Uint8Array, offset: number, dice: Dice) => Omit<FileDamage
 const flipBit: Harm = (original, offset, dice) => {
   const bit = dice.int(8);
   const content = original.with(offset, (original[offset] as number) ^ (1 << bit));
-  return { content, offset, what: `bit ${bit} of byte ${offset} flipped in` };
+  return { content, what: `bit ${bit} of byte ${offset} flipped in` };
 };
 
 const zeroSector: Harm = (original, within) => {
@@ -31,17 +29,16 @@ const zeroSector: Harm = (original, within) => {
   const content = original.slice().fill(0, offset, offset + SECTOR_BYTES);
   return {
     content,
-    offset: original.findIndex((byte, at) => at >= offset && byte !== 0),
     what: `the sector at ${offset} zeroed in`,
   };
 };
 
 const loseTail: Harm = (original, within) => {
   const offset = within - (within % SECTOR_BYTES);
-  return { content: original.slice(0, offset), offset, what: `the sectors from ${offset} on lost in` };
+  return { content: original.slice(0, offset), what: `the sectors from ${offset} on lost in` };
 };
 
-const loseFile: Harm = () => ({ content: null, offset: 0, what: "no" });
+const loseFile: Harm = () => ({ content: null, what: "no" });
 
 const HARMS = [flipBit, zeroSector, loseTail, loseFile];
 
@@ -74,21 +71,26 @@ export function drawDamage(dice: Dice, files: Files): FileDamage | null {
 }
 
 /**
- * Whether the first log record that the damage touches lies beyond the watermark. After an unclean stop, recovery cannot
+ * Whether the damage touches a log record beyond the watermark. After an unclean stop, recovery cannot
  * tell such damage from a torn write: the one case in which acknowledged transactions may disappear from a member.
  * @param files before the damage
  */
-export async function isBeyondWatermark({ path, offset }: FileDamage, files: Files): Promise<boolean> {
+export async function isBeyondWatermark({ path, content }: FileDamage, files: Files): Promise<boolean> {
   if (!LOG.test(path)) return false;
   const disk = offlineDisk(files);
   const { watermark } = await readWatermark(disk, { logs: dirname(path), snapshots: dirname(path) });
-  let touched = Number.POSITIVE_INFINITY;
+  const original = files.get(path) as Uint8Array;
+  let isBeyond = false;
+  // The file header counts as part of the first record.
+  let from = 0;
   await scanLogFile(await disk.open(path, "read"), (entry, zxid, start) => {
-    if (start + RECORD_OVERHEAD_BYTES + entry.remaining <= offset) return true;
-    touched = zxid;
-    return false;
+    const to = start + RECORD_OVERHEAD_BYTES + entry.remaining;
+    const isTouched = content === null || Buffer.compare(content.subarray(from, to), original.subarray(from, to)) !== 0;
+    isBeyond = isTouched && zxid > (watermark?.zxid ?? -1);
+    from = to;
+    return !isBeyond;
   });
-  return touched > (watermark?.zxid ?? -1);
+  return isBeyond;
 }
 
 /** The paths of the log files, newest first. */
