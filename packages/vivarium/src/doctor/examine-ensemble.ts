@@ -54,7 +54,7 @@ export async function examineEnsemble(options: ExamineOptions): Promise<Diagnosi
     const serving = servers.filter(({ view }) => view.isServing);
     const states = await sampleMembers(serving, asking);
     findings.push(...severalLeaders(states), ...differentClusters(serving));
-    const parts = [{ findings, notes }, digestAlarms(servers)];
+    const parts = [{ findings, notes }, digestAlarms(servers), withoutAddress(members)];
     parts.push(await compareMembers(states, { identity, most: mostNodes }));
     if (config === undefined) return diagnosisOf(parts);
     const tree = await examineTree(zk, mostNodes).catch((error: unknown) => {
@@ -66,6 +66,16 @@ export async function examineEnsemble(options: ExamineOptions): Promise<Diagnosi
   } finally {
     await zk.close();
   }
+}
+
+function withoutAddress(members: readonly ServerFacts[]): Diagnosis {
+  const unasked = members.filter(({ view }) => view.client === null);
+  return couldNotCheck(
+    ...unasked.map(
+      ({ view }) =>
+        `The server.${view.id} line has no client port, so that member was not asked. Name every member in the connection string.`,
+    ),
+  );
 }
 
 /** Without a single answer, a stopped ensemble cannot be told from a wrong address or a firewall. */

@@ -20,7 +20,8 @@ const MAX_LAG = 1000;
 const ENOUGH_PROPOSALS = 10;
 
 const notServing: Check = each(({ name, view }) => {
-  if (view.isServing) return undefined;
+  // A member without a known client port was not asked; `examineEnsemble` reports it as unchecked.
+  if (view.isServing || view.client === null) return undefined;
   const reason = /^Reason: (.*)$/m.exec(view.problem ?? "")?.[1];
   if (reason !== undefined) {
     const isQuarantined = reason.startsWith("it is quarantined");

@@ -5,6 +5,8 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { doctorCommand } from "../doctor/doctor-command.ts";
+import type { Diagnosis } from "../doctor/finding.ts";
 import { FakeTerminal } from "../testing/fake-terminal.ts";
 import { startLiveServer } from "../testing/live-server.ts";
 import { MemberProcesses, vivarium } from "../testing/member-processes.ts";
@@ -125,6 +127,15 @@ test("members of one machine whose lines have no client port are told apart", { 
     members.map(({ client }) => client),
     [1, 2, 3].map((id) => servers.hosts(id)),
   );
+  const terminal = new FakeTerminal();
+  await doctorCommand({ words: [servers.hosts(1), "--json"], terminal });
+  const { findings, unchecked = [] } = JSON.parse(terminal.printed) as Diagnosis;
+  assert.deepEqual(
+    findings.filter(({ kind }) => kind === "not-serving"),
+    [],
+    "doctor does not report a member that it could not ask as down",
+  );
+  assert.equal(unchecked.filter((reason) => reason.includes("line has no client port")).length, 2);
   const demoted = await member("demote", "2", "--server", servers.hosts(1, 2, 3));
   assert.match(demoted.err, /The line of server 2 does not say where its clients are served, .* 'server\.2=.*;2181'/);
 });
