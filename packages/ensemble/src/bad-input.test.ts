@@ -164,7 +164,7 @@ test("a server whose epoch files disagree with its log does not start, and names
     await ensemble.clock.runUntil(file.write(Buffer.from("0"), 0));
   }
   victim.settings = { "repair.automatic": false };
-  await assert.rejects(victim.start(), /currentEpoch.*it says 0, but it had reached 1/s);
+  await assert.rejects(victim.start(), /currentEpoch: it says 0, but the log is of epoch 1/);
   victim.wipe();
   await victim.start();
   await goesOn(ensemble, "/m");
