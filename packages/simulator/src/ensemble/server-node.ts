@@ -12,7 +12,7 @@ import { makeZxid, type Txn, type Zxid } from "@vivarium/protocol";
 import { boundlessMemory, createLogger, type LogRecord } from "@vivarium/runtime";
 
 import type { RunningServer } from "@vivarium/server";
-import { DamagedDataError, writeFileAtomically } from "@vivarium/storage";
+import { StorageError, writeFileAtomically } from "@vivarium/storage";
 import type { DataTree } from "@vivarium/tree";
 import type { Leaders } from "../checkers/leaders.ts";
 import { ServerView } from "../checkers/server-view.ts";
@@ -77,8 +77,8 @@ export class ServerNode {
   isDamaged = false;
   /** Called when a start has succeeded. */
   onUp: () => void = () => {};
-  /** Called when it refuses to start because of damaged files. Returns whether that is the expected outcome. */
-  onRefusal: (error: DamagedDataError) => boolean = () => false;
+  /** Called when it does not start because of its files. Returns whether that is the expected outcome. */
+  onRefusal: (error: StorageError) => boolean = () => false;
 
   constructor(options: ServerNodeOptions) {
     const { world, id, address, clockRate, configText } = options;
@@ -290,7 +290,7 @@ export class ServerNode {
 
   #notStarted(error: unknown, life: Process): void {
     const message = error instanceof Error ? error.message : String(error);
-    const isExpected = error instanceof DamagedDataError && this.onRefusal(error);
+    const isExpected = error instanceof StorageError && this.onRefusal(error);
     if (!this.#hasExcuse && !isExpected) {
       this.#options.truth.report(
         violation("a server starts from its own files", `${this.name}: ${message}`, this.name),

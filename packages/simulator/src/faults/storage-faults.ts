@@ -10,7 +10,7 @@
  */
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { Damage, type DamagedDataError, WATERMARK_FILE } from "@vivarium/storage";
+import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/storage";
 import { text } from "../checkers/committed.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Dice } from "../world/dice.ts";
@@ -41,7 +41,8 @@ export class StorageFaults {
     for (const [at, server] of servers.entries()) {
       if (at < voters && (at + first) % voters >= minority) continue;
       this.#injected.set(server, []);
-      server.onRefusal = (error) => this.#refused(server, error);
+      server.onRefusal = (error) =>
+        error instanceof DamagedDataError ? this.#refused(server, error) : this.#vanishedWhileRead(server, error);
     }
   }
 
@@ -65,6 +66,12 @@ export class StorageFaults {
     server.isDamaged = true;
     disk.setContent(damage.path, damage.content);
     return { server, isNewestLog: damage.path === logsOf(files)[0] };
+  }
+
+  /** A file that is deleted after recovery has listed it is an I/O error. The next start finds it missing. */
+  #vanishedWhileRead(server: ServerNode, { file, message }: StorageError): boolean {
+    const injected = this.#injected.get(server) ?? [];
+    return message.includes("ENOENT") && injected.some(({ path, content }) => path === file && content === null);
   }
 
   /**

@@ -134,7 +134,7 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "they count",
         file: "storage/purge.ts",
-        from: "retained.length < snapRetainCount && (await isWhole(disk, snapshot))",
+        from: "retained.length < snapRetainCount && (await isUsable(disk, snapshot))",
         to: "retained.length < snapRetainCount",
         fails: /neither this snapshot nor any older one can be read/,
       },

@@ -171,7 +171,7 @@ export const scenarios: readonly Scenario[] = [
         file: "ensemble/quorum-peer.ts",
         from: "if (needsSnapshot && !this.#isBlank) await database.takeSnapshot();",
         to: "",
-        fails: /a server starts from its own files/,
+        fails: /there is a log, but no snapshot to begin from/,
       },
     ],
   },
