@@ -366,3 +366,14 @@ test("the archive fails if the log ends before a committed transaction", async (
   const origin = running(site, "/short", await site.server("/complete", 9));
   await assert.rejects(site.backUp(origin), /log ends at 0x100000005, but the server had reached 0x100000009/);
 });
+
+test("the default restore uses a newer history with later transactions, also if the clock was set back", async () => {
+  const site = new Site();
+  const old = await site.server("/old", 5, CLUSTER_A);
+  old.nowMs += DAY_MS / 2;
+  await old.create(1);
+  await site.backUp("/old");
+  const renewed = await site.server("/new", 8, CLUSTER_B);
+  await site.backUp("/new");
+  await site.assertRestores(renewed);
+});

@@ -18,11 +18,14 @@ export function byHistory(backups: readonly Backup[]): Backup[][] {
 }
 
 /**
- * The backup that `restore` uses by default: the newest one of the history that reaches the latest time.
+ * The backup that `restore` uses by default: the newest one of the history that reaches the latest time. A history that
+ * was backed up last and also has the highest zxid wins whatever its times are, because a clock can be set back.
  * @param backups newest first
  */
 export function latestBackup(backups: readonly Backup[]): Backup | undefined {
   const newest = byHistory(backups).flatMap((history) => history.slice(0, 1));
+  const [last, ...others] = newest;
+  if (last !== undefined && others.every(({ manifest }) => endOf(manifest) < endOf(last.manifest))) return last;
   return newest.sort((a, b) => b.manifest.checkedMs - a.manifest.checkedMs).at(0);
 }
 
