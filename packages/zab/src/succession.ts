@@ -44,12 +44,20 @@ export class Succession {
   waits(nowMs: number): boolean {
     const named = this.#named;
     if (named === undefined) return false;
-    const { membership, tickTimeMs } = this.#options;
-    const zxid = this.#proposals.first;
-    if (membership.proposed?.version !== zxid || !this.#proposals.isAcknowledged(zxid)) return false;
-    if (this.#proposals.ackedBy(named) >= zxid || !this.#links.isResponsiveFollower(named, nowMs)) return false;
-    this.#deadlineMs = Math.min(this.#deadlineMs, nowMs + tickTimeMs);
+    if (!this.#lacksOnly(named, nowMs)) {
+      // The quorum can be lost during the wait. No commit follows then, and an expired deadline would stay due.
+      this.#deadlineMs = NEVER;
+      return false;
+    }
+    this.#deadlineMs = Math.min(this.#deadlineMs, nowMs + this.#options.tickTimeMs);
     return nowMs < this.#deadlineMs;
+  }
+
+  /** Whether the oldest proposal is a change that a quorum has acknowledged, and this responsive follower has not. */
+  #lacksOnly(named: number, nowMs: number): boolean {
+    const zxid = this.#proposals.first;
+    if (this.#options.membership.proposed?.version !== zxid || !this.#proposals.isAcknowledged(zxid)) return false;
+    return this.#proposals.ackedBy(named) < zxid && this.#links.isResponsiveFollower(named, nowMs);
   }
 
   /**

@@ -5,6 +5,7 @@
  *   leader … told=3:4:4.7                             server 3 voted for itself with currentEpoch 4 and zxid 4.7
  *   leader … next=1.3:3,4,5                           a change to these voters may or may not have been committed
  *   reconfig 2.3 2,3,4                                proposes a membership of these voters
+ *   reconfig 2.3 2,3,4 3                              the same, and names server 3 as the next leader
  *   packet PROPOSAL 1.3                               for a leader, or an observerMaster: packet <link> …
  *   packet PROPOSAL 1.3 1.4                           the header of its entry says 1.4
  *   committed 1.3 2                                   for an observerMaster; changes the membership, and 2 leads then
@@ -50,7 +51,7 @@ import { testEntry as entry } from "./test-entry.ts";
 const MACHINES = new Set(["learner", "leader", "election", "observerMaster"]);
 
 type Values = Record<string, string>;
-type Machine = { step(input: unknown, nowMs: number): { type: string }[] };
+type Machine = { readonly deadlineMs: number; step(input: unknown, nowMs: number): { type: string }[] };
 
 const timing = { tickTimeMs: 100, initLimit: 10, syncLimit: 5 };
 
@@ -188,8 +189,10 @@ function parseInput(kind: string, words: readonly string[]): Input {
     case "currentEpochStored":
     case "established":
       return { type, epoch: Number(first) };
-    case "reconfig":
-      return { type: "propose", zxid: parseZxid(first), entry: entry(parseZxid(first)) };
+    case "reconfig": {
+      const proposal = { type: "propose", zxid: parseZxid(first), entry: entry(parseZxid(first)) } as const;
+      return rest[1] === undefined ? proposal : { ...proposal, successor: Number(rest[1]) };
+    }
     case "propose":
       return { type, zxid: parseZxid(first), entry: entry(parseZxid(first)) };
     case "committed": {
@@ -304,6 +307,8 @@ export function runTranscript(text: string, off: string | null = null): string {
     for (const output of machine?.step(parseInput(kind, words), nowMs) ?? []) {
       result.push(`  ${outputText(output as Record<string, unknown> & { type: string })}`);
     }
+    // A driver would tick again at once, in a busy loop.
+    if (type === "tick" && machine && machine.deadlineMs <= nowMs) result.push("  the deadline is still due");
   }
   return result.join("\n");
 }
