@@ -54,8 +54,10 @@ export class EpochFiles {
   async load(lastZxid: Zxid): Promise<void> {
     const lastEpoch = zxidEpoch(Math.max(lastZxid, 0));
     const { currentEpoch = 0, acceptedEpoch = 0 } = this.#record?.epochs ?? {};
-    this.#currentEpoch = await this.#readOrCreate("currentEpoch", Math.max(lastEpoch, currentEpoch));
-    this.#acceptedEpoch = await this.#readOrCreate("acceptedEpoch", Math.max(lastEpoch, acceptedEpoch));
+    this.#currentEpoch =
+      (await this.#read("currentEpoch")) ?? (await this.#write("currentEpoch", Math.max(lastEpoch, currentEpoch)));
+    this.#acceptedEpoch =
+      (await this.#read("acceptedEpoch")) ?? (await this.#createAccepted(Math.max(lastEpoch, acceptedEpoch)));
     if (this.#currentEpoch < currentEpoch) {
       throw this.#error("currentEpoch", `it says ${this.#currentEpoch}, but it had reached ${currentEpoch}`);
     }
@@ -94,8 +96,10 @@ export class EpochFiles {
     this.#acceptedEpoch = await this.#write("acceptedEpoch", epoch);
   }
 
-  async #readOrCreate(name: keyof Epochs, epoch: number): Promise<number> {
-    return (await this.#read(name)) ?? (await this.#write(name, epoch));
+  /** Never writes a value that contradicts currentEpoch: that would turn a missing file into a wrong one. */
+  async #createAccepted(epoch: number): Promise<number> {
+    if (epoch >= this.#currentEpoch) return this.#write("acceptedEpoch", epoch);
+    throw this.#error("acceptedEpoch", `the file is missing, although currentEpoch says ${this.#currentEpoch}`);
   }
 
   async #read(name: string): Promise<number | null> {

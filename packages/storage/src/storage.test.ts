@@ -279,6 +279,13 @@ test("epochs: made from the last zxid, kept over restarts, refused when they con
   await assert.rejects(load(0), /acceptedEpoch: a decimal number expected, not " 7"/);
 });
 
+test("a missing acceptedEpoch is not recreated with a value below currentEpoch", async () => {
+  const { disk, settle } = makeWorld();
+  disk.setContent("/currentEpoch", new TextEncoder().encode("2"));
+  await assert.rejects(settle(new EpochFiles(disk, "/").load(0)), /acceptedEpoch: the file is missing/);
+  assert.deepEqual([...disk.contents().keys()], ["/currentEpoch"]);
+});
+
 test("epochs that are asked for together are written one after the other", async () => {
   const world = makeWorld();
   const epochs = new EpochFiles(world.disk, "/");
