@@ -24,11 +24,22 @@ const certain = [
   ...["created", "deleted", "changed", "children"].flatMap((what) => summary(`node_${what}_watch_count`)),
 ].map((name) => `zk_${name}`);
 
-/** Figures that only Vivarium has, or Apache from 3.10 on. */
-const isOurs = (name) =>
-  /^zk_(resident_memory_bytes|memory_limit_bytes|wall_time_ms|archive_error_count|containers_deleted_count|op_count_\w+)$/.test(
-    name,
-  );
+/** Metrics that only Vivarium has, or Apache from 3.10 on. */
+const ownMetrics = [
+  "resident_memory_bytes",
+  "memory_limit_bytes",
+  "wall_time_ms",
+  "archive_error_count",
+  "containers_deleted_count",
+  "digest_alarm",
+  "digest_quarantined",
+  "digest_comparisons_count",
+  "tree_digest",
+  "tree_digest_zxid",
+  "cluster_id",
+  "cluster_id_state",
+].map((name) => `zk_${name}`);
+const isOurs = (name) => ownMetrics.includes(name) || name.startsWith("zk_op_count_");
 /** Apache's figures that have a reason not to be here (docs/metrics.md). */
 async function excusedNames() {
   // Not at the top: in a fresh clone it is built only after this file was loaded.

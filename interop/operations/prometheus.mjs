@@ -36,7 +36,10 @@ const troubles = {
   TreesDiffer: { digest_mismatches_count: "0+1" },
   DigestAlarm: { digest_alarm: "1+0" },
   Quarantined: { digest_quarantined: "1+0" },
+  MemberRepaired: { repair_attempts: "1+0" },
+  RepairStalled: { repair_in_progress: "1+0", join_in_progress: "0+0" },
   ArchiveFails: { archive_error_count: "0+6" },
+  ArchiveStale: { archive_age: "1000000+60000" },
 };
 
 export async function alertRules(dir) {
