@@ -151,28 +151,53 @@ test("corruption that a later snapshot covers starts a new backup, and does not 
   await site.assertRestores(server);
 });
 
-test("backups taken separately are one history, in which a lagging member's displaces none that is ahead", async () => {
-  const site = new Site();
-  for (const [at, nodes] of [2, 9, 4].entries()) {
-    const server = await site.server(`/data${at}`, nodes, CLUSTER_A);
-    const folder = new BackupFolder({ disk: site.disk, path: `/sent${at}`, key: null });
-    await site.disk.makeDirectory(folder.path);
-    const origin = running(site, `/data${at}`, server);
-    const { backup } = await takeBackup({
-      folder,
-      origin,
-      isFull: true,
-      nowMs: () => NOW_MS + at * 1000,
-      onNotice() {},
-    });
-    await site.disk.makeDirectory(`/backups/${backup.name}`);
-    for (const name of await site.disk.readDirectory(backup.path)) {
-      await site.disk.rename(`${backup.path}/${name}`, `/backups/${backup.name}/${name}`);
+for (const [name, clusterId, restored, warning] of [
+  ["with a cluster ID", CLUSTER_A, 0x100000009, /^Using \S+T000001Z: it has later transactions than \S+T000002Z/],
+  // The last server may have been rolled back, so the higher zxid does not show which backup is later.
+  ["without a cluster ID", undefined, 0x100000004, /^The older backup \S+T000001Z has later transactions/],
+] as const) {
+  test(`backups taken separately ${name} are one history, in which a lagging member's displaces none that is ahead`, async () => {
+    const site = new Site();
+    for (const [at, nodes] of [2, 9, 4].entries()) {
+      const server = await site.server(`/data${at}`, nodes, clusterId);
+      const folder = new BackupFolder({ disk: site.disk, path: `/sent${at}`, key: null });
+      await site.disk.makeDirectory(folder.path);
+      const origin = running(site, `/data${at}`, server);
+      const { backup } = await takeBackup({
+        folder,
+        origin,
+        isFull: true,
+        nowMs: () => NOW_MS + at * 1000,
+        onNotice() {},
+      });
+      await site.disk.makeDirectory(`/backups/${backup.name}`);
+      for (const file of await site.disk.readDirectory(backup.path)) {
+        await site.disk.rename(`${backup.path}/${file}`, `/backups/${backup.name}/${file}`);
+      }
     }
-  }
-  assert.deepEqual(await site.keep({ count: 1 }), ["20260102T000000Z"]);
-  assert.match((await site.restore()).warnings, /^The older backup \S+T000001Z has later transactions/);
-});
+    assert.deepEqual(await site.keep({ count: 1 }), ["20260102T000000Z"]);
+    const { zxid, warnings } = await site.restore();
+    assert.equal(zxid, restored);
+    assert.match(warnings, warning);
+  });
+}
+
+for (const [name, status] of [
+  ["a running member", { committed: 0x100000009, latest: 0x100000009 }],
+  ["a data directory", null],
+] as const) {
+  test(`a backup of ${name} continues the newest one of its history, even if that has no cluster ID`, async () => {
+    const site = new Site();
+    const member = await site.server("/member", 5, CLUSTER_A);
+    await site.backUp("/member");
+    await site.server("/unconfirmed", 5);
+    const newest = await site.backUp("/unconfirmed", { isFull: true });
+    await member.create(4);
+    const { backup } = await site.backUp("/member", { status });
+    await site.assertRestores(member);
+    assert.deepEqual([backup.name, backup.manifest.clusterId], [newest.backup.name, CLUSTER_A]);
+  });
+}
 
 test("a zxid is restored exactly, or not at all", async () => {
   const site = new Site();

@@ -18,15 +18,25 @@ export function byHistory(backups: readonly Backup[]): Backup[][] {
 }
 
 /**
- * The backup that `restore` uses by default: the newest one of the history that reaches the latest time. A history that
- * was backed up last and also has the highest zxid wins whatever its times are, because a clock can be set back.
+ * The backup that `restore` uses by default: the head of the history that reaches the latest time. A history that was
+ * backed up last and also has the highest zxid wins whatever its times are, because a clock can be set back.
  * @param backups newest first
  */
 export function latestBackup(backups: readonly Backup[]): Backup | undefined {
-  const newest = byHistory(backups).flatMap((history) => history.slice(0, 1));
-  const [last, ...others] = newest;
+  const heads = byHistory(backups).map(headOf);
+  const [last, ...others] = heads;
   if (last !== undefined && others.every(({ manifest }) => endOf(manifest) < endOf(last.manifest))) return last;
-  return newest.sort((a, b) => b.manifest.checkedMs - a.manifest.checkedMs).at(0);
+  return heads.sort((a, b) => b.manifest.checkedMs - a.manifest.checkedMs).at(0);
+}
+
+/**
+ * The backup that reaches furthest in one history. Committed zxids decide before names do, because the names of backups
+ * taken separately come from the clocks of different machines. In the history without a label the newest backup wins:
+ * its backups may never have been compared, so a lower zxid can be a rollback.
+ * @param history newest first, not empty
+ */
+function headOf(history: readonly Backup[]): Backup {
+  return history.reduce((head, older) => (older.manifest.history !== "" && isAheadOf(older, head) ? older : head));
 }
 
 /** Whether a backup has committed transactions beyond the end of another, as when that is of a lagging member. */
@@ -35,11 +45,17 @@ export function isAheadOf({ manifest }: Backup, other: Backup): boolean {
 }
 
 /**
- * The backup that a new run continues or is compared with: the newest of the same cluster, or else the newest.
+ * The backup that a new run continues or is compared with: the newest of the cluster's history, or else the newest.
+ * That backup has no cluster ID if it came from a member that had not yet confirmed the ID.
  * @param backups newest first
  */
 export function predecessorOf(backups: readonly Backup[], cluster: ClusterId | null): Backup | undefined {
-  return backups.find(({ manifest }) => manifest.clusterId === cluster?.id) ?? backups.at(0);
+  const known = backups.find(({ manifest }) => manifest.clusterId === cluster?.id);
+  if (known === undefined) return backups.at(0);
+  const { history, clusterId } = known.manifest;
+  return backups.find(
+    ({ manifest }) => manifest.history === history && (manifest.clusterId ?? clusterId) === clusterId,
+  );
 }
 
 /** Whether the cluster ID shows that an origin has another history than a backup. A missing ID shows nothing. */

@@ -34,17 +34,7 @@ export async function findMoment(backups: readonly Backup[], moment?: Moment): P
     moment === undefined
       ? { backup: latest, through: endOf(latest.manifest) }
       : await onlyCandidate(backups, moment, warnings);
-  if (moment === undefined && byHistory(backups).length > 1) {
-    warnings.push(
-      `The folder holds several histories. Using the most recent one, ${latest.path}; --backup NAME selects another.`,
-    );
-  }
-  const ahead = backups.find((one) => one.manifest.history === latest.manifest.history && isAheadOf(one, latest));
-  if (moment === undefined && ahead !== undefined) {
-    warnings.push(
-      `The older backup ${ahead.path} has later transactions than ${latest.path}; --backup NAME selects it.`,
-    );
-  }
+  if (moment === undefined) warnings.push(...alternativesTo(latest, backups));
   const { committed, last, snapshot } = found.backup.manifest;
   if (committed === null && moment !== undefined && "timeMs" in moment) {
     const lastMs = last?.timeMs ?? snapshot.latestMs;
@@ -55,6 +45,30 @@ export async function findMoment(backups: readonly Backup[], moment?: Moment): P
     }
   }
   return { ...found, warnings: [...warnings, ...(await checkCommitted(backups, found))] };
+}
+
+/** Warnings that name the backups which the operator may have expected in place of the default. */
+function alternativesTo(latest: Backup, backups: readonly Backup[]): string[] {
+  const warnings: string[] = [];
+  const history = backups.filter(({ manifest }) => manifest.history === latest.manifest.history);
+  if (history.length < backups.length) {
+    warnings.push(
+      `The folder holds several histories. Using the most recent one, ${latest.path}; --backup NAME selects another.`,
+    );
+  }
+  const [newest = latest] = history;
+  if (newest !== latest) {
+    warnings.push(
+      `Using ${latest.path}: it has later transactions than ${newest.path}; --backup NAME selects another.`,
+    );
+  }
+  const ahead = history.find((one) => isAheadOf(one, latest));
+  if (ahead !== undefined) {
+    warnings.push(
+      `The older backup ${ahead.path} has later transactions than ${latest.path}; --backup NAME selects it.`,
+    );
+  }
+  return warnings;
 }
 
 /** Each history gives at most one candidate, and all of them must be the same state. */
