@@ -180,11 +180,9 @@ export class Database {
     return { needsSnapshot: recovered.needsSnapshot, lastProcessedZxid: recovered.lastProcessedZxid };
   }
 
-  /** What is applied is agreed upon, and may be so before this server's own disk has it. */
+  /** The last transaction that is both applied and on disk. A quorum can commit one before this server has flushed it. */
   get lastSafe(): Zxid {
-    const { lastFlushed } = this.storage;
-    const { lastProcessedZxid } = this.tree;
-    return lastFlushed === -1 ? lastProcessedZxid : Math.min(lastProcessedZxid, lastFlushed);
+    return Math.min(this.tree.lastProcessedZxid, this.storage.lastDurable);
   }
 
   /** Forgets everything after `zxid`, on disk and then in memory. @throws StorageError */

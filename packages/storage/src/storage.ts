@@ -68,6 +68,8 @@ export class Storage {
   #log: TxnLogWriter;
   /** The zxid that the next transaction must follow; -1 while no recovery has established it. */
   #last: Zxid = -1;
+  /** The zxid that the files reach without counting what the current log writer has flushed. */
+  #durableBase: Zxid = 0;
   #snapshot: RunningSnapshot | null = null;
   /** What is being written is all that there is. */
   #isReplacing = false;
@@ -132,6 +134,7 @@ export class Storage {
     const { recovered, watermark } = await recover({ ...this.#config, disk, directories, state, onWarning });
     await this.#watermark.start(watermark);
     this.#last = recovered.lastProcessedZxid;
+    this.#durableBase = recovered.lastProcessedZxid;
     this.#schedule.restart(recovered.replayed);
     return recovered;
   }
@@ -173,8 +176,14 @@ export class Storage {
     return this.#log.lastAppended;
   }
 
+  /** The last zxid that the current log writer has flushed; -1 until its first flush. See also {@link lastDurable}. */
   get lastFlushed(): Zxid {
     return this.#log.lastFlushed;
+  }
+
+  /** The last zxid that the files hold: flushed to the log, found by `recover`, or stored by `replace`. 0 if none. */
+  get lastDurable(): Zxid {
+    return Math.max(this.#durableBase, this.#log.lastFlushed);
   }
 
   /** The next transaction begins a new log file. */
@@ -274,6 +283,7 @@ export class Storage {
   async #truncateFiles(cut: { zxid: Zxid; mayEmpty: boolean }): Promise<void> {
     const beforeChange = (kept: Zxid): Promise<void> => this.#watermark.lower(kept > 0 ? kept : -1);
     await truncateAfter({ ...cut, disk: this.#options.disk, directories: this.directories, beforeChange });
+    this.#durableBase = Math.min(this.lastDurable, cut.zxid);
     this.#log = this.#newLog();
     this.#last = -1;
   }
@@ -298,6 +308,7 @@ export class Storage {
       this.#isReplacing = false;
     });
     await this.#watermark.replaced(zxid);
+    if (file !== null) this.#durableBase = zxid;
     return file;
   }
 
@@ -311,6 +322,7 @@ export class Storage {
     await this.#watermark.suspend();
     this.#last = -1;
     const result = await moveFiles();
+    this.#durableBase = 0;
     this.#log = this.#newLog();
     return result;
   }

@@ -1,0 +1,40 @@
+/** Backups and the commit point rely on `lastSafe`: it must cover what is on disk, and nothing that is only applied. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { create } from "@vivarium/probe";
+import { Ensemble } from "./testing/ensemble.ts";
+
+const cases = [
+  { after: "a restart", missedWrites: 0, snapshots: 0 },
+  { after: "a DIFF sync", missedWrites: 5, snapshots: 0 },
+  { after: "a SNAP sync", missedWrites: 600, snapshots: 1 },
+];
+
+for (const { after, missedWrites, snapshots } of cases) {
+  test(`lastSafe waits for the next log flush after ${after}`, async () => {
+    const ensemble = await Ensemble.start({ settings: { snapshotSizeFactor: -1 } });
+    const [member] = ensemble.followers;
+    assert.ok(member);
+    const client = await ensemble.client(ensemble.leader);
+    assert.equal(await client.outcome(create("/first")), "OK");
+    await ensemble.agree();
+    await member.stop();
+    for (let i = 0; i < missedWrites; i++) assert.equal(await client.outcome(create(`/missed${i}`)), "OK");
+    const snapshotCount = () => member.said("info").filter((message) => message === "snapshot written").length;
+    const snapshotsBefore = snapshotCount();
+    await member.start();
+    await ensemble.serving();
+    assert.equal(snapshotCount() - snapshotsBefore, snapshots);
+    const synced = ensemble.leader.tree.lastProcessedZxid;
+    assert.equal(member.peer.facts().lastSafe, synced);
+
+    member.disk.syncDelayMs = 300;
+    assert.equal(await client.outcome(create("/unflushed")), "OK");
+    await ensemble.until("the member applies the write", () => member.tree.lastProcessedZxid > synced);
+    assert.equal(member.peer.facts().lastSafe, synced);
+
+    member.disk.syncDelayMs = 0;
+    await ensemble.until("the member flushes the write", () => member.peer.facts().lastSafe === synced + 1);
+    await ensemble.end();
+  });
+}
