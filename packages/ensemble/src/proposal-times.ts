@@ -2,10 +2,15 @@
  * How long a leader's proposals take to be acknowledged and committed, for the figures of the same names. Times are those
  * of the event loop's turns. What is older than the last few thousand proposals is forgotten, and not measured.
  */
-import type { Zxid } from "@vivarium/protocol";
+import { type Zxid, zxidCounter } from "@vivarium/protocol";
 import type { ServerStats } from "@vivarium/server";
 
 const REMEMBERED = 4096;
+
+/** Uses the counter, because the remainder of a whole zxid needs a slow floating-point division. */
+function slotOf(zxid: Zxid): number {
+  return zxidCounter(zxid) % REMEMBERED;
+}
 
 export class ProposalTimes {
   readonly #stats: ServerStats;
@@ -17,20 +22,20 @@ export class ProposalTimes {
   }
 
   proposed(zxid: Zxid, nowMs: number): void {
-    const at = zxid % REMEMBERED;
+    const at = slotOf(zxid);
     this.#zxids[at] = zxid;
     this.#atMs[at] = nowMs;
   }
 
   /** @param serverId who has it on disk, the leader itself included */
   acked(serverId: number, zxid: Zxid, nowMs: number): void {
-    const at = zxid % REMEMBERED;
+    const at = slotOf(zxid);
     if (this.#zxids[at] === zxid) this.#stats.acked(serverId, nowMs - (this.#atMs[at] as number));
   }
 
   committed(zxid: Zxid, nowMs: number): void {
     this.#stats.commits++;
-    const at = zxid % REMEMBERED;
+    const at = slotOf(zxid);
     if (this.#zxids[at] === zxid) this.#stats.quorumAck.add(nowMs - (this.#atMs[at] as number));
   }
 }

@@ -64,9 +64,14 @@ const ZXID_OFFSET = 12;
 /** The zxid in the header of an encoded transaction, or -1 if it is too short to have a header. Allocates nothing. */
 export function entryZxid(entry: Uint8Array): number {
   if (entry.length < TXN_HEADER_BYTES) return -1;
-  let zxid = 0;
-  for (let at = ZXID_OFFSET; at < ZXID_OFFSET + 8; at++) zxid = zxid * 256 + (entry[at] as number);
-  return zxid;
+  return uint32At(entry, ZXID_OFFSET) * 2 ** 32 + uint32At(entry, ZXID_OFFSET + 4);
+}
+
+/** Reads a big-endian unsigned integer without the allocation of a DataView. */
+function uint32At(bytes: Uint8Array, offset: number): number {
+  const high = ((bytes[offset] as number) << 8) | (bytes[offset + 1] as number);
+  const low = ((bytes[offset + 2] as number) << 8) | (bytes[offset + 3] as number);
+  return ((high << 16) | low) >>> 0;
 }
 
 /**

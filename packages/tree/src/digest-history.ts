@@ -14,6 +14,7 @@ import {
   type TxnDigest,
   type Zxid,
   type ZxidDigest,
+  zxidCounter,
 } from "@vivarium/protocol";
 import type { TreeDigest } from "./tree-digest.ts";
 
@@ -111,7 +112,7 @@ export class DigestHistory {
       if (given === undefined || !this.#tree.equals(given)) return;
       this.#isUnsettled = false;
     }
-    if (zxid % HISTORY_INTERVAL === 0) {
+    if (zxidCounter(zxid) % HISTORY_INTERVAL === 0) {
       this.#history.push({ zxid, treeDigest: this.#tree.toBigInt() });
       if (this.#history.length > HISTORY_LIMIT) this.#history.shift();
     }

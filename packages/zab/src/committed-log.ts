@@ -38,6 +38,7 @@ export class CommittedLog {
   #entries: LogEntry[] = [];
   #first = 0;
   #before: Zxid;
+  #last: Zxid;
   /** Entries after this one are kept whatever the limit says: a leader sets it to what its tree has applied. */
   keepAfter: Zxid = Number.POSITIVE_INFINITY;
 
@@ -47,6 +48,7 @@ export class CommittedLog {
    */
   constructor(last: Zxid, limit = COMMIT_LOG_COUNT, keptBytes = 0) {
     this.#before = last;
+    this.#last = last;
     this.#limit = limit;
     this.#keptBytes = keptBytes;
   }
@@ -57,7 +59,7 @@ export class CommittedLog {
   }
 
   get last(): Zxid {
-    return this.#entries.at(-1)?.zxid ?? this.#before;
+    return this.#last;
   }
 
   get length(): number {
@@ -70,6 +72,7 @@ export class CommittedLog {
     this.#first = 0;
     this.#bytes = 0;
     this.#before = last;
+    this.#last = last;
   }
 
   /** Adds the successor. One that is not begins the log anew, for nobody may be served across a gap. */
@@ -78,6 +81,7 @@ export class CommittedLog {
     assertEntryZxid(entry, zxid, "that is committed");
     if (checked && !isSuccessor(zxid, this.last)) this.reset(zxid - 1);
     this.#entries.push({ zxid, entry });
+    this.#last = zxid;
     this.#bytes += entry.length + ENTRY_BYTES;
     while ((this.length > this.#limit || this.#bytes > MAX_CATCH_UP_BYTES) && this.#bytes > this.#keptBytes) {
       const oldest = this.#entries[this.#first] as LogEntry;

@@ -192,6 +192,7 @@ export class Leader {
         return links.connected(input.link);
       case "packet":
         links.packet(input.link, input.packet);
+        if (this.isActive && !this.#mayCompleteQuorum(input.packet)) return;
         if (links.higherEpoch > this.#makingWayFor) this.#makeWay();
         if (this.#hasCompany) this.#goOn({ alone: false });
         else this.#advance();
@@ -235,6 +236,15 @@ export class Leader {
       case "tick":
         return this.#tick();
     }
+  }
+
+  /**
+   * False for the two frequent packets after which an active leader need not count acknowledgements again: a forwarded
+   * request, and the acknowledgement of a proposal that is already committed. Counter 0 acknowledges NEWLEADER instead.
+   */
+  #mayCompleteQuorum({ type, zxid }: QuorumPacket): boolean {
+    if (type === QuorumPacketType.ACK) return zxid > this.lastCommitted || zxidCounter(zxid) === 0;
+    return type !== QuorumPacketType.REQUEST;
   }
 
   #start(): void {

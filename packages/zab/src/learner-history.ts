@@ -98,10 +98,17 @@ export class LearnerHistory {
       this.#delivered = zxid;
       const checked = this.#rules.syncJoinsCommittedLog;
       if (checked || !duringSync) this.#log.add(zxid, entry, { checked });
-      const designatedLeader = this.#leaders.get(zxid);
-      this.#leaders.delete(zxid);
+      const designatedLeader = this.#takeDesignatedLeader(zxid);
       if (designatedLeader === undefined) outputs.push({ type: "commit", zxid, entry });
       else outputs.push({ type: "commit", zxid, entry, designatedLeader });
     }
+  }
+
+  #takeDesignatedLeader(zxid: Zxid): number | undefined {
+    // The map is nearly always empty, and each lookup would still hash the zxid.
+    if (this.#leaders.size === 0) return undefined;
+    const leader = this.#leaders.get(zxid);
+    this.#leaders.delete(zxid);
+    return leader;
   }
 }

@@ -185,9 +185,12 @@ export class ServerStats {
   /** Server `id` has acknowledged a proposal after so long. */
   acked(id: number, tookMs: number): void {
     const key = String(id);
-    const times = this.acks.get(key) ?? new Distribution();
+    let times = this.acks.get(key);
+    if (times === undefined) {
+      times = new Distribution();
+      this.acks.set(key, times);
+    }
     times.add(tookMs);
-    this.acks.set(key, times);
   }
 
   watchEvent(bytes: number): void {

@@ -9,7 +9,7 @@
  */
 import type { ServerConfig } from "@vivarium/config";
 import { Fifo, invariant } from "@vivarium/foundation";
-import { assertEntryZxid, ErrorCode, OpCode, sessionHex, type Txn, type Zxid } from "@vivarium/protocol";
+import { assertEntryZxid, ErrorCode, OpCode, sessionHex, type Txn, type Zxid, zxidCounter } from "@vivarium/protocol";
 import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/runtime";
 import { type AuthRegistry, type Crc32, Prepare, type Prepared, type WriteRequest } from "@vivarium/tree";
 import type { ClientConnection } from "../clients/client-connection.ts";
@@ -252,7 +252,7 @@ export class LeaderPath implements WritePath {
     const { tree } = this.#server;
     invariant(zxid > tree.lastProcessedZxid, "transactions are applied once, in the order of their zxids");
     assertEntryZxid(proposal.prepared.entry, zxid, "that is applied");
-    const result = tree.apply(txn, zxid % SAMPLE_INTERVAL === 0 ? undefined : hints);
+    const result = tree.apply(txn, zxidCounter(zxid) % SAMPLE_INTERVAL === 0 ? undefined : hints);
     this.#prepare.applied(zxid);
     this.#server.applied(txn, proposal.connection);
     replyToWrite(this.#server, proposal, { zxid, result });
