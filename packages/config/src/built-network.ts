@@ -153,6 +153,12 @@ export const requestSettings = {
     default: "90%",
     doc: "While the server holds more memory than this, writes that make the tree grow are refused with QUOTAEXCEEDED. A share is one of the machine's memory, or of the control group's (cgroup) where that is less. 0: no limit. Vivarium's own.",
   }),
+  bufferMemoryLimit: built("bufferMemoryLimit", {
+    form: "property",
+    kind: bytesOrShare,
+    default: "15%",
+    doc: "The memory budget: the total of all buffers that clients, HTTP callers and other members can grow, watches included. When it is exhausted, the largest consumer is disconnected. A share is one of `memoryLimit`, and at least 32 MiB. 0: no limit. Vivarium's own.",
+  }),
   watchMemoryLimit: built("watchMemoryLimit", {
     form: "property",
     kind: bytesOrShare,

@@ -141,6 +141,7 @@ const ours = [
     "busyPollMicros",
     "ephemeralNodes.total.byte.limit",
     "memoryLimit",
+    "bufferMemoryLimit",
     "spareFileDescriptors",
     "reusePort",
   ],

@@ -12,6 +12,7 @@ export interface PeerState {
   readonly settings: EnsembleSettings;
   readonly membership: Membership;
   readonly stats: ServerStats;
+  readonly budget: ServerFacts["budget"];
   readonly clientPort: number;
   readonly secureClientPort: number;
   /** Who serves clients now; null while nobody does. */
@@ -32,6 +33,7 @@ export function peerFacts(state: PeerState): ServerFacts {
   const { config, server, stats, clientPort, secureClientPort, settings, membership, term, database } = state;
   return {
     ...{ config, server, stats, clientPort, secureClientPort },
+    budget: state.budget,
     serverState: term?.name ?? (server === null ? "follower" : "read-only"),
     serverId: membership.id,
     digestAlarm: database?.digestAlarm.state ?? "closed",

@@ -141,6 +141,7 @@ export class QuorumPeer implements RunningServer {
     return peerFacts({
       ...{ config: this.#options.config, settings: this.#settings, membership: this.#membership, stats: this.#stats },
       ...{ ...this.#port.numbers, term: this.#term, database: this.#database },
+      budget: this.#options.ports.budget,
       repair: this.#memberRepair,
       identity: this.#memberIdentity,
       foreignLeader: this.#election.foreignLeader,

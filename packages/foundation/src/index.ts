@@ -6,5 +6,13 @@ export { type BatchLimits, batches } from "./batches.ts";
 export { Fifo } from "./fifo.ts";
 export { type InternalSizes, internalSizes, setInternalSizes } from "./internal-sizes.ts";
 export { broken, InvariantError, invariant, isFault } from "./invariant.ts";
+export {
+  MEMORY_KINDS,
+  type MemoryAccount,
+  MemoryBudget,
+  type MemoryConsumer,
+  type MemoryKind,
+} from "./memory-budget.ts";
+export { limitInBytes, type MemorySplit, splitMemory } from "./memory-split.ts";
 export { nearestName } from "./nearest-name.ts";
 export { freed, poisonFreedMemory } from "./poison.ts";

@@ -1,5 +1,6 @@
 /** The ports to the outside world: Clock, Random, Network, Disk, each as an interface with its forms. */
 
+export { type MemoryAccount, MemoryBudget, splitMemory } from "@vivarium/foundation";
 export { account } from "./account.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
 export { DirectoryLockedError, type Disk, type DiskFile, type DiskLock, type FileInfo, OpenMode } from "./disk.ts";

@@ -1,5 +1,6 @@
 /** What a server knows of itself, for those who tell it: four-letter words, and the rooms beside the server. */
 import type { ServerConfig } from "@vivarium/config";
+import type { MemoryBudget } from "@vivarium/foundation";
 import type { ClusterId, Zxid } from "@vivarium/protocol";
 import type { DigestAlarm } from "./digest-alarm.ts";
 import type { EnsembleFacts } from "./figures/ensemble-facts.ts";
@@ -10,6 +11,8 @@ export interface ServerFacts {
   /** Null while this process serves nobody. */
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
+  /** The memory budget of this server, which its admin port and its gateway share. */
+  readonly budget: MemoryBudget;
   readonly serverState: "standalone" | "leader" | "follower" | "observer" | "read-only";
   /** Why this server deliberately serves no clients, as a sentence without its full stop; undefined otherwise. */
   readonly outOfService?: string | undefined;

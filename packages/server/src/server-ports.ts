@@ -1,4 +1,5 @@
 /** The outside world of a server; each part may be replaced by another form, such as the simulator's. */
+import { MemoryBudget } from "@vivarium/foundation";
 import type { Txn } from "@vivarium/protocol";
 import {
   type Clock,
@@ -27,6 +28,8 @@ export interface ServerPorts {
   readonly handshakes: Handshakes;
   readonly disk: Disk;
   readonly memory: MemoryGauge;
+  /** Every buffer that a client or peer can grow is charged here. The server sets its limit from the configuration. */
+  readonly budget: MemoryBudget;
   /** Who looks on: told of every transaction once the server's tree has applied it, replayed ones included. */
   readonly onApplied: ((txn: Txn, tree: DataTree) => void) | undefined;
   /** Who looks at single requests. */
@@ -43,6 +46,7 @@ export function portsOf(given: Partial<ServerPorts> = {}): ServerPorts {
     handshakes: given.handshakes ?? plainHandshakes,
     disk: given.disk ?? new NodeDisk(),
     memory: given.memory ?? new NodeMemoryGauge(),
+    budget: given.budget ?? new MemoryBudget(),
     onApplied: given.onApplied,
     traffic: given.traffic,
   };

@@ -68,6 +68,7 @@ export class StandaloneServer implements RunningServer {
     return {
       server: this.#port.listener.service === null ? null : this.#server,
       stats: this.#stats,
+      budget: this.#options.ports.budget,
       digestAlarm: this.#database?.digestAlarm.state ?? "closed",
       serverState: "standalone",
       serverId: 0,

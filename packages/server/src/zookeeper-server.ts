@@ -10,7 +10,7 @@
  */
 import type { AuditTrail, ServerAuth, SessionPasswords } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
-import { broken } from "@vivarium/foundation";
+import { broken, limitInBytes } from "@vivarium/foundation";
 import { encode, int, Reader } from "@vivarium/jute";
 import { type Id, OpCode, PathRequest, Perms, type Txn, type Zxid } from "@vivarium/protocol";
 import type { Clock, MemoryGauge, Random } from "@vivarium/runtime";
@@ -24,7 +24,6 @@ import { Reason } from "./clients/reading.ts";
 import { WatchLimit } from "./clients/watch-limit.ts";
 import type { ServerStats } from "./figures/server-stats.ts";
 import { Identification } from "./requests/identification.ts";
-import { limitInBytes } from "./requests/memory-limit.ts";
 import { RequestDispatcher } from "./requests/request-dispatcher.ts";
 import { isWrite } from "./requests/routes.ts";
 import type { TrafficWatch } from "./requests/traffic-watch.ts";

@@ -1,5 +1,6 @@
 /** The client ports of a server, with TLS and without, on one listener with the limits of its configuration. */
 import type { ServerConfig } from "@vivarium/config";
+import { splitMemory } from "@vivarium/foundation";
 import {
   DEFAULT_HANDSHAKE_LIMITS,
   type Handshake,
@@ -44,6 +45,7 @@ export class ClientPort {
     const { config, ports, logger, stats } = options;
     const { clock } = ports;
     this.#options = options;
+    ports.budget.limitBytes = splitMemory(config, ports.memory.totalBytes).bufferBytes;
     const log = new LogThrottle({ logger, now: () => clock.monotonicMs() });
     const handshakes = (handshake: Handshake) =>
       new HandshakeStage({ handshake, limits: clientHandshakeLimits(config), clock, log, figures: stats });

@@ -1,6 +1,7 @@
 /** Figures of the process. With `metricsProvider.exportJvmInfo` the Prometheus page adds those of Node.js itself. */
+
+import { limitInBytes } from "@vivarium/foundation";
 import { maxOpenFiles } from "@vivarium/runtime";
-import { limitInBytes } from "../requests/memory-limit.ts";
 import { distribution, type FigureRow, gauge } from "./figure.ts";
 import { openFiles, residentBytes } from "./process-figures.ts";
 

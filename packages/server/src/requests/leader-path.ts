@@ -8,7 +8,7 @@
  * turn of the event loop takes longer than its budget.
  */
 import type { ServerConfig } from "@vivarium/config";
-import { Fifo, invariant } from "@vivarium/foundation";
+import { Fifo, invariant, limitInBytes } from "@vivarium/foundation";
 import { assertEntryZxid, ErrorCode, OpCode, sessionHex, type Txn, type Zxid, zxidCounter } from "@vivarium/protocol";
 import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/runtime";
 import { type AuthRegistry, type Crc32, Prepare, type Prepared, type WriteRequest } from "@vivarium/tree";
@@ -17,7 +17,7 @@ import type { PendingRequest } from "../clients/intake.ts";
 import type { TurnBudget } from "../clients/turn-budget.ts";
 import type { SessionTracker } from "../sessions/session-tracker.ts";
 import { LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
-import { limitInBytes, MemoryLimit } from "./memory-limit.ts";
+import { MemoryLimit } from "./memory-limit.ts";
 import { replyToWrite } from "./reply-to-write.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
 

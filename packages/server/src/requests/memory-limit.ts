@@ -8,6 +8,7 @@
  * A delete frees capacity at once, although the process returns the memory later or never: the tree reuses it. Every
  * member's tree records its own peak size, so this also holds for a leader that was elected after the deletes.
  */
+import { limitInBytes } from "@vivarium/foundation";
 import type { LogThrottle, MemoryGauge } from "@vivarium/runtime";
 import { type DataTree, ZNODE_BYTES } from "@vivarium/tree";
 
@@ -27,12 +28,6 @@ const REFUSED_BYTES = 64 << 10;
 const SPARE_ADDRESS_BYTES = 256 << 20;
 /** If the process grows by this share in spite of the limit, the tree is not reusing memory and must stop growing. */
 const TOLERANCE = 0.02;
-
-/** A limit that is given in bytes, or up to 1 as a share of so many; infinite for 0, which is no limit. */
-export function limitInBytes(limit: number, allBytes: number): number {
-  if (limit === 0) return Number.POSITIVE_INFINITY;
-  return limit <= 1 ? Math.floor(limit * allBytes) : limit;
-}
 
 export class MemoryLimit {
   readonly #options: MemoryLimitOptions;

@@ -1,0 +1,99 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryBudget } from "./memory-budget.ts";
+import { splitMemory } from "./memory-split.ts";
+
+interface Holder {
+  bytes: number;
+  owner?: string;
+  protectedBytes?: number;
+  isProgressing?: boolean;
+  isFixed?: boolean;
+}
+
+const CASES: [title: string, holders: Holder[], shed: number[]][] = [
+  ["nothing at the limit", [{ bytes: 60 }, { bytes: 40 }], []],
+  ["the largest, not the last to charge", [{ bytes: 20 }, { bytes: 70 }, { bytes: 11 }], [1]],
+  ["the oldest of equals", [{ bytes: 51 }, { bytes: 51 }], [0]],
+  ["as many as it takes", [{ bytes: 30 }, { bytes: 40 }, { bytes: 90, isFixed: true }], [1, 0]],
+  ["from the largest owner", [{ bytes: 45 }, { bytes: 20, owner: "a" }, { bytes: 40, owner: "a" }], [2]],
+  [
+    "an owner's stalled consumer before its progressing one",
+    [
+      { bytes: 60, owner: "a", isProgressing: true },
+      { bytes: 50, owner: "a" },
+    ],
+    [1],
+  ],
+  [
+    "a progressing consumer that holds nearly everything",
+    [
+      { bytes: 2, owner: "a" },
+      { bytes: 99, owner: "a", isProgressing: true },
+    ],
+    [1],
+  ],
+  ["an unprotected consumer first", [{ bytes: 70, protectedBytes: 70 }, { bytes: 40 }], [1]],
+  [
+    "a protected consumer if no other is left",
+    [
+      { bytes: 70, protectedBytes: 70 },
+      { bytes: 40, isFixed: true },
+    ],
+    [0],
+  ],
+  ["never a consumer that cannot be shed", [{ bytes: 200, isFixed: true }], []],
+];
+
+for (const [title, holders, expected] of CASES) {
+  test(`an exhausted budget sheds ${title}`, () => {
+    const budget = new MemoryBudget(100);
+    const shed: number[] = [];
+    for (const [i, { bytes, owner, protectedBytes, isProgressing = false, isFixed }] of holders.entries()) {
+      const consumer = { kind: "clients", owner, protectedBytes, isProgressing: () => isProgressing } as const;
+      const isOpen = budget.open(isFixed ? consumer : { ...consumer, shed: () => shed.push(i) }).charge(bytes);
+      assert.equal(isOpen, !shed.includes(i));
+    }
+    const leftBytes = holders.reduce((sum, { bytes }, i) => sum + (expected.includes(i) ? 0 : bytes), 0);
+    assert.deepEqual(
+      [
+        shed,
+        budget.shedCountOf("clients"),
+        budget.usedBytes,
+        budget.usedBytesOf("clients"),
+        budget.usedBytesOf("admin"),
+      ],
+      [expected, expected.length, leftBytes, leftBytes, 0],
+    );
+  });
+}
+
+test("lowering the limit sheds, and an account that was shed ignores late calls", () => {
+  const budget = new MemoryBudget();
+  const account = budget.open({ kind: "gateway", shed() {} });
+  account.charge(50);
+  budget.limitBytes = 49;
+  account.release(50);
+  assert.deepEqual([account.charge(1), budget.usedBytes], [false, 0]);
+});
+
+test("releasing more than was charged breaks an invariant", () => {
+  assert.throws(() => new MemoryBudget().open({ kind: "admin" }).release(1), /released more/);
+});
+
+const MIB = 1 << 20;
+for (const [memoryLimit, bufferMemoryLimit, totalMib, expectedMib] of [
+  [500 * MIB, 0.15, 8000, [500, 75, 325]],
+  [0.5, 0.15, 1000, [500, 75, 325]],
+  [2000 * MIB, 0.15, 500, [2000, 75, 325]],
+  [0.5, 100 * MIB, 20000, [10000, 100, 9644]],
+  [100 * MIB, 0.15, 8000, [100, 32, 100]],
+  [0, 0.15, 1000, [Infinity, 150, Infinity]],
+  [500 * MIB, 0, 1000, [500, Infinity, 400]],
+  [0.9, 0.15, Infinity, [Infinity, Infinity, Infinity]],
+] as const) {
+  test(`memoryLimit=${memoryLimit} and bufferMemoryLimit=${bufferMemoryLimit} divide ${totalMib} MiB`, () => {
+    const { processBytes, bufferBytes, dataBytes } = splitMemory({ memoryLimit, bufferMemoryLimit }, totalMib * MIB);
+    assert.deepEqual([processBytes / MIB, bufferBytes / MIB, dataBytes / MIB], expectedMib);
+  });
+}

@@ -1,0 +1,196 @@
+import { invariant } from "./invariant.ts";
+
+/** What holds the memory of an account. Metrics report the budget by these names. */
+export const MEMORY_KINDS = ["clients", "admin", "gateway", "replication"] as const;
+export type MemoryKind = (typeof MEMORY_KINDS)[number];
+
+/** Something whose buffers a client or a peer can grow: a connection, an event stream, a learner's queue. */
+export interface MemoryConsumer {
+  readonly kind: MemoryKind;
+  /**
+   * The remote party, usually its address. Consumers of one owner are added up, so that an attacker gains nothing by
+   * spreading its buffers over many connections. Default: the consumer stands alone.
+   */
+  readonly owner?: string | undefined;
+  /** While it holds no more than this, it is shed only if no other consumer can be. Default 0. */
+  readonly protectedBytes?: number | undefined;
+  /**
+   * Whether its buffers are draining normally. Such a consumer is shed after the stalled consumers of the same owner.
+   * Asked only when the budget is exhausted. Default: it is not.
+   */
+  isProgressing?(): boolean;
+  /**
+   * Drops its buffers, usually by closing the connection. The account is already closed. It is called from inside the
+   * `charge` or `set` of any account, so it must defer whatever is not safe to re-enter.
+   * A consumer without it is never shed and must bound itself to a share of {@link MemoryBudget.limitBytes}.
+   * @param bytes what it held
+   */
+  shed?(bytes: number): void;
+}
+
+/** The bytes that one consumer holds. After `close`, or after it was shed, every call is ignored. */
+export interface MemoryAccount {
+  readonly bytes: number;
+  readonly isOpen: boolean;
+  /** Adds bytes, and sheds consumers if the budget is exhausted. @returns false if this account is closed or was shed */
+  charge(bytes: number): boolean;
+  release(bytes: number): void;
+  /** Charges or releases the difference to what it holds. @returns false if this account is closed or was shed */
+  set(bytes: number): boolean;
+  /** Releases everything. */
+  close(): void;
+}
+
+/**
+ * One limit for all buffers that clients and peers can grow. When a charge exceeds it, consumers are shed until the rest
+ * fits: the largest consumer of the owner that holds the most. See docs/memory.md.
+ *
+ * @example
+ * const account = budget.open({ kind: "gateway", owner: address, shed: () => response.destroy() });
+ * if (account.charge(chunk.length)) response.write(chunk, () => account.release(chunk.length));
+ * response.on("close", () => account.close());
+ */
+export class MemoryBudget {
+  /** Called for each consumer that is shed, before its own `shed`. */
+  onShed: (consumer: MemoryConsumer, bytes: number) => void = () => {};
+  readonly #ledger: Ledger = { accounts: new Set(), usedBytes: 0, enforce: () => this.#enforce() };
+  readonly #shedCounts = new Map<MemoryKind, number>();
+  #limitBytes: number;
+  #isShedding = false;
+
+  /** @param limitBytes default: no limit */
+  constructor(limitBytes = Number.POSITIVE_INFINITY) {
+    this.#limitBytes = limitBytes;
+  }
+
+  /** May change while the process runs, when its container is resized. Lowering it sheds at once. */
+  get limitBytes(): number {
+    return this.#limitBytes;
+  }
+
+  set limitBytes(bytes: number) {
+    this.#limitBytes = bytes;
+    this.#enforce();
+  }
+
+  get usedBytes(): number {
+    return this.#ledger.usedBytes;
+  }
+
+  /** What the consumers of one kind hold. It visits every account, so it is for metrics, not for requests. */
+  usedBytesOf(kind: MemoryKind): number {
+    let bytes = 0;
+    for (const account of this.#ledger.accounts) if (account.consumer.kind === kind) bytes += account.bytes;
+    return bytes;
+  }
+
+  /** How many consumers of one kind have been shed. */
+  shedCountOf(kind: MemoryKind): number {
+    return this.#shedCounts.get(kind) ?? 0;
+  }
+
+  /** Opens an empty account. The consumer must close it when it ends. */
+  open(consumer: MemoryConsumer): MemoryAccount {
+    const account = new Account(this.#ledger, consumer);
+    this.#ledger.accounts.add(account);
+    return account;
+  }
+
+  #enforce(): void {
+    if (this.#ledger.usedBytes <= this.#limitBytes || this.#isShedding) return;
+    this.#isShedding = true;
+    try {
+      while (this.#ledger.usedBytes > this.#limitBytes) {
+        const victim = chooseVictim(this.#ledger.accounts);
+        if (victim === undefined) return;
+        const { consumer, bytes } = victim;
+        victim.close();
+        this.#shedCounts.set(consumer.kind, this.shedCountOf(consumer.kind) + 1);
+        this.onShed(consumer, bytes);
+        consumer.shed?.(bytes);
+      }
+    } finally {
+      this.#isShedding = false;
+    }
+  }
+}
+
+interface Ledger {
+  readonly accounts: Set<Account>;
+  usedBytes: number;
+  enforce(): void;
+}
+
+class Account implements MemoryAccount {
+  readonly consumer: MemoryConsumer;
+  bytes = 0;
+  isOpen = true;
+  readonly #ledger: Ledger;
+
+  constructor(ledger: Ledger, consumer: MemoryConsumer) {
+    this.#ledger = ledger;
+    this.consumer = consumer;
+  }
+
+  charge(bytes: number): boolean {
+    return this.set(this.bytes + bytes);
+  }
+
+  release(bytes: number): void {
+    this.set(this.bytes - bytes);
+  }
+
+  set(bytes: number): boolean {
+    if (!this.isOpen) return false;
+    invariant(bytes >= 0, "a memory account released more than it was charged");
+    const growthBytes = bytes - this.bytes;
+    this.bytes = bytes;
+    this.#ledger.usedBytes += growthBytes;
+    if (growthBytes > 0) this.#ledger.enforce();
+    return this.isOpen;
+  }
+
+  close(): void {
+    this.set(0);
+    this.isOpen = false;
+    this.#ledger.accounts.delete(this);
+  }
+}
+
+function chooseVictim(accounts: Iterable<Account>): Account | undefined {
+  const sheddable = [...accounts].filter(({ consumer, bytes }) => consumer.shed !== undefined && bytes > 0);
+  const unprotected = sheddable.filter(({ consumer, bytes }) => bytes > (consumer.protectedBytes ?? 0));
+  const candidates = ofLargestOwner(unprotected.length > 0 ? unprotected : sheddable);
+  const stalled = candidates.filter(({ consumer }) => consumer.isProgressing?.() !== true);
+  // A few idle connections must not be closed in place of a busy one that holds nearly everything.
+  const isStalledSignificant = 4 * sumOf(stalled) >= sumOf(candidates);
+  return largest(isStalledSignificant ? stalled : candidates, ({ bytes }) => bytes);
+}
+
+function ofLargestOwner(accounts: readonly Account[]): Account[] {
+  const byOwner = new Map<string | Account, Account[]>();
+  for (const account of accounts) {
+    const owner = account.consumer.owner ?? account;
+    const owned = byOwner.get(owner);
+    if (owned === undefined) byOwner.set(owner, [account]);
+    else owned.push(account);
+  }
+  return largest(byOwner.values(), sumOf) ?? [];
+}
+
+function sumOf(accounts: readonly Account[]): number {
+  return accounts.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+/** Among equals, the first, which is the oldest. */
+function largest<T>(items: Iterable<T>, sizeOf: (item: T) => number): T | undefined {
+  let found: T | undefined;
+  let foundSize = -1;
+  for (const item of items) {
+    const size = sizeOf(item);
+    if (size <= foundSize) continue;
+    found = item;
+    foundSize = size;
+  }
+  return found;
+}
