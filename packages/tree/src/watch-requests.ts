@@ -1,8 +1,4 @@
-/**
- * Requests about watches. After a reconnect the client arms its watches again with setWatches; what changed since
- * `relativeZxid`, the last zxid it has seen, is told at once instead. These events are made up, so their zxid is -1,
- * and as the watch was granted before, no ACL is asked. @see DataTree.setWatches
- */
+/** Requests that add, check, remove and restore watches. */
 import { ProtocolError, type Reader, type Writer } from "@vivarium/jute";
 import {
   AddWatchMode,
@@ -65,29 +61,41 @@ function setWatches2(tree: WatchableTree, watcher: Watcher, request: SetWatches2
   }
 }
 
+/**
+ * Restores the one-time watches of a client that reconnects. If a node changed after `relativeZxid`, the last zxid that
+ * the client has seen, the event is replayed at once instead.
+ *
+ * The request is not evidence that the client ever held these watches. A replayed event therefore carries the node's
+ * current ACL, and the watcher filters it like a live event. A deleted node has no ACL, and `exists` reports its absence
+ * to every client, so NodeDeleted is subject to roles only. Apache ZooKeeper 3.9.6 applies the same ACL rules.
+ *
+ * @see DataTree.setWatches
+ */
 function setWatches(tree: WatchableTree, watcher: Watcher, request: SetWatches): void {
   const { nodes, watches } = tree;
   const since = request.relativeZxid;
   for (const path of request.dataWatches) {
     const node = nodes.findPath(path);
-    if (node === NONE) tell(watcher, path, EventType.NodeDeleted);
-    else if (nodes.mzxid(node) > since) tell(watcher, path, EventType.NodeDataChanged);
+    if (node === NONE) replay(watcher, path, EventType.NodeDeleted, OPEN_ACL_ID);
+    else if (nodes.mzxid(node) > since) replay(watcher, path, EventType.NodeDataChanged, nodes.aclId(node));
     else watches.addData(path, watcher);
   }
   for (const path of request.existWatches) {
-    if (nodes.findPath(path) !== NONE) tell(watcher, path, EventType.NodeCreated);
+    const node = nodes.findPath(path);
+    if (node !== NONE) replay(watcher, path, EventType.NodeCreated, nodes.aclId(node));
     else watches.addData(path, watcher);
   }
   for (const path of request.childWatches) {
     const node = nodes.findPath(path);
-    if (node === NONE) tell(watcher, path, EventType.NodeDeleted);
-    else if (nodes.pzxid(node) > since) tell(watcher, path, EventType.NodeChildrenChanged);
+    if (node === NONE) replay(watcher, path, EventType.NodeDeleted, OPEN_ACL_ID);
+    else if (nodes.pzxid(node) > since) replay(watcher, path, EventType.NodeChildrenChanged, nodes.aclId(node));
     else watches.addChild(path, watcher);
   }
 }
 
-function tell(watcher: Watcher, path: string, type: EventType): void {
-  watcher.process({ type, path, zxid: -1, aclId: OPEN_ACL_ID });
+/** A replayed event belongs to no single transaction, so its zxid is -1. */
+function replay(watcher: Watcher, path: string, type: EventType, aclId: number): void {
+  watcher.process({ type, path, zxid: -1, aclId });
 }
 
 function addWatch(tree: WatchableTree, watcher: Watcher, reader: Reader, writer: Writer): number {

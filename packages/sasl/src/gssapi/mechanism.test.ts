@@ -102,3 +102,17 @@ test("a client that is given up while others are asked for it gives back when th
   await answer;
   assert.equal(context.released, 1);
 });
+
+test("the server refuses a truncated choice of security layer", () => {
+  const server = new GssapiServer(new Pretended(""));
+  server.respond(Buffer.from("ticket"));
+  assert.throws(() => server.respond(Uint8Array.of(SEAL, 1)), /security layer/);
+  assert.equal(server.user, undefined);
+});
+
+test("the client refuses a server that insists on a security layer", async () => {
+  const client = new GssapiClient(later(new Pretended("ticket")));
+  await client.respond(new Uint8Array(0));
+  await assert.rejects(client.respond(Uint8Array.of(SEAL, 4, 0, 0, 0)), /security layer/);
+  assert.equal(client.isComplete, false);
+});

@@ -82,8 +82,9 @@ function newBranch(): Branch {
   return { here: [], below: [], named: new Map(), starred: [] };
 }
 
+/** Requests may also name the root "", which must not match the rules for its children. */
 function namesOf(path: string): string[] {
-  return path === "/" ? [] : path.slice(1).split("/");
+  return path === "/" || path === "" ? [] : path.slice(1).split("/");
 }
 
 function childOf({ named, starred }: Branch, name: string): Branch {

@@ -1,0 +1,385 @@
+// The authorization matrix of the client protocol: every op code, for every kind of caller, with and without required
+// authentication, on the leader and through a follower. The matrix of the HTTP ports is in the package `vivarium`.
+//
+// The cases are generated from `OpCode`, so a new op code fails until it has an expectation. The expectations are written
+// here by hand and are not derived from the server's own tables.
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { test } from "node:test";
+import { type Codec, decode, encode, int } from "@vivarium/jute";
+import type { Packet, RawClient, Request } from "@vivarium/probe";
+import * as probe from "@vivarium/probe";
+import {
+  type ACL,
+  AddWatchMode,
+  CONFIG_PATH,
+  CreateMode,
+  CreateRequest,
+  errorName,
+  GetEphemeralsRequest,
+  type MultiOp,
+  MultiRequest,
+  OPEN_ACL_UNSAFE,
+  OpCode,
+  PathRequest,
+  Perms,
+  permsOf,
+  ROLES_PATH,
+  SaslToken,
+  SetWatches,
+  SetWatches2,
+  WatchedPathRequest,
+  WatcherRequest,
+  WatcherType,
+} from "@vivarium/protocol";
+import { SeededRandom } from "@vivarium/runtime";
+import { DigestMd5Client } from "@vivarium/sasl";
+import { Ensemble } from "./testing/ensemble.ts";
+import type { Member, Settings } from "./testing/member.ts";
+
+const { READ, WRITE, CREATE, DELETE, ADMIN } = Perms;
+const DATA = "classified-data";
+const CHILD = "classified-name";
+
+/** The permissions of each user on the protected nodes. The last five tell the permissions apart. */
+const USERS = {
+  wrong: "",
+  reader: "r",
+  owner: "cdrwa",
+  writer: "w",
+  creator: "c",
+  deleter: "d",
+  admin: "a",
+  blind: "cdwa",
+};
+type User = keyof typeof USERS;
+const digestOf = (user: string) => `${user}:${createHash("sha1").update(`${user}:secret`).digest("base64")}`;
+/** The password hash in the ACLs, which only ADMIN permission may reveal. */
+const HASH = digestOf("blind");
+const SECRETS = [DATA, CHILD, HASH];
+
+interface Expectation {
+  readonly name?: string;
+  /** `node` is protected, holds DATA, and has the ephemeral child CHILD of another session. */
+  request(node: string): Request;
+  /** One of these permissions is needed. "session": none is. "nothing": the request is part of authenticating. */
+  readonly needs: number | "session" | "nothing";
+  /** The error code for a caller with the permission. Default OK. */
+  readonly allowed?: string;
+  /** The error code for a caller without it. Default NOAUTH. */
+  readonly refused?: string;
+  /** What an allowed request does. A refused request does none of it. */
+  readonly reveals?: readonly string[];
+  readonly changesTree?: true;
+  readonly notifies?: true;
+}
+
+const of = <T>(type: number, codec: Codec<T>, body: T): Request => probe.raw(type, encode(codec, body));
+const lists = (given: Partial<SetWatches2>): SetWatches2 => ({
+  relativeZxid: 0,
+  dataWatches: [],
+  existWatches: [],
+  childWatches: [],
+  persistentWatches: [],
+  persistentRecursiveWatches: [],
+  ...given,
+});
+const write = (needs: number, request: Expectation["request"]): Expectation => ({ needs, request, changesTree: true });
+/** A multi reports NOAUTH in its results, and the header says OK. */
+const inMulti = (name: string, needs: number, op: (node: string) => MultiOp): Expectation => ({
+  name,
+  needs,
+  refused: "OK",
+  changesTree: true,
+  // The first operation is open to every caller, and must be rolled back when the second is refused.
+  request: (node) =>
+    probe.multi({ type: OpCode.setData, path: "/open", data: Buffer.from(node), version: -1 }, op(node)),
+});
+const watch = (name: string, request: Expectation["request"]): Expectation => ({
+  name,
+  request,
+  needs: READ,
+  refused: "OK",
+  notifies: true,
+});
+const replays = (type: number, codec: Codec<SetWatches2> | Codec<SetWatches>) =>
+  (["dataWatches", "existWatches", "childWatches"] as const).map((list) =>
+    watch(list, (node) => of(type, codec as Codec<SetWatches2>, lists({ [list]: [node] }))),
+  );
+const notForClients = (request: Expectation["request"]): Expectation[] => [
+  { request, needs: "session", allowed: "UNIMPLEMENTED" },
+];
+
+const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
+  create: [write(CREATE, (node) => probe.create(`${node}/new`))],
+  create2: [write(CREATE, (node) => of(OpCode.create2, CreateRequest, probe.createBody(`${node}/new`)))],
+  createContainer: [write(CREATE, (node) => probe.createContainer(`${node}/new`))],
+  createTTL: [write(CREATE, (node) => probe.createTTL(`${node}/new`, 1e9))],
+  delete: [write(DELETE, (node) => probe.remove(`${node}/${CHILD}`))],
+  setData: [write(WRITE, (node) => probe.setData(node, "new"))],
+  setACL: [write(ADMIN, (node) => probe.setACL(node, OPEN_ACL_UNSAFE))],
+  reconfig: [write(WRITE, () => probe.reconfig({ joiningServers: "server.9=10.0.0.9:2888:3888:observer;2181" }))],
+  multi: [
+    inMulti("create", CREATE, (node) => ({ type: OpCode.create, ...probe.createBody(`${node}/new`) })),
+    inMulti("delete", DELETE, (node) => ({ type: OpCode.delete, path: `${node}/${CHILD}`, version: -1 })),
+    inMulti("setData", WRITE, (path) => ({ type: OpCode.setData, path, data: null, version: -1 })),
+    inMulti("check", READ, (path) => ({ type: OpCode.check, path, version: 0 })),
+  ],
+
+  exists: [{ needs: READ, request: (node) => probe.exists(node, true), notifies: true }],
+  getData: [{ needs: READ, request: (node) => probe.getData(node, true), reveals: [DATA], notifies: true }],
+  getChildren: [{ needs: READ, request: (node) => probe.getChildren(node, true), reveals: [CHILD], notifies: true }],
+  getChildren2: [
+    {
+      needs: READ,
+      request: (path) => of(OpCode.getChildren2, WatchedPathRequest, { path, watch: true }),
+      reveals: [CHILD],
+      notifies: true,
+    },
+  ],
+  getAllChildrenNumber: [{ needs: READ, request: (path) => of(OpCode.getAllChildrenNumber, PathRequest, { path }) }],
+  getACL: [{ needs: READ | ADMIN, request: (path) => of(OpCode.getACL, PathRequest, { path }), reveals: [HASH] }],
+  multiRead: [
+    {
+      needs: READ,
+      refused: "OK",
+      reveals: [DATA, CHILD],
+      request: (path) =>
+        of(OpCode.multiRead, MultiRequest, [
+          { type: OpCode.getData, path, watch: false },
+          { type: OpCode.getChildren, path, watch: false },
+        ]),
+    },
+  ],
+
+  setWatches: replays(OpCode.setWatches, SetWatches),
+  setWatches2: [
+    ...replays(OpCode.setWatches2, SetWatches2),
+    watch("persistent", (node) => of(OpCode.setWatches2, SetWatches2, lists({ persistentWatches: [node] }))),
+    watch("recursive", (node) => of(OpCode.setWatches2, SetWatches2, lists({ persistentRecursiveWatches: [node] }))),
+  ],
+  addWatch: [
+    watch("persistent", (node) => probe.addWatch(node, AddWatchMode.PERSISTENT)),
+    watch("recursive", () => probe.addWatch("/", AddWatchMode.PERSISTENT_RECURSIVE)),
+  ],
+
+  // These concern only the caller's own session. Another session watches the node and owns an ephemeral node below it.
+  checkWatches: [
+    {
+      needs: "session",
+      allowed: "NOWATCHER",
+      request: (path) => of(OpCode.checkWatches, WatcherRequest, { path, type: WatcherType.Any }),
+    },
+  ],
+  removeWatches: [
+    {
+      needs: "session",
+      allowed: "NOWATCHER",
+      request: (path) => of(OpCode.removeWatches, WatcherRequest, { path, type: WatcherType.Any }),
+    },
+  ],
+  getEphemerals: [
+    { needs: "session", request: (prefixPath) => of(OpCode.getEphemerals, GetEphemeralsRequest, { prefixPath }) },
+  ],
+  sync: [{ needs: "session", request: probe.sync }],
+  ping: [{ needs: "session", request: () => probe.ping }],
+  whoAmI: [{ needs: "session", request: () => probe.raw(OpCode.whoAmI) }],
+  closeSession: [{ needs: "session", request: () => probe.closeSession }],
+  auth: [{ needs: "nothing", request: () => probe.auth("digest", "owner:guessed") }],
+  sasl: [{ needs: "nothing", request: () => of(OpCode.sasl, SaslToken, { token: new Uint8Array(0) }) }],
+
+  // The leader deletes containers without an ACL check, so a client must not be able to ask for it.
+  deleteContainer: notForClients((node) => probe.deleteContainer(`${node}/container`)),
+  check: notForClients(probe.check),
+  createSession: notForClients(() => of(OpCode.createSession, int, 10_000)),
+  notification: notForClients(() => probe.raw(OpCode.notification)),
+  error: notForClients(() => of(OpCode.error, int, 0)),
+};
+
+interface Caller {
+  readonly user?: User;
+  readonly scheme?: "digest" | "sasl";
+}
+
+interface Mode {
+  readonly settings: Settings;
+  readonly requiredScheme?: Caller["scheme"];
+  readonly callers: readonly Caller[];
+}
+
+const MAIN_USERS = ["wrong", "reader", "owner"] as const;
+const callers = (scheme: "digest" | "sasl", users: readonly User[]) => users.map((user) => ({ user, scheme }));
+const MODES: Record<string, Mode> = {
+  "optional authentication": { settings: {}, callers: [{}, ...callers("digest", Object.keys(USERS) as User[])] },
+  "required SASL": {
+    settings: { sessionRequireClientSASLAuth: true },
+    requiredScheme: "sasl",
+    callers: [{}, ...callers("sasl", MAIN_USERS), ...callers("digest", ["owner"])],
+  },
+  "an enforced scheme": {
+    settings: { "enforce.auth.enabled": true, "enforce.auth.schemes": "digest" },
+    requiredScheme: "digest",
+    callers: [{}, ...callers("digest", MAIN_USERS), ...callers("sasl", ["owner"])],
+  },
+};
+
+const GRANTS = Object.entries(USERS).filter(([, letters]) => letters !== "");
+const PROTECTED_ACL: ACL[] = GRANTS.flatMap(([user, letters]) => [
+  { perms: permsOf(letters) ?? 0, id: { scheme: "digest", id: digestOf(user) } },
+  { perms: permsOf(letters) ?? 0, id: { scheme: "sasl", id: user } },
+]);
+const ROLES = Object.fromEntries([
+  ["everyone", { members: ["world:anyone"], paths: { "/open": "w" } }],
+  ...GRANTS.map(([user, letters]) => [
+    user,
+    { members: [`digest:${digestOf(user)}`, `sasl:${user}`], paths: { "/case-*/**": letters, [CONFIG_PATH]: letters } },
+  ]),
+]);
+const PROTECTIONS: Record<string, { readonly acl: ACL[]; readonly roles?: object }> = {
+  ACLs: { acl: PROTECTED_ACL },
+  roles: { acl: [...OPEN_ACL_UNSAFE, ...PROTECTED_ACL], roles: ROLES },
+};
+
+async function startEnsemble(settings: Settings): Promise<Ensemble> {
+  const ensemble = new Ensemble({
+    settings: {
+      reconfigEnabled: true,
+      extendedTypesEnabled: true,
+      maxSessionTimeout: 3_600_000,
+      "java.security.auth.login.config": "/jaas.conf",
+      "DigestAuthenticationProvider.superDigest": digestOf("root"),
+      ...settings,
+    },
+  });
+  const users = [...Object.keys(USERS), "root"].map((user) => `user_${user}="secret"`).join(" ");
+  for (const member of ensemble.members) {
+    await member.write(
+      "/jaas.conf",
+      `Server { org.apache.zookeeper.server.auth.DigestLoginModule required ${users}; };`,
+    );
+    await member.start();
+  }
+  await ensemble.serving();
+  return ensemble;
+}
+
+async function logIn(client: RawClient, scheme: "digest" | "sasl", user: string): Promise<void> {
+  if (scheme === "digest") return assert.equal(await client.outcome(probe.auth("digest", `${user}:secret`)), "OK");
+  const random = new SeededRandom(1);
+  const login = new DigestMd5Client({ user, password: "secret", service: "zookeeper", host: "zk-sasl-md5", random });
+  for (let token = login.respond(new Uint8Array(0)); token !== null; ) {
+    const { body } = await client.call(of(OpCode.sasl, SaslToken, { token }));
+    token = login.respond(decode(SaslToken, body).token ?? new Uint8Array(0));
+  }
+}
+
+interface Observation {
+  readonly err: string;
+  readonly reveals: readonly string[];
+  readonly changesTree: boolean;
+  readonly notifies: boolean;
+}
+
+function expected(expectation: Expectation, caller: Caller, { requiredScheme }: Mode): Observation {
+  const {
+    needs,
+    allowed = "OK",
+    refused = "NOAUTH",
+    reveals = [],
+    changesTree = false,
+    notifies = false,
+  } = expectation;
+  const nothing = { reveals: [], changesTree: false, notifies: false };
+  if (needs !== "nothing" && requiredScheme !== undefined && caller.scheme !== requiredScheme) {
+    return { err: "SESSIONCLOSEDREQUIRESASLAUTH", ...nothing };
+  }
+  const perms = caller.user === undefined ? 0 : (permsOf(USERS[caller.user]) ?? 0);
+  if (typeof needs === "number" && (needs & perms) === 0) return { err: refused, ...nothing };
+  const visible = reveals.filter((secret) => secret !== HASH || (perms & ADMIN) !== 0);
+  return { err: allowed, reveals: visible, changesTree, notifies };
+}
+
+/** The digest of a tree does not cover the nodes below /zookeeper. */
+const stateOf = ({ tree }: Member) => `${tree.digest()} ${tree.nodes.mzxid(tree.nodes.findPath(CONFIG_PATH))}`;
+const bytesOf = (packet: Packet) => Buffer.from(packet.kind === "event" ? packet.path : packet.body);
+
+/** Sends one request as `caller`, on nodes of its own, and reports everything that the caller achieved. */
+async function observe(
+  { ensemble, root, member, acl }: { ensemble: Ensemble; root: RawClient; member: Member; acl: ACL[] },
+  node: string,
+  caller: Caller,
+  expectation: Expectation,
+): Promise<Observation> {
+  root.sendTogether(
+    probe.multi(
+      { type: OpCode.create, ...probe.createBody(node, { acl, data: DATA }) },
+      { type: OpCode.create, ...probe.createBody(`${node}/${CHILD}`, { acl, mode: CreateMode.EPHEMERAL }) },
+      { type: OpCode.createContainer, ...probe.createBody(`${node}/container`, { acl, mode: CreateMode.CONTAINER }) },
+    ),
+    probe.getData(node, true),
+  );
+  const client = await ensemble.client(member);
+  if (caller.user !== undefined && caller.scheme !== undefined) await logIn(client, caller.scheme, caller.user);
+  client.take();
+
+  const digests = () => ensemble.members.map(stateOf).join();
+  const before = digests();
+  const reply = await client.call(expectation.request(node));
+  const changesTree = digests() !== before;
+  if (reply.err !== 0) assert.equal(reply.body.length, 0, "an error reply has no body");
+
+  // Fire every watch that the request may have left behind.
+  root.sendTogether(probe.setData(node, "later"), probe.remove(`${node}/container`));
+  await ensemble.settle();
+  root.take();
+  const packets = client.take();
+  client.connection.destroy();
+  return {
+    err: errorName(reply.err),
+    reveals: SECRETS.filter((secret) => packets.some((packet) => bytesOf(packet).includes(secret))),
+    changesTree,
+    notifies: packets.some(({ kind }) => kind === "event"),
+  };
+}
+
+test("every op code has an expectation in the authorization matrix", () => {
+  const covered = Object.entries(EXPECTATIONS).map(([name, cases]) => [
+    name,
+    [...new Set(cases.map(({ request }) => request("/a").type))],
+  ]);
+  const all = Object.entries(OpCode).map(([name, code]) => [name, [code]]);
+  assert.deepEqual(Object.fromEntries(covered), Object.fromEntries(all));
+});
+
+for (const [modeName, mode] of Object.entries(MODES)) {
+  for (const [protection, { acl, roles }] of Object.entries(PROTECTIONS)) {
+    // Required authentication is checked before, and independently of, ACLs and roles.
+    if (roles !== undefined && mode.requiredScheme !== undefined) continue;
+    for (const role of ["leader", "follower"]) {
+      test(`every op code is authorized by ${protection} on a ${role} with ${modeName}`, async () => {
+        const ensemble = await startEnsemble(mode.settings);
+        const member = ensemble.members.find((one) => one.role === role);
+        assert.ok(member);
+        const root = await ensemble.client(member, { timeOut: 3_600_000 });
+        for (const scheme of ["sasl", "digest"] as const) await logIn(root, scheme, "root");
+        const setup = [probe.create("/open"), probe.setACL(CONFIG_PATH, acl)];
+        if (roles !== undefined) setup.push(probe.create(ROLES_PATH, { data: JSON.stringify(roles) }));
+        for (const request of setup) assert.equal(await root.outcome(request), "OK");
+
+        let cases = 0;
+        for (const op of Object.keys(OpCode) as (keyof typeof OpCode)[]) {
+          for (const expectation of EXPECTATIONS[op]) {
+            for (const caller of mode.callers) {
+              const title = `${op} ${expectation.name ?? ""} as ${caller.scheme ?? "world"}:${caller.user ?? "anyone"}`;
+              const actual = await observe({ ensemble, root, member, acl }, `/case-${++cases}`, caller, expectation);
+              assert.deepEqual({ title, ...actual }, { title, ...expected(expectation, caller, mode) });
+              if (op === "reconfig") await root.call(probe.reconfig({ leavingServers: "9" }));
+            }
+          }
+        }
+        await ensemble.end();
+      });
+    }
+  }
+}
