@@ -9,6 +9,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import { Perms } from "@vivarium/protocol";
+import { isForAdministrators } from "./authorize.ts";
 import { allCommands } from "./commands/all-commands.ts";
 import { directory, startBed as start } from "./testing/bed.ts";
 
@@ -35,8 +36,8 @@ const superUser = { "DigestAuthenticationProvider.superDigest": "super:D/InIHSb7
 
 test("every command is answered by each of its names, with its name and no error", async (t) => {
   const bed = await start(t);
-  for (const { names, method = "GET", isGuarded = false } of allCommands) {
-    if (method !== "GET" || isGuarded) continue;
+  for (const { names, method = "GET", access } of allCommands) {
+    if (method !== "GET" || isForAdministrators(access)) continue;
     for (const name of names) {
       const answer = await bed.ask(`/commands/${name}`);
       assert.deepEqual([answer.status, answer.headers.get("content-type")], [200, "application/json"], name);

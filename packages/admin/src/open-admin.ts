@@ -10,6 +10,7 @@ import type { Https } from "@vivarium/tls";
 import type { Traffic } from "@vivarium/traffic";
 import { Hono } from "hono";
 import { commandPages } from "./command-pages.ts";
+import { CommandRunner } from "./command-runner.ts";
 import { DiskCheck } from "./disk-check.ts";
 import { type HttpPortOptions, openHttpPort } from "./http-port.ts";
 import { jsonPage } from "./json-page.ts";
@@ -23,6 +24,8 @@ export interface Admin {
   /** Undefined where there is none. */
   readonly adminPort: number | undefined;
   readonly metricsPort: number | undefined;
+  /** Runs commands for the gateway in this process. Undefined without an admin port. */
+  readonly commands: CommandRunner | undefined;
   close(): Promise<void>;
 }
 
@@ -36,11 +39,12 @@ export async function openAdmin(server: RunningServer, logger: Logger, traffic?:
   // Where somebody is sure to ask, no client shall wait for the library to be loaded.
   if (config.metricsProvider === "prometheus") await page();
   const idleTimeoutMs = config.adminIdleTimeoutMs;
+  const commands = new CommandRunner(server, traffic);
   const admin =
     config.adminEnabled &&
     (await opened("admin server", "admin.serverPort", logger, {
       ...{ host: config.adminHost, port: config.adminPort, idleTimeoutMs },
-      pages: withMetrics(adminPages(server, traffic), page),
+      pages: withMetrics(adminPages(server, commands), page),
       https: () => httpsOf(server, logger),
     }));
   const metrics =
@@ -62,6 +66,7 @@ export async function openAdmin(server: RunningServer, logger: Logger, traffic?:
   return {
     adminPort: ports[0]?.port,
     metricsPort: ports[1]?.port,
+    commands: admin ? commands : undefined,
     async close() {
       await Promise.all([otlp, spans, ...ports].map((one) => one?.close()));
     },
@@ -107,7 +112,7 @@ async function httpsOf(server: RunningServer, logger: Logger): Promise<Https | u
   });
 }
 
-function adminPages(server: RunningServer, traffic: Traffic | undefined): Pages {
+function adminPages(server: RunningServer, commands: CommandRunner): Pages {
   const { config } = server.facts();
   const probes = new Probes(server, new DiskCheck(config.dataLogDir));
   const pages: Pages = new Hono();
@@ -115,7 +120,7 @@ function adminPages(server: RunningServer, traffic: Traffic | undefined): Pages 
   pages.get("/readyz", async () => findingsPage(await probes.ready()));
   // Probes, above, do not wait.
   pages.use(paced());
-  return pages.route("/", commandPages(server, config.adminCommandUrl, traffic));
+  return pages.route("/", commandPages(commands, config));
 }
 
 function findingsPage(findings: Findings): Response {

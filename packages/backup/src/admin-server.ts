@@ -68,10 +68,12 @@ export class AdminServer {
   }
 }
 
-const WHO = "--auth-file names a file that holds super:PASSWORD, or somebody else who has all permissions on /.";
+const WHO =
+  "Pass --auth-file with a file that holds USER:PASSWORD of the superuser, or of a user that the ACL of / names with all permissions.";
 const ADVICE: Readonly<Record<number, string>> = {
   400: "--help tells the options.",
   401: WHO,
   403: WHO,
+  503: "Ask a member that has a quorum. A backup over HTTP also needs admin.snapshot.enabled=true on that server.",
   429: "Try again later; for snapshots admin.rateLimiterIntervalInMS says how much.",
 };

@@ -284,6 +284,12 @@ export const accessSettings = {
     default: "",
     doc: "The schemes that enforce.auth.enabled asks for, separated by commas.",
   }),
+  enforceAuthCommands: built("enforce.auth.commands", {
+    form: "property",
+    kind: strictFlag,
+    default: "true",
+    doc: "Where authentication is required, it also applies to the four-letter words and admin commands cons, dump, wchc, wchp, crst, srst, orst and stmk. With false they answer anonymous callers, as in Apache ZooKeeper. Vivarium's own.",
+  }),
   ensembleNames: optional("ensembleAuthName", {
     form: "property",
     kind: list,

@@ -130,6 +130,7 @@ test("every setting of Apache ZooKeeper is in the table, with its default and wh
 /** Settings that Apache does not have. */
 const ours = [
   ...[
+    "enforce.auth.commands",
     "admin.maxLag",
     "otlp.endpoint",
     "otlp.interval",

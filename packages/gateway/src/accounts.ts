@@ -7,7 +7,6 @@ import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
 import type { Guest, InsideNetwork } from "@vivarium/runtime";
 import { Feeds, type Seats } from "./events/feeds.ts";
-import { isLoopback } from "./port/callers.ts";
 import { Problem } from "./problem.ts";
 
 export interface AccountsOptions {
@@ -87,14 +86,6 @@ export class Accounts {
     return this.#connect(identityOf(authorization), this.#guestOf(caller), { sessionTimeoutMs, renewSession: false });
   }
 
-  /** For the header `Authorization` of an admin server, to which everybody comes from the gateway's address. @throws Problem 401 */
-  forAdmin(authorization: string | undefined, caller: Guest): string {
-    const identity = identityOf(authorization);
-    if (identity === undefined && isLoopback(this.#guestOf(caller).address)) return "ip";
-    if (identity !== undefined && /^[!-~]+$/.test(identity.auth)) return `${identity.scheme} ${identity.auth}`;
-    throw new Problem(401, "The admin server needs a user and a password, in ASCII and without blanks, or a token.");
-  }
-
   /** As much of a caller as the server is told. */
   #guestOf({ address, security }: Guest): Guest {
     const { inside } = this.#options;
@@ -132,13 +123,13 @@ export class Accounts {
 }
 
 /** What is proven to ZooKeeper, and by which of its schemes. */
-interface Identity {
+export interface Identity {
   readonly scheme: "digest" | "token";
   readonly auth: string;
 }
 
 /** Undefined for who proves nothing. */
-function identityOf(authorization: string | undefined): Identity | undefined {
+export function identityOf(authorization: string | undefined): Identity | undefined {
   if (authorization === undefined) return undefined;
   const token = /^bearer +([\w.~+/=-]+)$/i.exec(authorization)?.[1];
   if (token !== undefined) return { scheme: "token", auth: token };

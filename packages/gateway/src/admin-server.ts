@@ -1,49 +1,98 @@
-/** The admin server of one of the servers behind the gateway: it can do what no client can, for those who may do everything. */
+import type { Guest, PeerCertificate } from "@vivarium/runtime";
+import { type Identity, identityOf } from "./accounts.ts";
 import { Problem } from "./problem.ts";
 
 export interface AdminQuestion {
   readonly method: "GET" | "POST";
   readonly command: string;
   readonly query: Readonly<Record<string, string>>;
-  /** Of who asks, as `Accounts.forAdmin` writes it. */
-  readonly authorization: string;
+  /** The `Authorization` header of the gateway's caller. */
+  readonly authorization: string | undefined;
+  readonly caller: Guest;
 }
 
-/** Some look through all logs. */
-const PATIENCE_MS = 60_000;
+/** Runs an admin command of the server in this process. `CommandRunner.run` of @vivarium/admin has this shape. */
+export type RunAdminCommand = (request: {
+  readonly name: string;
+  readonly method: "GET" | "POST";
+  readonly query: URLSearchParams;
+  readonly caller: {
+    readonly via: "gateway";
+    readonly address: string;
+    readonly certificate: PeerCertificate | null;
+    readonly credentials: Identity | undefined;
+  };
+}) => Promise<AdminAnswer>;
 
+interface AdminAnswer {
+  /** Default 200. */
+  readonly status?: number;
+  readonly data?: Readonly<Record<string, unknown>>;
+}
+
+/** `history` reads all transaction logs. */
+const TIMEOUT_MS = 60_000;
+
+/**
+ * Runs admin commands for the gateway's callers. The server authorizes each command by the caller's identity. The
+ * gateway's own address and certificate never count.
+ */
 export class AdminServer {
-  readonly #commands: string | undefined;
+  readonly #commands: string | RunAdminCommand | undefined;
 
-  /** @param commands such as "http://127.0.0.1:8080/commands"; undefined: nobody knows one */
-  constructor(commands: string | undefined) {
+  /** @param commands a URL such as "http://127.0.0.1:8080/commands", or a function; undefined if there is no admin server */
+  constructor(commands: string | RunAdminCommand | undefined) {
     this.#commands = commands;
   }
 
   /** @throws Problem */
-  async ask({ method, command, query, authorization }: AdminQuestion): Promise<Record<string, unknown>> {
+  async ask(question: AdminQuestion): Promise<Record<string, unknown>> {
     const commands = this.#commands;
     if (commands === undefined) {
       const detail = "This gateway knows no admin server, which could do that. See --admin in docs/http.md.";
       throw new Problem(501, detail, { members: { code: "NOADMIN" } });
     }
-    const response = await fetch(`${commands}/${command}?${new URLSearchParams(query)}`, {
-      method,
-      headers: { authorization },
-      signal: AbortSignal.timeout(PATIENCE_MS),
-    }).catch((error: Error) => {
-      throw new Problem(502, `The admin server ${commands} does not answer: ${error.message}.`);
-    });
-    const answer = (await response.json().catch(() => ({}))) as Record<string, unknown>;
-    const { error = `it answers ${response.status}` } = answer;
-    if (error === null) return answer;
-    if (response.status === 401 || response.status === 403) {
-      const detail = `${error}. It takes somebody who may do everything with the node /.`;
-      throw new Problem(403, detail, { members: { code: "NOAUTH" } });
-    }
-    throw new Problem(
-      [400, 404, 429].includes(response.status) ? response.status : 502,
-      `The admin server says: ${error}.`,
-    );
+    const asking = typeof commands === "string" ? askOverHttp(commands, question) : askInProcess(commands, question);
+    const { status = 200, data = {} } = await asking;
+    if (status === 200 && (data["error"] ?? null) === null) return data;
+    const error = data["error"] ?? `status ${status}`;
+    if (status === 401 || status === 403) throw new Problem(403, `${error}.`, { members: { code: "NOAUTH" } });
+    throw new Problem([400, 404, 429, 503].includes(status) ? status : 502, `The admin server says: ${error}.`);
   }
+}
+
+function askInProcess(run: RunAdminCommand, question: AdminQuestion): Promise<AdminAnswer> {
+  const { command, method, query, authorization, caller } = question;
+  return run({
+    name: command,
+    method,
+    query: new URLSearchParams(query),
+    caller: {
+      via: "gateway",
+      address: caller.address,
+      certificate: caller.security?.certificate ?? null,
+      credentials: identityOf(authorization),
+    },
+  });
+}
+
+/** Forwards only the credentials: the admin port would take the gateway's address for the caller's. */
+async function askOverHttp(
+  url: string,
+  { command, method, query, authorization }: AdminQuestion,
+): Promise<AdminAnswer> {
+  const identity = identityOf(authorization);
+  if (identity === undefined || !/^[!-~]+$/.test(identity.auth)) {
+    const detail = "This needs an administrator: a token, or a user name and password in ASCII without spaces.";
+    throw new Problem(401, detail, { members: { code: "NOAUTH" } });
+  }
+  const response = await fetch(`${url}/${command}?${new URLSearchParams(query)}`, {
+    method,
+    headers: { authorization: `${identity.scheme} ${identity.auth}` },
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  }).catch((error: Error) => {
+    throw new Problem(502, `The admin server ${url} does not answer: ${error.message}.`);
+  });
+  const data = await response.json().catch(() => ({ error: `status ${response.status}, and the body is not JSON` }));
+  return { status: response.status, data: data as Record<string, unknown> };
 }

@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import type { ClientOptions } from "@vivarium/client";
 import { type Logger, listenForHttp, type Security } from "@vivarium/runtime";
 import { Accounts, type Inside } from "./accounts.ts";
-import { AdminServer } from "./admin-server.ts";
+import { AdminServer, type RunAdminCommand } from "./admin-server.ts";
 import type { ConsoleOptions } from "./console.ts";
 import { Seats } from "./events/feeds.ts";
 import { pagesOf } from "./pages.ts";
@@ -29,8 +29,11 @@ export interface GatewayOptions extends ShareLimits {
   readonly connectString: string;
   /** Of the sessions with them: TLS, timeouts. */
   readonly client?: ClientOptions;
-  /** The commands of one's admin server, such as "http://127.0.0.1:8080/commands": they end sessions and tell histories. Default none. */
-  readonly admin?: string | undefined;
+  /**
+   * The admin commands that close sessions and read node history: a URL such as "http://127.0.0.1:8080/commands", or a
+   * function in a server's process. Default none.
+   */
+  readonly admin?: string | RunAdminCommand | undefined;
   /** For a gateway in a server's process. Default none: sessions go over the network. */
   readonly inside?: Inside | undefined;
   /** Ends with the gateway. Default none: plain HTTP. */

@@ -23,7 +23,7 @@ export interface ConnectedClient {
 
 /** True: the server does not answer this word to anybody. */
 export function isRefusal(answer: string): boolean {
-  return / is not executed because it is not in the whitelist\.\s*$/.test(answer);
+  return /^\w{4} is not executed because /.test(answer);
 }
 
 /** Connections without a session, such as the one that asks, are left out. */

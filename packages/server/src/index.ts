@@ -22,6 +22,7 @@ export { replyToWrite } from "./requests/reply-to-write.ts";
 export { isWrite } from "./requests/routes.ts";
 export type { Read, TrafficHost, TrafficWatch } from "./requests/traffic-watch.ts";
 export type { OwnedWrite, WriteHost, WritePath } from "./requests/write-path.ts";
+export { requiredSchemes } from "./required-authentication.ts";
 export { type RunningServer, started } from "./running-server.ts";
 export type { ServerFacts } from "./server-facts.ts";
 export type { ServerInService } from "./server-in-service.ts";

@@ -73,8 +73,9 @@ test("a server answers where its greeting says, and a signal stops it with code 
   assert.doesNotMatch(server.err, / (WARN|ERROR) /);
 });
 
-test("by its gateway, who may do everything learns what became of a node, and ends another client's session", async (t) => {
+test("through the gateway an anonymous caller reads node history, and only an administrator closes a session", async (t) => {
   const settings = ["admin.enableServer=true", "admin.serverPort=0", "gateway.port=0", "4lw.commands.whitelist=*"];
+  settings.push("DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
   const words = ["--data-dir", await temporaryDirectory(t), ...settings.flatMap((setting) => ["--set", setting])];
   const { server } = await startedServer(t, words);
   const [, gateway] = await server.printed(/console +(\S+)\/\n/);
@@ -92,18 +93,12 @@ test("by its gateway, who may do everything learns what became of a node, and en
     [["created", clients[0]?.session]],
   );
   const address = `/v1/ensemble/clients/${clients[0]?.session}`;
-  assert.equal((await ask("DELETE", address)).status, 204);
-  assert.equal((await ask("GET", "/v1/nodes/stuck")).status, 404);
-  assert.equal((await ask("DELETE", address)).status, 404);
-
-  const acl = JSON.stringify({
-    acl: [
-      { scheme: "digest", id: "super:x", perms: "crwda" },
-      { scheme: "world", id: "anyone", perms: "r" },
-    ],
-  });
-  await ask("PUT", "/v1/acl/", { body: acl });
+  const as = (credentials: string) => ({ headers: { authorization: `Basic ${btoa(credentials)}` } });
   assert.equal((await ask("DELETE", address)).status, 401);
+  assert.equal((await ask("DELETE", address, as("made:up"))).status, 403);
+  assert.equal((await ask("DELETE", address, as("super:test"))).status, 204);
+  assert.equal((await ask("GET", "/v1/nodes/stuck")).status, 404);
+  assert.equal((await ask("DELETE", address, as("super:test"))).status, 404);
 });
 
 test("a second server on the data directory ends with code 3 and one line, on the port with code 1", async (t) => {

@@ -1,20 +1,21 @@
 // The gateway of a server: in its process, and a client of it that needs no socket.
 
+import type { CommandRunner } from "@vivarium/admin";
 import type { ServerConfig } from "@vivarium/config";
 import type { Gateway } from "@vivarium/gateway";
 import type { InsideNetwork, Logger } from "@vivarium/runtime";
 import type { RunningServer } from "@vivarium/server";
 import { gatewayOptionsOf } from "./gateway-options.ts";
-import { adminCommandsAt, reachableAt } from "./reachable-at.ts";
+import { reachableAt } from "./reachable-at.ts";
 
 interface WaysIn extends Pick<RunningServer, "address"> {
-  readonly adminPort: number | undefined;
+  readonly commands: CommandRunner | undefined;
   readonly inside: InsideNetwork;
 }
 
 /** Undefined where none is asked for, and where its port cannot be listened on: the server serves its clients all the same. */
 export async function openServerGateway(
-  { address, adminPort, inside }: WaysIn,
+  { address, commands, inside }: WaysIn,
   config: ServerConfig,
   logger: Logger,
 ): Promise<Gateway | undefined> {
@@ -26,7 +27,7 @@ export async function openServerGateway(
       ...(await gatewayOptionsOf(config, logger)),
       port,
       connectString: reachableAt(address),
-      admin: adminPort === undefined ? undefined : adminCommandsAt(config, adminPort),
+      admin: commands && ((request) => commands.run(request)),
       inside: { network: inside, passesAddresses: config.gatewayPassesAddresses },
     });
   } catch (error) {

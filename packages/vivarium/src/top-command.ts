@@ -21,7 +21,7 @@ const options: readonly OptionSpec[] = [
   {
     name: "auth-file",
     value: "FILE",
-    doc: "A file with super:PASSWORD, or who else may do all with / (or VIVARIUM_AUTH=...)",
+    doc: "A file with USER:PASSWORD of an administrator (or VIVARIUM_AUTH=...)",
   },
   { name: "json", doc: "The result as JSON, in counts for the whole time" },
   { name: "help", short: "h", doc: "This text" },
@@ -68,8 +68,8 @@ function readPlan(line: CommandLine) {
   if (!/^https?:/.test(url) || !URL.canParse(url) || others.length > 0)
     throw new UsageError("name one admin server, such as http://zk1:8080.");
   const given = parameters.flatMap(({ name }) => line.values(name).map((value) => [name, value]));
-  // Where everybody may do all with the root, anybody will do.
-  const server = new AdminServer(url, `digest ${readAuth(line.value("auth-file")) ?? "anybody:"}`);
+  const auth = readAuth(line.value("auth-file"));
+  const server = new AdminServer(url, auth === undefined ? null : `digest ${auth}`);
   return { server, query: new URLSearchParams(Object.fromEntries(given)), asJson: line.has("json") };
 }
 

@@ -2,15 +2,25 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { ClientConnection, type ServerInService } from "@vivarium/server";
 import { Entries } from "../json.ts";
-import { type Answer, type Asked, type Command, refused } from "./command.ts";
+import {
+  type Answer,
+  type Asked,
+  CHANGES_COUNTERS,
+  type Command,
+  refused,
+  SHOWS_SESSIONS,
+  SHOWS_STATUS,
+} from "./command.ts";
 
 export const clientCommands: readonly Command[] = [
   {
     names: ["connections", "cons"],
+    access: SHOWS_SESSIONS,
     run: (server) => ({ connections: connections(server, { brief: false }), secure_connections: [] }),
   },
   {
     names: ["connection_stat_reset", "crst"],
+    access: CHANGES_COUNTERS,
     run(server) {
       for (const { figures } of server.listener.connections()) figures.reset();
       return {};
@@ -18,6 +28,7 @@ export const clientCommands: readonly Command[] = [
   },
   {
     names: ["dump"],
+    access: SHOWS_SESSIONS,
     run: ({ sessions, tree, nowMs }) => ({
       expiry_time_to_session_ids: new Map(
         [...(sessions.global.expirySets(nowMs) ?? [])].map(([dueMs, set]) => [dueMs, [...set].map(({ id }) => id)]),
@@ -27,24 +38,32 @@ export const clientCommands: readonly Command[] = [
   },
   {
     names: ["watches", "wchc"],
+    access: SHOWS_SESSIONS,
     run: ({ tree }) => ({
       session_id_to_watched_paths: mapped(tree.watches.data.byWatcher(), ([who, paths]) => [sessionOf(who), paths]),
     }),
   },
   {
     names: ["watches_by_path", "wchp"],
+    access: SHOWS_SESSIONS,
     run: ({ tree }) => ({
       path_to_session_ids: mapped(tree.watches.data.byPath(), ([path, who]) => [path, [...who].map(sessionOf)]),
     }),
   },
   {
     names: ["watch_summary", "wchs"],
+    access: SHOWS_STATUS,
     run({ tree }) {
       const { watcherCount, pathCount, size } = tree.watches.data;
       return { num_connections: watcherCount, num_paths: pathCount, num_total_watches: size };
     },
   },
-  { names: ["close_session"], method: "POST", isGuarded: true, answer: closeSession },
+  {
+    names: ["close_session"],
+    access: { origin: "vivarium", exposes: "nothing", changes: "service" },
+    method: "POST",
+    answer: closeSession,
+  },
 ];
 
 /** For its transaction to come back from the quorum. */

@@ -1,9 +1,11 @@
 /** One admin command: its names, how it is asked, who may, and what it answers. */
 import type { RunningServer, ServerFacts, ServerInService } from "@vivarium/server";
 import type { Traffic } from "@vivarium/traffic";
+import type { Authorized } from "../authorize.ts";
 import type { RateLimit } from "../rate-limit.ts";
 
 export interface Asked {
+  readonly caller: Authorized;
   readonly facts: ServerFacts;
   readonly running: RunningServer;
   readonly traffic: Traffic | undefined;
@@ -30,12 +32,38 @@ export function refused(status: number, error: string | null): Answer {
 /** Keys in the order in which they are told; `command` and `error` follow. */
 export type Data = Readonly<Record<string, unknown>>;
 
+/** What a command exposes and changes. `authorize` derives from this who may run it; commands check nothing themselves. */
+export interface Access {
+  /** "apache": Apache ZooKeeper has the command too, and its rules apply. "vivarium": the stricter rules of our own. */
+  readonly origin: "apache" | "vivarium";
+  /**
+   * - "status": metrics, settings, membership and client addresses.
+   * - "sessions": session IDs, user names and znode paths.
+   * - "data": the contents of znodes. `admin.snapshot.enabled=false` disables such a command.
+   */
+  readonly exposes: "nothing" | "status" | "sessions" | "data";
+  /**
+   * - "counters": statistics and the trace mask.
+   * - "service": sessions, connections, or the leader that a learner syncs from.
+   * - "data": the contents of znodes. `admin.restore.enabled=false` disables such a command.
+   */
+  readonly changes: "nothing" | "counters" | "service" | "data";
+  /**
+   * The command returns only what the ACLs let `Asked.caller` read. The gateway in the server's process may then run it
+   * for callers that are not administrators.
+   */
+  readonly filtersByAcl?: true;
+}
+
+export const SHOWS_STATUS: Access = { origin: "apache", exposes: "status", changes: "nothing" };
+export const SHOWS_SESSIONS: Access = { origin: "apache", exposes: "sessions", changes: "nothing" };
+export const CHANGES_COUNTERS: Access = { origin: "apache", exposes: "nothing", changes: "counters" };
+
 interface Described {
   /** The first is the one in the list of commands. */
   readonly names: readonly [string, ...string[]];
   readonly method?: "GET" | "POST";
-  /** Only for those who have all permissions on the root of the tree. */
-  readonly isGuarded?: boolean;
+  readonly access: Access;
 }
 
 /** A command that needs a server in service. */

@@ -7,9 +7,19 @@ import type { ServerInService } from "@vivarium/server";
 import { type Answer, type Asked, type Command, refused } from "./command.ts";
 
 export const dataCommands: readonly Command[] = [
-  { names: ["snapshot", "snap"], isGuarded: true, answer: snapshot },
-  { names: ["restore", "rest"], method: "POST", isGuarded: true, answer: restore },
-  { names: ["shed_connections", "shed"], method: "POST", isGuarded: true, answer: shed },
+  { names: ["snapshot", "snap"], access: { origin: "apache", exposes: "data", changes: "nothing" }, answer: snapshot },
+  {
+    names: ["restore", "rest"],
+    access: { origin: "apache", exposes: "nothing", changes: "data" },
+    method: "POST",
+    answer: restore,
+  },
+  {
+    names: ["shed_connections", "shed"],
+    access: { origin: "apache", exposes: "nothing", changes: "service" },
+    method: "POST",
+    answer: shed,
+  },
 ];
 
 const MAX_JSON_LETTERS = 4096;
@@ -21,7 +31,6 @@ const MEMBER =
 
 /** A snapshot that is written now, as its file lies on disk. `?streaming=false` only writes it. */
 async function snapshot({ config, stats, logger }: ServerInService, asked: Asked): Promise<Answer> {
-  if (!config.adminSnapshotEnabled) return refused(503, "admin.snapshot.enabled is false");
   if (!config.serializeLastProcessedZxid) return refused(500, NO_ZXID);
   if (!asked.limits.snapshot.admits(performance.now())) {
     stats.snapshotsRefused++;
@@ -44,7 +53,6 @@ async function snapshot({ config, stats, logger }: ServerInService, asked: Asked
 
 /** What `snapshot` has given takes the place of all data. */
 async function restore({ config, stats, logger, clock }: ServerInService, asked: Asked): Promise<Answer> {
-  if (!config.adminRestoreEnabled) return refused(503, "admin.restore.enabled is false");
   if (!config.serializeLastProcessedZxid) return refused(500, NO_ZXID);
   if (asked.body === null) return refused(400, "the snapshot is missing: send it as the body of the request");
   if (asked.running.restore === undefined) return refused(500, MEMBER);

@@ -9,11 +9,20 @@ import {
   zxidHex,
 } from "@vivarium/protocol";
 import type { ObserverLink, ServerFacts } from "@vivarium/server";
-import { type Answer, type Asked, type Command, type Data, refused } from "./command.ts";
+import {
+  type Answer,
+  type Asked,
+  CHANGES_COUNTERS,
+  type Command,
+  type Data,
+  refused,
+  SHOWS_STATUS,
+} from "./command.ts";
 
 export const ensembleCommands: readonly Command[] = [
   {
     names: ["leader", "lead"],
+    access: SHOWS_STATUS,
     run(_, { facts: { ensemble } }) {
       if (ensemble === undefined) return { error: "server is not initialized" };
       const { leaderId, membership } = ensemble;
@@ -24,20 +33,27 @@ export const ensembleCommands: readonly Command[] = [
       };
     },
   },
-  { names: ["voting_view"], run: (_, { facts }) => ({ current_config: votingView(facts) }) },
-  { names: ["zabstate"], always: true, run: ({ facts }) => zabState(facts) },
+  { names: ["voting_view"], access: SHOWS_STATUS, run: (_, { facts }) => ({ current_config: votingView(facts) }) },
+  { names: ["zabstate"], access: SHOWS_STATUS, always: true, run: ({ facts }) => zabState(facts) },
   {
     names: ["observers", "obsr"],
+    access: SHOWS_STATUS,
     run(_, { facts: { ensemble } }) {
       const observers = ensemble?.observers ?? [];
       return { synced_observers: observers.length, observers: observers.map(observer) };
     },
   },
-  { names: ["learner_master"], method: "POST", isGuarded: true, answer: (_, asked) => learnFrom(asked) },
+  {
+    names: ["learner_master"],
+    access: { origin: "vivarium", exposes: "nothing", changes: "service" },
+    method: "POST",
+    answer: (_, asked) => learnFrom(asked),
+  },
   // Nothing is counted of a learner's connection that could begin anew.
-  { names: ["observer_connection_stat_reset", "orst"], run: () => ({}) },
+  { names: ["observer_connection_stat_reset", "orst"], access: CHANGES_COUNTERS, run: () => ({}) },
   {
     names: ["last_snapshot", "lsnp"],
+    access: SHOWS_STATUS,
     run(_, { facts: { lastSnapshot } }) {
       const { zxid, wallMs } = lastSnapshot ?? { zxid: -1, wallMs: 0 };
       return { zxid: zxid < 0 ? "ffffffffffffffff" : zxidHex(zxid), timestamp: Math.floor(wallMs / 1000) };

@@ -8,7 +8,9 @@ import { zxidHex } from "@vivarium/protocol";
 import type { ServerInService } from "@vivarium/server";
 import { type Answer, type Asked, type Command, refused } from "./command.ts";
 
-export const fileCommands: readonly Command[] = [{ names: ["files"], isGuarded: true, answer: files }];
+export const fileCommands: readonly Command[] = [
+  { names: ["files"], access: { origin: "vivarium", exposes: "data", changes: "nothing" }, answer: files },
+];
 
 const NAME = /^(log|snapshot)\.[0-9a-f]{1,16}(\.gz|\.snappy)?$/;
 /** The files that tell a backup which cluster the data belongs to, and whether it is complete and trusted. */
@@ -22,7 +24,6 @@ const MAX_PIECE_BYTES = 1 << 20;
  */
 async function files(server: ServerInService, { facts, query }: Asked): Promise<Answer> {
   const { config } = server;
-  if (!config.adminSnapshotEnabled) return refused(503, "admin.snapshot.enabled is false");
   if (facts.serverState === "read-only") return refused(503, "without a quorum nobody knows what is agreed upon");
   const name = query.get("name");
   const directories = new Set([config.dataDir, config.dataLogDir].map((directory) => join(directory, "version-2")));

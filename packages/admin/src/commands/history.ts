@@ -8,7 +8,13 @@ import { NodeDisk } from "@vivarium/runtime";
 import type { ServerInService } from "@vivarium/server";
 import { type Answer, type Asked, type Command, refused } from "./command.ts";
 
-export const historyCommands: readonly Command[] = [{ names: ["history"], isGuarded: true, answer: history }];
+export const historyCommands: readonly Command[] = [
+  {
+    names: ["history"],
+    access: { origin: "vivarium", exposes: "data", changes: "nothing", filtersByAcl: true },
+    answer: history,
+  },
+];
 
 /** The newest changes that one answer tells. */
 const MAX_CHANGES = 200;

@@ -3,23 +3,34 @@ import { isSecret } from "@vivarium/config";
 import { DIGEST_VERSION } from "@vivarium/protocol";
 import { environmentEntries, FULL_VERSION, monitorLines, type ServerInService, trace } from "@vivarium/server";
 import { connections } from "./clients.ts";
-import type { Asked, Command, Data } from "./command.ts";
+import { type Asked, CHANGES_COUNTERS, type Command, type Data, SHOWS_STATUS } from "./command.ts";
 
 export const statusCommands: readonly Command[] = [
-  { names: ["ruok"], run: () => ({}) },
-  { names: ["is_read_only", "isro"], run: (_, { facts }) => ({ read_only: facts.serverState === "read-only" }) },
-  { names: ["configuration", "conf", "config"], run: (_, { facts }) => configuration(facts) },
+  { names: ["ruok"], access: SHOWS_STATUS, run: () => ({}) },
+  {
+    names: ["is_read_only", "isro"],
+    access: SHOWS_STATUS,
+    run: (_, { facts }) => ({ read_only: facts.serverState === "read-only" }),
+  },
+  { names: ["configuration", "conf", "config"], access: SHOWS_STATUS, run: (_, { facts }) => configuration(facts) },
   {
     names: ["initial_configuration", "icfg"],
+    access: SHOWS_STATUS,
     run: ({ config }) => ({
       initial_configuration: given(config)
         .map(([name, value]) => `${name}=${value}\n`)
         .join(""),
     }),
   },
-  { names: ["environment", "env", "envi"], always: true, run: () => Object.fromEntries(environmentEntries()) },
+  {
+    names: ["environment", "env", "envi"],
+    access: SHOWS_STATUS,
+    always: true,
+    run: () => Object.fromEntries(environmentEntries()),
+  },
   {
     names: ["system_properties", "sysp"],
+    access: SHOWS_STATUS,
     always: true,
     run: ({ facts }) => ({
       ...Object.fromEntries(environmentEntries()),
@@ -28,12 +39,14 @@ export const statusCommands: readonly Command[] = [
   },
   {
     names: ["monitor", "mntr"],
+    access: SHOWS_STATUS,
     always: true,
     run: ({ facts }) => Object.fromEntries([...monitorLines(facts)].map(({ name, value }) => [name, value])),
   },
-  { names: ["server_stats", "srvr"], run: serverStats },
+  { names: ["server_stats", "srvr"], access: SHOWS_STATUS, run: serverStats },
   {
     names: ["stats", "stat"],
+    access: SHOWS_STATUS,
     run: async (server, asked) => ({
       ...(await serverStats(server, asked)),
       connections: connections(server, { brief: true }),
@@ -42,6 +55,7 @@ export const statusCommands: readonly Command[] = [
   },
   {
     names: ["stat_reset", "srst"],
+    access: CHANGES_COUNTERS,
     run(server) {
       server.stats.reset();
       return {};
@@ -49,6 +63,7 @@ export const statusCommands: readonly Command[] = [
   },
   {
     names: ["dirs"],
+    access: SHOWS_STATUS,
     async run(_, { facts }) {
       const { dataDirBytes, dataLogDirBytes } = await facts.directorySizes();
       return { datadir_size: dataDirBytes, logdir_size: dataLogDirBytes };
@@ -56,6 +71,7 @@ export const statusCommands: readonly Command[] = [
   },
   {
     names: ["hash"],
+    access: SHOWS_STATUS,
     run: ({ tree }) => ({
       digests: tree.digests.history.map(({ zxid, treeDigest }) => ({
         zxid,
@@ -64,8 +80,8 @@ export const statusCommands: readonly Command[] = [
       })),
     }),
   },
-  { names: ["get_trace_mask", "gtmk"], always: true, run: () => ({ tracemask: trace.mask }) },
-  { names: ["set_trace_mask", "stmk"], always: true, run: setTraceMask },
+  { names: ["get_trace_mask", "gtmk"], access: SHOWS_STATUS, always: true, run: () => ({ tracemask: trace.mask }) },
+  { names: ["set_trace_mask", "stmk"], access: CHANGES_COUNTERS, always: true, run: setTraceMask },
 ];
 
 function configuration({ config, clientPort, serverId }: Asked["facts"]): Data {

@@ -8,8 +8,7 @@ const ORDERS = ["requests", "reads", "writes", "bytes"] as const;
 
 export const topCommand: RichCommand = {
   names: ["top"],
-  // It tells paths and users, whatever their ACLs say.
-  isGuarded: true,
+  access: { origin: "vivarium", exposes: "sessions", changes: "nothing" },
   async answer({ clock }, { traffic, query }) {
     const seconds = Number(query.get("seconds") ?? 5);
     const depth = Number(query.get("depth") ?? 2);

@@ -15,6 +15,11 @@ export const directory = await mkdtemp(join(tmpdir(), "vivarium-admin-"));
 after(() => rm(directory, { recursive: true, force: true }));
 let servers = 0;
 
+const JAAS = {
+  file: "jaas.conf",
+  text: 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="password"; };',
+};
+
 export interface Bed {
   readonly server: RunningServer;
   readonly admin: Admin;
@@ -34,6 +39,7 @@ export async function startBed(
   };
   const { config } = parseConfig({
     myid: { file: "myid", text: "1" },
+    jaas: "java.security.auth.login.config" in settings ? JAAS : undefined,
     text: Object.entries(given)
       .map(([name, value]) => `${name}=${value}\n`)
       .join(""),

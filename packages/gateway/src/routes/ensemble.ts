@@ -142,13 +142,14 @@ const end = route({
   ...{ method: "DELETE", address: `${address}/clients/{session}` },
   summary: "Ends somebody's session: its ephemeral nodes and locks go",
   answers: { 204: { doc: "It ends. For those who may do everything with the node /." } },
-  async run({ zk, servers, admin, parameter, accounts, authorization, caller }) {
+  async run({ zk, servers, admin, parameter, authorization, caller }) {
     const query = { id: parameter("session") };
     await admin.ask({
       method: "POST",
       command: "close_session",
       query,
-      authorization: accounts.forAdmin(authorization, caller),
+      authorization,
+      caller,
     });
     servers.askAgain(zk);
     return { status: 204 };

@@ -31,7 +31,7 @@ const history = route({
       }),
     },
   },
-  async run({ zk, path, servers, admin, accounts, authorization, caller }) {
+  async run({ zk, path, servers, admin, authorization, caller }) {
     // The root is open to everybody on many servers: what a node was is no more public than what it is.
     const node = await zk.getData(path).catch((error) => {
       if (!(error instanceof NoNodeError)) throw error;
@@ -41,7 +41,8 @@ const history = route({
       method: "GET",
       command: "history",
       query,
-      authorization: accounts.forAdmin(authorization, caller),
+      authorization,
+      caller,
     });
     // Hashes of passwords are needed only to bring a deleted node back.
     const told = node === undefined ? changes : (changes as { acl?: string[] }[]).map(withoutHashes);

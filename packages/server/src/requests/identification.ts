@@ -17,6 +17,7 @@ import { type AuthContext, bytesOfIds, type Proof, withIds } from "@vivarium/tre
 import type { ClientConnection } from "../clients/client-connection.ts";
 import { Reason } from "../clients/reading.ts";
 import type { ServerStats } from "../figures/server-stats.ts";
+import { requiredSchemes } from "../required-authentication.ts";
 
 export interface IdentificationOptions {
   readonly auth: ServerAuth;
@@ -49,9 +50,7 @@ export class Identification {
 
   constructor(options: IdentificationOptions) {
     this.#options = options;
-    const { saslRequired, enforceAuthEnabled, enforceAuthSchemes } = options.config;
-    if (saslRequired) this.#enforced = new Set(["sasl"]);
-    else this.#enforced = enforceAuthEnabled ? new Set(enforceAuthSchemes) : null;
+    this.#enforced = requiredSchemes(options.config);
     const over = (connection: ClientConnection) => connection.close("what it had proven of itself has ended");
     this.#ends = new ProofEnds({ clock: options.clock, over });
   }

@@ -6,6 +6,7 @@
  */
 import type { Clock } from "@vivarium/runtime";
 import type { ClientConnection } from "../clients/client-connection.ts";
+import { requiredSchemes } from "../required-authentication.ts";
 import { trace } from "../trace-mask.ts";
 import { dump } from "./dump.ts";
 import { environment } from "./environment.ts";
@@ -31,14 +32,16 @@ interface Word {
   answer(context: WordContext): Answer;
   /** Answered also while the server is not in service. */
   always?: boolean;
+  /** It shows session IDs or znode paths, or changes counters: required authentication applies, as to its admin command. */
+  isRestricted?: boolean;
 }
 
 const words: Record<string, Word> = {
   conf: { answer: configuration },
-  cons: { answer: connections },
-  crst: { answer: resetConnections },
+  cons: { answer: connections, isRestricted: true },
+  crst: { answer: resetConnections, isRestricted: true },
   dirs: { answer: directories },
-  dump: { answer: dump },
+  dump: { answer: dump, isRestricted: true },
   envi: { answer: environment, always: true },
   gtmk: { answer: () => String(trace.mask), always: true },
   hash: { answer: digests },
@@ -48,12 +51,12 @@ const words: Record<string, Word> = {
   },
   mntr: { answer: monitor },
   ruok: { answer: () => "imok", always: true },
-  srst: { answer: resetServer },
+  srst: { answer: resetServer, isRestricted: true },
   srvr: { answer: (context) => serverStatus(context, { withClients: false }) },
   stat: { answer: (context) => serverStatus(context, { withClients: true }) },
-  stmk: { answer: () => String(trace.mask), always: true },
-  wchc: { answer: watchesBySession },
-  wchp: { answer: watchesByPath },
+  stmk: { answer: () => String(trace.mask), always: true, isRestricted: true },
+  wchc: { answer: watchesBySession, isRestricted: true },
+  wchp: { answer: watchesByPath, isRestricted: true },
   wchs: { answer: watchSummary },
 };
 
@@ -75,14 +78,14 @@ export function answerFourLetterWord(context: WordContext, connection: ClientCon
   }
   const name = byNumber.get(number);
   if (name === undefined) return false;
-  const isAllowed = context.allowed.has(name);
-  if (name === "stmk" && isAllowed && !takeTraceMask(connection)) {
+  const refusal = refusalOf(context, name);
+  if (name === "stmk" && refusal === undefined && !takeTraceMask(connection)) {
     connection.close("stmk without its mask");
     return true;
   }
   connection.state = "answering";
   connection.countReceived();
-  const text = isAllowed ? answer(context, name) : `${name} is not executed because it is not in the whitelist.\n`;
+  const text = refusal === undefined ? answer(context, name) : `${name} is not executed because ${refusal}.\n`;
   if (typeof text === "string") finish(connection, name, text);
   else if (text instanceof Promise) {
     text.then(
@@ -91,6 +94,15 @@ export function answerFourLetterWord(context: WordContext, connection: ClientCon
     );
   } else if (context.server !== null) tell(connection, name, text, context.server.clock);
   return true;
+}
+
+/** Why a word is not answered; undefined if it is. A word carries no credentials, only an address and a certificate. */
+function refusalOf({ allowed, config, asking }: WordContext, name: string): string | undefined {
+  if (!allowed.has(name)) return "it is not in the whitelist";
+  const required = words[name]?.isRestricted && config.enforceAuthCommands ? requiredSchemes(config) : null;
+  if (required === null || required.has("ip")) return undefined;
+  if (asking.socket.security?.certificate && required.has(config.sslAuthProvider)) return undefined;
+  return "this server requires authentication: use the admin command of that name, or set enforce.auth.commands=false";
 }
 
 /** One turn's worth of a long answer; the next turns give the rest, as fast as the client takes it. */

@@ -36,6 +36,7 @@ async function endpoints(shell: Shell, hosts: string | undefined): Promise<Map<s
     const answer = await askWord(shell, server, "cons");
     if (/whitelist/.test(answer))
       throw new UsageError(`${server} does not answer cons: put it into 4lw.commands.whitelist.`);
+    if (answer.startsWith("cons is not executed")) throw new UsageError(`${server}: ${answer.trim()}`);
     for (const [, address = "", id = ""] of answer.matchAll(/^\s*\/(.+?)\[.*\bsid=(\w+)/gm)) found.set(id, address);
   }
   return found;

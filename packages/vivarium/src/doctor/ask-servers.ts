@@ -20,6 +20,8 @@ export interface ServerFacts {
   readonly clock: { readonly aheadMs: number; readonly exactToMs: number } | undefined;
   /** Words that its `4lw.commands.whitelist` lacks. */
   readonly refused: readonly string[];
+  /** Words that it does not answer because it requires authentication. */
+  readonly restricted?: readonly string[];
 }
 
 const WORDS = ["mntr", "conf", "hash", "envi", "dump", "cons"] as const;
@@ -28,6 +30,7 @@ type Word = (typeof WORDS)[number];
 export async function askServer(view: ServerView, options: Omit<ViewOptions, "hosts">): Promise<ServerFacts> {
   const answers = {} as Record<Word, string>;
   const refused: string[] = [];
+  const restricted: string[] = [];
   let clock: ServerFacts["clock"];
   for (const word of WORDS) {
     const sentMs = Date.now();
@@ -35,12 +38,14 @@ export async function askServer(view: ServerView, options: Omit<ViewOptions, "ho
     const tookMs = Date.now() - sentMs;
     const isRefused = / is not executed because it is not in the whitelist/.test(answer);
     if (isRefused) refused.push(word);
-    answers[word] = isRefused ? "" : answer;
+    const isRestricted = answer.startsWith(`${word} is not executed because this server requires authentication`);
+    if (isRestricted) restricted.push(word);
+    answers[word] = isRefused || isRestricted ? "" : answer;
     const wallMs = Number(/^zk_wall_time_ms\t(\d+)$/m.exec(answers[word])?.[1] ?? Number.NaN);
     if (!Number.isNaN(wallMs)) clock = { aheadMs: wallMs - (sentMs + tookMs / 2), exactToMs: tookMs / 2 };
   }
   return {
-    ...{ view, refused, clock, dump: answers.dump },
+    ...{ view, refused, restricted, clock, dump: answers.dump },
     name: view.id === null ? String(view.client) : `server ${view.id} (${view.client ?? "no client port"})`,
     figures: new Map(pairs(answers.mntr, /^zk_(\S+)\t(-?[\d.]+)$/gm).map(([name, value]) => [name, Number(value)])),
     clusterId: /^zk_cluster_id\t(\S+)\nzk_cluster_id_state\tconfirmed$/m.exec(answers.mntr)?.[1],

@@ -48,6 +48,12 @@ export async function examineEnsemble(options: ExamineOptions): Promise<Diagnosi
       (server) =>
         `${server.name} does not answer ${server.refused.join(", ")}: with these in its 4lw.commands.whitelist, more can be told.`,
     );
+    for (const { name, restricted = [] } of servers) {
+      if (restricted.length === 0) continue;
+      notes.push(
+        `${name} requires authentication and does not answer ${restricted.join(", ")}, so its sessions and connections were not checked. enforce.auth.commands=false allows these words.`,
+      );
+    }
     for (const { name } of unidentified) {
       notes.push(`${name} was taken for another address of a member. Add conf to 4lw.commands.whitelist to be sure.`);
     }

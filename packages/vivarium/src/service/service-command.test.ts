@@ -54,7 +54,9 @@ test("a server is not started twice, not stopped for a start that cannot be, and
 test("the rates, the questions and the top of docs/operate.md", async (t) => {
   const page = await pageOf("operate");
   const rules = page.match(/^rateLimit\..*\n/gm)?.join("");
-  const { sh, port, adminPort } = await place(t, `admin.enableServer=true\n${rules}`);
+  const superuser = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
+  const { cwd, sh, port, adminPort } = await place(t, `admin.enableServer=true\n${superuser}\n${rules}`);
+  await writeFile(join(cwd, "super.txt"), "super:secret\n");
   await sh("vivarium start zoo.cfg");
   const shown = (start: string) =>
     (page.match(new RegExp(`(?<=^ +)${start} .*:8080.*`, "gm")) ?? []).map((line) =>

@@ -1,0 +1,163 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { type TestContext, test } from "node:test";
+import { connect, fourLetterWord } from "@vivarium/client";
+import { type ACL, Perms } from "@vivarium/protocol";
+import type { Caller } from "./authorize.ts";
+import { allCommands } from "./commands/all-commands.ts";
+import { type Bed, startBed } from "./testing/bed.ts";
+
+const digestOf = (credentials: string) =>
+  `${credentials.split(":")[0]}:${createHash("sha1").update(credentials).digest("base64")}`;
+const entry = (scheme: string, id: string, perms: number = Perms.ALL): ACL => ({ perms, id: { scheme, id } });
+const ALICE = digestOf("alice:secret");
+const SUPER = "digest super:test";
+
+const REQUIRE_SASL = { "java.security.auth.login.config": "jaas.conf", sessionRequireClientSASLAuth: "true" };
+
+/** Written out, so that a wrong declaration in the table fails a test. Every other command is public. */
+const OWN = ["close_session", "files", "history", "learner_master", "top"];
+const PRIVILEGED = [...OWN, "restore", "shed_connections", "snapshot"];
+const RESTRICTED = [
+  ...["connections", "dump", "watches", "watches_by_path"],
+  ...["connection_stat_reset", "observer_connection_stat_reset", "set_trace_mask", "stat_reset"],
+];
+
+async function start(t: TestContext, settings: Record<string, string>, rootAcl?: readonly ACL[]): Promise<Bed> {
+  const bed = await startBed(t, {
+    "DigestAuthenticationProvider.superDigest": digestOf("super:test"),
+    "admin.rateLimiterIntervalInMS": "0",
+    ...settings,
+  });
+  if (rootAcl === undefined) return bed;
+  const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
+  await zk.setACL("/", [...rootAcl]);
+  await zk.close();
+  return bed;
+}
+
+/** The primary names of the commands that answer with one of `statuses`. Every alias and HEAD must agree. */
+async function answering(bed: Bed, statuses: readonly number[], authorization?: string): Promise<string[]> {
+  const headers = authorization === undefined ? {} : { authorization };
+  const found: string[] = [];
+  for (const { names, method = "GET" } of allCommands) {
+    const results = new Set<boolean>();
+    const requests = [...names.map((name) => [name, method]), ...(method === "GET" ? [[names[0], "HEAD"]] : [])];
+    for (const [name, sent = method] of requests) {
+      // Arguments that make an authorized command return at once.
+      const answer = await bed.ask(`/commands/${name}?seconds=0&streaming=false`, { method: sent, headers });
+      await answer.arrayBuffer();
+      results.add(statuses.includes(answer.status));
+    }
+    assert.equal(results.size, 1, names[0]);
+    if (results.has(true)) found.push(names[0]);
+  }
+  return found.sort();
+}
+
+const cases: readonly {
+  title: string;
+  settings?: Record<string, string>;
+  rootAcl?: readonly ACL[];
+  denied: readonly (readonly [authorization: string | undefined, commands: readonly string[]])[];
+}[] = [
+  {
+    title: "world:anyone authorizes Apache's commands, but none of our own",
+    denied: [
+      [undefined, PRIVILEGED],
+      ["ip", OWN],
+      ["digest made:up", OWN],
+      [SUPER, []],
+    ],
+  },
+  { title: "skipACL authorizes none of our own commands", settings: { skipACL: "yes" }, denied: [["ip", OWN]] },
+  {
+    title: "an identity that the root's ACL names with all permissions may run every command",
+    rootAcl: [entry("digest", ALICE), entry("world", "anyone", Perms.READ)],
+    denied: [
+      ["digest alice:secret", []],
+      ["digest alice:wrong", PRIVILEGED],
+    ],
+  },
+  {
+    title: "world:anyone does not make up for a permission that a named identity lacks",
+    rootAcl: [entry("digest", ALICE, Perms.ALL & ~Perms.DELETE), entry("world", "anyone")],
+    denied: [["digest alice:secret", OWN]],
+  },
+  {
+    title: "required SASL applies to everything but status, and only the superuser satisfies it",
+    settings: REQUIRE_SASL,
+    denied: [
+      ...[undefined, "ip", "digest made:up", "sasl bob"].map((as) => [as, [...PRIVILEGED, ...RESTRICTED]] as const),
+      [SUPER, []],
+    ],
+  },
+  {
+    title: "enforce.auth.schemes is satisfied by an identity of that scheme",
+    settings: { "enforce.auth.enabled": "true", "enforce.auth.schemes": "digest" },
+    denied: [
+      ["ip", [...PRIVILEGED, ...RESTRICTED]],
+      ["digest alice:secret", OWN],
+    ],
+  },
+  {
+    title: "enforce.auth.commands=false opens no privileged command",
+    settings: { ...REQUIRE_SASL, "enforce.auth.commands": "false" },
+    denied: [["ip", PRIVILEGED]],
+  },
+];
+
+for (const { title, settings = {}, rootAcl, denied } of cases) {
+  test(title, async (t) => {
+    const bed = await start(t, settings, rootAcl);
+    for (const [authorization, commands] of denied) {
+      assert.deepEqual(await answering(bed, [401, 403], authorization), commands.toSorted(), authorization);
+    }
+  });
+}
+
+test("admin.snapshot.enabled and admin.restore.enabled disable every command that exports or replaces data", async (t) => {
+  const noExport = await start(t, { "admin.snapshot.enabled": "false" });
+  assert.deepEqual(await answering(noExport, [503], SUPER), ["files", "history", "snapshot"]);
+  const noRestore = await start(t, { "admin.restore.enabled": "false" });
+  assert.deepEqual(await answering(noRestore, [503], SUPER), ["restore"]);
+});
+
+test("a four-letter word needs the required authentication exactly if its admin command does", async (t) => {
+  const words = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
+  const restricted = allCommands.flatMap(({ names }) => (RESTRICTED.includes(names[0]) ? names : []));
+  for (const isEnforced of [true, false]) {
+    const settings = { ...REQUIRE_SASL, "4lw.commands.whitelist": "*", "enforce.auth.commands": `${isEnforced}` };
+    const { server } = await start(t, settings);
+    for (const word of words) {
+      // A server that accepts stmk closes the connection, because the mask is missing.
+      const answer = await fourLetterWord(`127.0.0.1:${server.address.port}`, word).catch(() => "");
+      assert.equal(/requires authentication/.test(answer), isEnforced && restricted.includes(word), word);
+    }
+  }
+});
+
+async function statusThroughGateway({ admin }: Bed, name: string, caller: Partial<Caller> = {}): Promise<number> {
+  assert.ok(admin.commands);
+  const { status = 200 } = await admin.commands.run({
+    name,
+    method: name === "close_session" ? "POST" : "GET",
+    query: new URLSearchParams({ path: "/", id: "0x1" }),
+    caller: { via: "gateway", address: "127.0.0.1", certificate: null, credentials: undefined, ...caller },
+  });
+  return status;
+}
+
+test("through the gateway an anonymous caller may run history, unless a setting forbids it, and nothing privileged", async (t) => {
+  const open = await start(t, {}, [entry("world", "anyone")]);
+  assert.equal(await statusThroughGateway(open, "history"), 200);
+  for (const name of ["close_session", "files"]) assert.equal(await statusThroughGateway(open, name), 403, name);
+  assert.equal(await statusThroughGateway(await start(t, REQUIRE_SASL), "history"), 401);
+  assert.equal(await statusThroughGateway(await start(t, { "admin.snapshot.enabled": "false" }), "history"), 503);
+});
+
+test("through the gateway an ip ACL is matched against the caller's address", async (t) => {
+  const bed = await start(t, {}, [entry("ip", "127.0.0.1")]);
+  assert.equal(await statusThroughGateway(bed, "close_session"), 404, "authorized, and there is no such session");
+  assert.equal(await statusThroughGateway(bed, "close_session", { address: "192.0.2.1" }), 403);
+});

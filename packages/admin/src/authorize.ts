@@ -1,0 +1,153 @@
+/**
+ * The only place where admin commands are authorized. What a command needs follows from its `access` declaration,
+ * whichever alias, HTTP method or port it was called by:
+ *
+ *   declaration                               required authentication   all permissions on /
+ *   exposes status, changes nothing           no                        no
+ *   exposes sessions, or changes counters     yes                       no
+ *   exposes data, changes service or data     yes                       yes
+ *   any command of Vivarium's own             yes                       yes, and not through world:anyone
+ */
+import type { ServerConfig } from "@vivarium/config";
+import { type Id, Perms } from "@vivarium/protocol";
+import type { PeerCertificate } from "@vivarium/runtime";
+import { requiredSchemes, type ServerInService } from "@vivarium/server";
+import { type Access, type Answer, refused } from "./commands/command.ts";
+
+/** The party that calls a command. Through the gateway it is the gateway's caller, never the gateway. */
+export interface Caller {
+  readonly address: string;
+  /** The client certificate that TLS has verified. */
+  readonly certificate: PeerCertificate | null;
+  /** What an auth packet would hold. `auth` is missing for schemes that need no secret, such as `ip`. */
+  readonly credentials: { readonly scheme: string; readonly auth?: string | undefined } | undefined;
+  /** "gateway": the gateway in this server's process. */
+  readonly via: "admin port" | "gateway";
+  /** The request's `Host`, if it is not a known name of this server. Such a request may come from DNS rebinding. */
+  readonly unknownHost?: string | undefined;
+}
+
+/** A caller that may run the command. */
+export interface Authorized {
+  /** Its identities. Empty if the command needs none. */
+  readonly ids: readonly Id[];
+}
+
+/** @param server null while the server is not in service: then only commands that need no identity are authorized */
+export async function authorize(
+  { name, access }: { readonly name: string; readonly access: Access },
+  caller: Caller,
+  { server, config }: { readonly server: ServerInService | null; readonly config: ServerConfig },
+): Promise<Authorized | Answer> {
+  const isPrivileged = isForAdministrators(access);
+  const required = isPrivileged || config.enforceAuthCommands ? requiredSchemes(config) : null;
+  if (!isPrivileged && (required === null || isPublic(access))) return { ids: [] };
+  if (server === null) return refused(200, NOT_SERVING);
+
+  const ids = await idsOf(server, caller);
+  if (ids === undefined) return refused(401, "Not authenticated");
+  if (required !== null && !meetsRequirement(ids, required)) return refused(401, authenticationRequired(required));
+  if (!isPrivileged) return { ids };
+
+  const isFilteredForCaller = caller.via === "gateway" && access.filtersByAcl === true;
+  const refusal = isFilteredForCaller ? undefined : refuseNonAdministrator(server, access, caller, ids);
+  if (refusal !== undefined) return refusal;
+  if (access.exposes === "data" && !config.adminSnapshotEnabled) return refused(503, "admin.snapshot.enabled is false");
+  if (access.changes === "data" && !config.adminRestoreEnabled) return refused(503, "admin.restore.enabled is false");
+  server.audit?.commanded(name, ids, caller.address);
+  return { ids };
+}
+
+export const NOT_SERVING = "This ZooKeeper instance is not currently serving requests";
+
+/** Whether a command needs all permissions on the root node. */
+export function isForAdministrators({ origin, exposes, changes }: Access): boolean {
+  return origin === "vivarium" || exposes === "data" || changes === "service" || changes === "data";
+}
+
+/** Health checks and monitoring have no credentials, so status stays readable where authentication is required. */
+function isPublic({ exposes, changes }: Access): boolean {
+  return exposes !== "sessions" && changes === "nothing";
+}
+
+/**
+ * HTTP cannot carry a SASL login, so the superuser also counts: the server has checked its password or certificate
+ * against the configuration. Every caller has an `ip` identity, as on the client port.
+ */
+function meetsRequirement(ids: readonly Id[], required: ReadonlySet<string>): boolean {
+  return required.has("ip") || isSuperuser(ids) || ids.some(({ scheme }) => required.has(scheme ?? ""));
+}
+
+function authenticationRequired(required: ReadonlySet<string>): string {
+  const schemes = [...required].filter((scheme) => scheme !== "sasl");
+  const others = schemes.length === 0 ? "HTTP cannot carry SASL" : `or use the scheme ${schemes.join(" or ")}`;
+  return `This server requires authentication: send the credentials of the superuser (DigestAuthenticationProvider.superDigest; ${others})`;
+}
+
+function refuseNonAdministrator(
+  server: ServerInService,
+  { origin }: Access,
+  { via, credentials, unknownHost }: Caller,
+  ids: readonly Id[],
+): Answer | undefined {
+  if (via === "admin port" && credentials === undefined) return refused(401, "Auth info is missing for the command");
+  if (isSuperuser(ids)) return undefined;
+  const { auth, tree } = server;
+  // These commands bypass roles, so only a caller that roles do not restrict may run them.
+  if (tree.roles !== null && !auth.isUnlimited(ids)) return refused(403, "Not authorized");
+  const acl = tree.acls.get(tree.nodes.aclId(tree.nodes.findPath("/")));
+  const isAdministrator = (grants: (permission: number) => boolean) => ALL_PERMISSIONS.every(grants);
+  if (!isAdministrator((permission) => auth.checkACL(acl, permission, ids))) return refused(403, "Not authorized");
+
+  /** Unlike `checkACL`, this ignores world:anyone, an empty ACL and skipACL. */
+  const isNamedByAcl = (candidates: readonly Id[]) =>
+    isAdministrator((permission) =>
+      acl.some(({ perms, id }) => (perms & permission) !== 0 && candidates.some((own) => matches(server, own, id))),
+    );
+  if (origin === "vivarium" && !isNamedByAcl(ids)) return refused(403, WORLD_IS_NOT_ENOUGH);
+  // A page that has rebound its name to this server has the browser's address, but no secret.
+  if (unknownHost !== undefined && !isNamedByAcl(ids.filter(({ scheme }) => scheme !== "ip"))) {
+    const advice = "send the credentials of an administrator, or add the name to http.allowedHosts";
+    return refused(403, `Not authorized: ${unknownHost} is not a known name of this server; ${advice}`);
+  }
+  return undefined;
+}
+
+const ALL_PERMISSIONS = [Perms.READ, Perms.WRITE, Perms.CREATE, Perms.DELETE, Perms.ADMIN];
+
+const WORLD_IS_NOT_ENOUGH =
+  "Not authorized: world:anyone does not count for this command. It needs the superuser (DigestAuthenticationProvider.superDigest), or an identity that the ACL of / names with all permissions";
+
+const isSuperuser = (ids: readonly Id[]): boolean => ids.some(({ scheme }) => scheme === "super");
+
+function matches({ auth }: ServerInService, own: Id, entry: Id): boolean {
+  if (own.scheme !== entry.scheme || own.id === null || entry.id === null) return false;
+  return auth.provider(own.scheme ?? "")?.matches(own.id, entry.id) === true;
+}
+
+/**
+ * On the admin port a caller has only the identities of its `Authorization` header, as in Apache ZooKeeper. Through the
+ * gateway it also has those of its address and certificate, as on the client port.
+ *
+ * @returns undefined if the credentials are invalid
+ */
+async function idsOf(server: ServerInService, caller: Caller): Promise<readonly Id[] | undefined> {
+  const { credentials, certificate } = caller;
+  const ids = credentials === undefined ? [] : await authenticate(server, credentials, caller);
+  if (ids === undefined || caller.via === "admin port") return ids;
+  const schemes = certificate === null ? ["ip"] : ["ip", server.config.sslAuthProvider];
+  const implicit = await Promise.all(schemes.map((scheme) => authenticate(server, { scheme }, caller)));
+  return [...implicit.flatMap((found) => found ?? []), ...ids];
+}
+
+async function authenticate(
+  server: ServerInService,
+  { scheme, auth }: NonNullable<Caller["credentials"]>,
+  { address, certificate }: Caller,
+): Promise<readonly Id[] | undefined> {
+  const context = { remoteAddress: address, certificate };
+  const bytes = auth !== undefined || certificate !== null ? new TextEncoder().encode(auth) : null;
+  const pending = server.auth.prove(scheme, bytes, context)?.catch(() => undefined);
+  const ids = pending === undefined ? server.auth.authenticate(scheme, bytes, context) : (await pending)?.ids;
+  return ids === undefined || ids.length === 0 ? undefined : ids;
+}
