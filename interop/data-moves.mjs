@@ -53,7 +53,8 @@ class Chain {
     this.settings = {
       dataDir: this.home,
       dataLogDir: ownLogDir ? this.logHome : undefined,
-      config: { tickTime: 500 },
+      // Sessions move to Apache with the data.
+      config: { tickTime: 500, "session.passwords": "computed" },
       properties: { ...superProperties, ...everythingProperties, "zookeeper.preAllocSize": 64, ...properties },
     };
     this.turns = 0;

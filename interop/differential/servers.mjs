@@ -61,7 +61,8 @@ async function launch(name, { config: more = {}, properties = {}, data }) {
   }
   const server = await starters[name]({
     dataDir,
-    config: { ...config, ...more },
+    // Session passwords are compared with Apache's.
+    config: { ...config, "session.passwords": "computed", ...more },
     properties: { ...plain, ...properties },
   });
   return { server, parent };

@@ -72,6 +72,9 @@ export async function chart(dir) {
     [5, ["--set", "servers=5,secretName=keys,storage.className=fast"]],
   ]) {
     const { stdout } = await must(helm, ["template", "zk", join(deploy, "helm"), ...more]);
+    const again = await must(helm, ["template", "zk", join(deploy, "helm"), "--is-upgrade", ...more]);
+    assert.equal(again.stdout, stdout, "rendering must be repeatable");
+    assert.match(stdout, /^ {4}session\.generateSecret=true$/m);
     writeFileSync(join(dir, "all.yaml"), stdout);
     const validated = await must(validate, ["--strict", join(dir, "all.yaml")]);
     assert.equal(validated.stdout.match(/passed for resource/g)?.length, 5, validated.stdout);

@@ -10,6 +10,10 @@ data:
     standaloneEnabled=false
     quorumListenOnAllIPs=true
     admin.enableServer=true
+    {{- if not (hasKey .Values.settings "session.generateSecret") }}
+    {{- /* The servers generate the secret and keep it on their volumes, so rendering is repeatable. */}}
+    session.generateSecret=true
+    {{- end }}
     {{- range $name, $value := .Values.settings }}
     {{ $name }}={{ $value }}
     {{- end }}

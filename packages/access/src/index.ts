@@ -5,4 +5,4 @@ export { NO_AUDIT, openAudit } from "./audit/open-audit.ts";
 export { type BuildAuthOptions, buildAuth, type ServerAuth } from "./build-auth.ts";
 export type { AuthProviderModule } from "./load-auth-providers.ts";
 export { ProofEnds } from "./proof-ends.ts";
-export type { SessionPasswords } from "./session-passwords.ts";
+export type { SessionPasswordStatus, SessionPasswords } from "./session-passwords.ts";

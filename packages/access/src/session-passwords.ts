@@ -1,56 +1,104 @@
-/**
- * The passwords of sessions: who knows one takes the session over, with its locks. Apache's servers compute them from the
- * session's id, and so can anybody who sees that in a log; with a secret that all servers of an ensemble have, only they can.
- *
- *   computed ─► both ─► secret      the steps of an ensemble that begins with it while it serves
- */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { ConfigError, type ServerConfig } from "@vivarium/config";
 import { PASSWORD_BYTES, sessionPassword } from "@vivarium/protocol";
 
-/** As long as what HMAC-SHA-256 makes of it. */
-const SECRET_BYTES = 32;
+/** The shortest secret, in characters: the output length of HMAC-SHA-256. */
+const MIN_SECRET_LENGTH = 32;
 
-type Making = (sessionId: bigint) => Uint8Array;
+type Derivation = (sessionId: bigint) => Uint8Array;
 
+/** A secret that a server has generated, or has received from its leader. */
+export interface GeneratedSecret {
+  readonly secret: string;
+  /** Whether every server that may serve these sessions has it. If not, it only verifies passwords issued earlier. */
+  readonly isCurrent: boolean;
+}
+
+/** What monitoring and `vivarium doctor` are told. It does not reveal the secret. */
+export interface SessionPasswordStatus {
+  /** Whether passwords that can be computed from the session ID are accepted. */
+  readonly acceptsComputed: boolean;
+  /** Whether clients receive passwords that are derived from the secret. */
+  readonly issuesSecret: boolean;
+  /** A 31-bit fingerprint by which the secrets of two members can be compared; 0 if there is no secret in use. */
+  readonly secretId: number;
+}
+
+/**
+ * Issues and verifies session passwords. A client that knows a session's password can take the session over, with its
+ * locks. Apache ZooKeeper computes the password from the session ID, which any client can do too. With a secret that all
+ * servers of an ensemble share, only they can.
+ *
+ *   computed ─► both ─► secret      the values of `session.passwords` by which a running ensemble moves over
+ */
 export class SessionPasswords {
-  /** The one that clients are given. */
-  readonly of: Making;
-  readonly #taken: readonly Making[];
+  readonly #mode: ServerConfig["sessionPasswords"];
+  /** From `session.secretFile`. It takes precedence over a generated secret. */
+  readonly #configured: string | undefined;
+  #issued: Derivation = sessionPassword;
+  #accepted: readonly Derivation[] = [];
+  #secretId = 0;
 
-  private constructor(given: Making, ...others: Making[]) {
-    this.of = given;
-    this.#taken = [given, ...others];
+  private constructor(mode: ServerConfig["sessionPasswords"], configured: string | undefined) {
+    this.#mode = mode;
+    this.#configured = configured;
+    this.useGenerated(null);
   }
 
-  /** @throws ConfigError when there is a file for the secret and none in it */
+  /** @throws ConfigError if `session.secretFile` cannot be read or is too short */
   static async open({ sessionSecretFile, sessionPasswords, file }: ServerConfig): Promise<SessionPasswords> {
-    if (sessionSecretFile === undefined) return new SessionPasswords(sessionPassword);
+    if (sessionSecretFile === undefined) return new SessionPasswords(sessionPasswords, undefined);
     const secret = await readFile(sessionSecretFile, "utf8").catch((error: Error) => error);
-    if (typeof secret !== "string" || secret.trim().length < SECRET_BYTES) {
+    if (typeof secret !== "string" || secret.trim().length < MIN_SECRET_LENGTH) {
       const message =
-        typeof secret === "string" ? `${sessionSecretFile} has fewer than ${SECRET_BYTES} characters` : secret.message;
+        typeof secret === "string"
+          ? `${sessionSecretFile} has fewer than ${MIN_SECRET_LENGTH} characters`
+          : secret.message;
       const hint = `Write openssl rand -hex 32 > ${sessionSecretFile}, and copy the file to every server.`;
       throw new ConfigError([{ file, line: undefined, key: "session.secretFile", message, hint }]);
     }
-    const made = makingBy(secret.trim());
-    if (sessionPasswords === "secret") return new SessionPasswords(made);
-    return sessionPasswords === "both"
-      ? new SessionPasswords(made, sessionPassword)
-      : new SessionPasswords(sessionPassword, made);
+    return new SessionPasswords(sessionPasswords, secret.trim());
+  }
+
+  /** Replaces the generated secret. Passwords derived from it are always accepted, so that its sessions survive. */
+  useGenerated(generated: GeneratedSecret | null): void {
+    const secret = this.#configured ?? (generated?.isCurrent ? generated.secret : undefined);
+    const mode = secret === undefined ? "computed" : this.#mode;
+    const known = [this.#configured, generated?.secret].filter((one) => one !== undefined).map(derivationFrom);
+    this.#issued = secret === undefined || mode === "computed" ? sessionPassword : derivationFrom(secret);
+    this.#accepted = mode === "secret" ? known : [...known, sessionPassword];
+    this.#secretId = secret === undefined ? 0 : fingerprintOf(secret);
+  }
+
+  get status(): SessionPasswordStatus {
+    return {
+      acceptsComputed: this.#accepted.includes(sessionPassword),
+      issuesSecret: this.#issued !== sessionPassword,
+      secretId: this.#secretId,
+    };
+  }
+
+  /** The password to give to the client of this session. */
+  of(sessionId: bigint): Uint8Array {
+    return this.#issued(sessionId);
   }
 
   isRight(sessionId: bigint, password: Uint8Array | null): boolean {
     if (sessionId === 0n || password?.length !== PASSWORD_BYTES) return false;
-    return this.#taken.some((making) => timingSafeEqual(making(sessionId), password));
+    return this.#accepted.some((derive) => timingSafeEqual(derive(sessionId), password));
   }
 }
 
-function makingBy(secret: string): Making {
+function derivationFrom(secret: string): Derivation {
   return (sessionId) => {
     const id = Buffer.alloc(8);
     id.writeBigInt64BE(sessionId);
     return createHmac("sha256", secret).update(id).digest().subarray(0, PASSWORD_BYTES);
   };
+}
+
+/** The input is longer than a session ID, so the result is no part of any password. */
+function fingerprintOf(secret: string): number {
+  return createHmac("sha256", secret).update("session secret fingerprint").digest().readUInt32BE() >>> 1 || 1;
 }

@@ -6,6 +6,7 @@
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { FileMode } from "@vivarium/runtime";
 
 const DEFAULT_TIMES = { sharedMs: 5000, patienceMs: 2000 };
 
@@ -39,7 +40,7 @@ export class DiskCheck {
 
 async function write(path: string): Promise<string | null> {
   try {
-    const file = await open(path, "w");
+    const file = await open(path, "w", FileMode.file);
     try {
       await file.write("vivarium");
       await file.datasync();

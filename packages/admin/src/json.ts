@@ -6,6 +6,7 @@
  * Spaces and line ends are those of Apache ZooKeeper's admin server, because scripts look for lines such as
  * `"znode_count" : 7`.
  */
+import { escapeControls } from "@vivarium/runtime";
 
 /** An object whose entries are made when they are written. */
 export class Entries {
@@ -18,7 +19,7 @@ export class Entries {
 
 export function* json(value: unknown, margin = "\n"): Generator<string, void, void> {
   if (typeof value === "bigint") yield String(value);
-  else if (value === null || typeof value !== "object") yield JSON.stringify(value ?? null);
+  else if (value === null || typeof value !== "object") yield escapeControls(JSON.stringify(value ?? null));
   else if (value instanceof Map) yield* object(value, margin);
   else if (value instanceof Entries) yield* object(value.entries, margin);
   else if (Symbol.iterator in value) yield* list(value as Iterable<unknown>, margin);
@@ -39,7 +40,7 @@ function* object(entries: Iterable<readonly [unknown, unknown]>, margin: string)
   const inner = `${margin}  `;
   let before = "{";
   for (const [key, value] of entries) {
-    yield `${before}${inner}${JSON.stringify(String(key))} : `;
+    yield `${before}${inner}${escapeControls(JSON.stringify(String(key)))} : `;
     yield* json(value, inner);
     before = ",";
   }

@@ -3,6 +3,8 @@
  * `prom-client` writes the format, and adds what it knows of the process; our figures are counted by the server, whether
  * anybody asks or not, and only read here.
  */
+
+import { escapeControls } from "@vivarium/runtime";
 import { type Distribution, type Figure, figuresOf, Recent, type Sample, type ServerFacts } from "@vivarium/server";
 import { collectDefaultMetrics, type Metric, Registry } from "prom-client";
 
@@ -47,7 +49,7 @@ function asMetric(figure: Figure, recent: Recent): Metric {
   return { name, get: async () => ({ name, type, help, values, aggregator: "sum" }) } as unknown as Metric;
 }
 
-const labelsOf = ({ key }: Sample<unknown>) => (key === undefined ? {} : { key });
+const labelsOf = ({ key }: Sample<unknown>) => (key === undefined ? {} : { key: escapeControls(key) });
 
 function plainValue(sample: Sample<number>): Value {
   return { value: sample.value, labels: labelsOf(sample) };

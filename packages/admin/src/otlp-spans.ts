@@ -8,6 +8,7 @@ import { ExportResultCode, parseTraceParent } from "@opentelemetry/core";
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-http";
 import { BasicTracerProvider, BatchSpanProcessor, type SpanExporter } from "@opentelemetry/sdk-trace-base";
 import { ErrorCode, errorName } from "@vivarium/protocol";
+import { redactUrl } from "@vivarium/runtime";
 import { VIVARIUM_VERSION } from "@vivarium/server";
 import type { RequestSpan, Traffic } from "@vivarium/traffic";
 import { LAST_WORDS_MS, type OtlpExport, type OtlpOptions, resourceOf, TIMEOUT_MS } from "./otlp.ts";
@@ -42,7 +43,10 @@ function exporterTo({ endpoint, logger }: Options): SpanExporter {
       exporter.export(spans, (result) => {
         const isRefused = result.code !== ExportResultCode.SUCCESS;
         if (isRefused && !isAway)
-          logger.warn("the OpenTelemetry collector takes no traces", { endpoint, problem: result.error?.message });
+          logger.warn("the OpenTelemetry collector takes no traces", {
+            endpoint: redactUrl(endpoint),
+            problem: result.error?.message,
+          });
         isAway = isRefused;
         done(result);
       }),

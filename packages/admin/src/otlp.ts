@@ -10,7 +10,7 @@ import { ExportResultCode, millisToHrTime } from "@opentelemetry/core";
 import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-http";
 import { resourceFromAttributes } from "@opentelemetry/resources";
 import { AggregationTemporality, DataPointType, type MetricData } from "@opentelemetry/sdk-metrics";
-import type { Logger } from "@vivarium/runtime";
+import { type Logger, redactUrl } from "@vivarium/runtime";
 import { type Figure, figuresOf, type Sample, type ServerFacts, VIVARIUM_VERSION } from "@vivarium/server";
 
 export const TIMEOUT_MS = 5000;
@@ -48,8 +48,12 @@ export function exportByOtlp({ endpoint, intervalMs, logger, facts }: OtlpOption
       exporter.export({ resource: resourceOf(facts()), scopeMetrics: [{ scope, metrics }] }, ({ code, error }) => {
         const isRefused = code !== ExportResultCode.SUCCESS;
         if (isRefused && !isAway)
-          logger.warn("the OpenTelemetry collector takes no metrics", { endpoint, problem: error?.message });
-        if (!isRefused && isAway) logger.info("the OpenTelemetry collector takes metrics again", { endpoint });
+          logger.warn("the OpenTelemetry collector takes no metrics", {
+            endpoint: redactUrl(endpoint),
+            problem: error?.message,
+          });
+        if (!isRefused && isAway)
+          logger.info("the OpenTelemetry collector takes metrics again", { endpoint: redactUrl(endpoint) });
         isAway = isRefused;
         resolve();
       });

@@ -1,15 +1,18 @@
 /** The admin server as commands ask it: whatever goes wrong is a sentence that says what to do. */
+
+import { redactUrl } from "@vivarium/foundation";
 import type { Zxid } from "@vivarium/protocol";
 import { BackupError } from "./backup-error.ts";
 import type { OriginStatus } from "./origin.ts";
 
 export class AdminServer {
+  /** For messages: without credentials. */
   readonly url: string;
   readonly #commands: string;
   readonly #headers: Record<string, string>;
 
   constructor(url: string, authorization: string | null) {
-    this.url = url;
+    this.url = redactUrl(url);
     const { origin, pathname } = new URL(url);
     this.#commands = `${origin}${pathname === "/" ? "/commands" : pathname.replace(/\/$/, "")}`;
     this.#headers = authorization === null ? {} : { authorization };

@@ -10,7 +10,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ReadableStream } from "node:stream/web";
 import { zxidHex } from "@vivarium/protocol";
-import { type DiskFile, NodeDisk } from "@vivarium/runtime";
+import { type DiskFile, FileMode, NodeDisk } from "@vivarium/runtime";
 import { Compression } from "@vivarium/storage";
 import { AdminServer } from "./admin-server.ts";
 import { BackupError } from "./backup-error.ts";
@@ -37,7 +37,7 @@ export async function liveOrigin(url: string, authorization: string | null): Pro
   if (listed === null) return snapshotOf(server);
   const through = async () => (await server.list())?.lastZxid ?? 0;
   const disk = new RemoteDisk(server);
-  const place = { name: url, disk, snapshots: url, logs: url };
+  const place = { name: server.url, disk, snapshots: server.url, logs: server.url };
   return {
     ...place,
     through,
@@ -146,7 +146,10 @@ async function snapshotOf(server: AdminServer): Promise<LiveOrigin> {
       );
     const zxid = Number(answer.headers.get("last_zxid"));
     const path = join(directory, "taken");
-    await pipeline(Readable.fromWeb(answer.body as ReadableStream), createWriteStream(path)).catch(server.brokeOff);
+    await pipeline(
+      Readable.fromWeb(answer.body as ReadableStream),
+      createWriteStream(path, { mode: FileMode.secretFile }),
+    ).catch(server.brokeOff);
     const origin = originOf(new NodeDisk(), { dataDir: directory });
     const { wholeFrom } = await surveySnapshot(origin.disk, { path, zxid, compression: Compression.none });
     const last = wholeFrom ?? zxid;

@@ -2,6 +2,8 @@
  * `host:port,host:port/chroot`, `[::1]:2181`, or `dns-srv://service.name/chroot`.
  * @see ConnectStringParser, and DnsSrvHostProvider of ZooKeeper 3.10
  */
+
+import { redactUrl } from "@vivarium/foundation";
 import { pathProblem } from "@vivarium/protocol";
 import { ClientOptionError } from "./errors.ts";
 
@@ -32,7 +34,9 @@ export function parseConnectString(text: string): ConnectTarget {
   const srv = text.startsWith(SRV_PREFIX);
   const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(text)?.[0];
   if (!srv && scheme !== undefined) {
-    throw new ClientOptionError(`${text}: write ${text.slice(scheme.length) || "host:port"}, without ${scheme}`);
+    const shown = redactUrl(text);
+    const hosts = shown === text ? text.slice(scheme.length) : "";
+    throw new ClientOptionError(`${shown}: write ${hosts || "host:port"}, without ${scheme}`);
   }
   const rest = srv ? text.slice(SRV_PREFIX.length) : text;
   const slash = rest.indexOf("/");

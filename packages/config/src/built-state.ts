@@ -298,13 +298,18 @@ export const accessSettings = {
   sessionSecretFile: optional("session.secretFile", {
     form: "zoo.cfg",
     kind: word("file"),
-    doc: "A file with 32 secret characters or more, the same on every server, by which the passwords of sessions are made. Left out: as Apache's, anybody can compute them from the session's id. Vivarium's own.",
+    doc: "A file with a secret of 32 characters or more, the same on every server, from which session passwords are derived. It takes precedence over a generated secret. Vivarium's own.",
+  }),
+  sessionGenerateSecret: optional("session.generateSecret", {
+    form: "zoo.cfg",
+    kind: strictFlag,
+    doc: "Generates a secret for session passwords when a new server or ensemble first starts. Existing data is not affected. Apache ZooKeeper cannot resume such sessions. Left out: true on a standalone server, false in an ensemble. Vivarium's own.",
   }),
   sessionPasswords: built("session.passwords", {
     form: "zoo.cfg",
     kind: choice<"secret" | "both" | "computed">({ secret: "secret", both: "both", computed: "computed" }),
     default: "secret",
-    doc: "With session.secretFile, which passwords count: secret ones alone; both, and clients get secret ones; or both, and clients get computed ones.",
+    doc: "Which session passwords are used if there is a secret. secret: only those derived from it. both: computed ones, as Apache's, are accepted too. computed: both are accepted, and computed ones are issued. Writing secret or both generates a secret if there is none.",
   }),
   standaloneEnabled: built("standaloneEnabled", {
     form: "zoo.cfg",

@@ -1,4 +1,5 @@
 // What can be wrong with a configuration, and how it is said: where, which key, what is wrong, what to write instead.
+import { redactUrlsIn } from "@vivarium/foundation";
 
 /** One thing wrong, or worth knowing, about one setting. */
 export interface ConfigProblem {
@@ -19,7 +20,7 @@ export function formatProblem(problem: ConfigProblem): string {
   const place =
     problem.file === undefined ? "" : `${problem.file}${problem.line === undefined ? "" : `:${problem.line}`}: `;
   const hint = problem.hint === "" ? "" : ` ${problem.hint}`;
-  return `${place}${problem.key}: ${problem.message}.${hint}`;
+  return `${place}${redactUrlsIn(`${problem.key}: ${problem.message}`)}.${hint}`;
 }
 
 /**

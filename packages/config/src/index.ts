@@ -18,7 +18,7 @@ export { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./pr
 export { configurationPage, settingsHelp } from "./reference-page.ts";
 export type { ServerConfig } from "./server-config.ts";
 export type { Setting, Status } from "./setting.ts";
-export { allSettings, findSetting, isSecret } from "./settings.ts";
+export { allSettings, findSetting, shownValue } from "./settings.ts";
 export { CUT_SHORT, isAlone } from "./settle-membership.ts";
 export type { RateRule } from "./settle-rates.ts";
 export type { KerberosLogin, QuorumLogin, SaslLogin } from "./settle-sasl.ts";

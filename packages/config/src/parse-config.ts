@@ -10,7 +10,7 @@ import { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./pr
 import { type Given, place, type Readings } from "./readings.ts";
 import type { ServerConfig } from "./server-config.ts";
 import type { Setting } from "./setting.ts";
-import { type BuiltValues, builtGroups, builtSettings, findSetting } from "./settings.ts";
+import { type BuiltValues, builtGroups, builtSettings, findSetting, shownValue } from "./settings.ts";
 import { isPlugIn, settleConfig } from "./settle-config.ts";
 
 /** A setting given outside the file. */
@@ -242,11 +242,15 @@ function readGiven(setting: Setting, value: Given, checks: Checks): unknown {
   if ("problem" in parsed) {
     const example = setting.default === undefined ? "" : `, for example ${setting.name}=${setting.default}`;
     const hint = `Write ${parsed.problem}${example}.`;
-    checks.errors.push({ ...place(value), message: `"${value.value}" cannot be used`, hint });
+    checks.errors.push({ ...place(value), message: `"${shownValue(setting.name, value.value)}" cannot be used`, hint });
     return readDefault(setting, checks);
   }
   if (parsed.note !== undefined) {
-    checks.warnings.push({ ...place(value), message: `"${value.value}": ${parsed.note}`, hint: "" });
+    checks.warnings.push({
+      ...place(value),
+      message: `"${shownValue(setting.name, value.value)}": ${parsed.note}`,
+      hint: "",
+    });
   }
   return parsed.value;
 }

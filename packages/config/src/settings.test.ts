@@ -174,7 +174,7 @@ const ours = [
   "joinExistingCluster",
   ...["automatic", "maxAttempts", "attemptWindowMs"].map((part) => `repair.${part}`),
   ...["watermarkInterval", "truncatedLogRetainCount"],
-  ...["session.secretFile", "session.passwords", "multiReadMaxBytes", "maxEpochJump"],
+  ...["session.secretFile", "session.generateSecret", "session.passwords", "multiReadMaxBytes", "maxEpochJump"],
   ...["globalOutstandingBytes", "watchMemoryLimit", "treeHeapLimit", "maxUnflushedBytes", "getChildrenMaxBytes"],
   ...["Type", "SanMatchType", "SanMatchRegex", "SanExtractRegex", "SanExtractMatcherGroupIndex"].map(
     (part) => `ssl.x509.clientCertId${part}`,

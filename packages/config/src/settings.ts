@@ -3,7 +3,7 @@
 //
 // The rows live by area in built-*.ts (working), later-*.ts (their feature is not built yet) and unneeded.ts (accepted, no effect).
 
-import { nearestName } from "@vivarium/foundation";
+import { nearestName, redactUrl, redactUrlsIn } from "@vivarium/foundation";
 import { archiveSettings } from "./built-archive.ts";
 import { detectorSettings } from "./built-detectors.ts";
 import { ensembleSettings } from "./built-ensemble.ts";
@@ -175,7 +175,13 @@ export function findSetting(key: string): Found {
   return { as: "unknown", nearest: nearestName(bare, knownNames) };
 }
 
-/** Whether nobody may be told the value of a setting. That of one which only a plug-in knows may be anything. */
-export function isSecret(name: string): boolean {
+/** Whether the whole value of a setting must be hidden. A setting that only a plug-in knows may hold anything. */
+function isSecret(name: string): boolean {
   return /password$|superDigest$/i.test(name) || findSetting(name).as === "unknown";
+}
+
+/** The value of a setting as it may be shown or logged: `***` for a secret, and URLs without their credentials. */
+export function shownValue(name: string, value: string): string {
+  if (isSecret(name)) return "***";
+  return /(endpoint|url|jwks)$/i.test(name) ? redactUrl(value) : redactUrlsIn(value);
 }

@@ -79,6 +79,7 @@ export class LeaderTerm implements Term {
   readonly #work: TermWork;
   readonly #sizes = new ProposalSizes();
   readonly #lifeSigns: LifeSigns;
+  readonly #sessionSecret: string | undefined;
   readonly #times: ProposalTimes;
   #isOver = false;
   #listener: QuorumListener | null = null;
@@ -111,8 +112,10 @@ export class LeaderTerm implements Term {
         if (session !== undefined) this.#sessions.keepAlive(session, remainingMs, this.#nowMs);
       },
     });
+    this.#sessionSecret = peer.sessionSecret.propose(peer.identity.clusterId);
     this.#leader = new Leader({
       ...machineOptions(peer),
+      sessionSecret: this.#sessionSecret,
       membership: peer.membership,
       syncFromDisk: peer.syncFromDisk,
       concurrentSyncs: peer.concurrentSyncs,
@@ -252,6 +255,7 @@ export class LeaderTerm implements Term {
           peer: this.#peer,
           work: this.#work,
           clusterId: this.#leader.clusterId,
+          sessionSecret: this.#sessionSecret,
           done: (stored) => this.#driver.input(stored),
         });
       case "clusterIdConfirmed":

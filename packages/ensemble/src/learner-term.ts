@@ -217,6 +217,7 @@ export class LearnerTerm implements Term {
           peer: this.#peer,
           work: this.#work,
           clusterId: this.#machine.leaderExtension?.clusterId ?? null,
+          sessionSecret: this.#machine.leaderExtension?.sessionSecret ?? undefined,
           done: (stored) => this.#driver.input(stored),
         });
       case "clusterIdConfirmed":

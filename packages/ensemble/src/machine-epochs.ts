@@ -42,6 +42,8 @@ export interface StoreEpochOptions {
   readonly work: TermWork;
   /** The leader's, stored together with currentEpoch; null under a leader that knows none. */
   readonly clusterId: ClusterId | null;
+  /** The leader's, stored before currentEpoch; undefined under a leader that has none. */
+  readonly sessionSecret: string | undefined;
   done(stored: StoredEpoch): void;
 }
 
@@ -49,15 +51,19 @@ export interface StoreEpochOptions {
  * Tells the machine when it is done; if it cannot be done, the server ends. Before an epoch is the current one, the
  * membership that its leader goes by is stored: to know the epoch is to know that as well.
  */
-export function storeEpoch({ type, epoch }: EpochToStore, { peer, work, clusterId, done }: StoreEpochOptions): void {
+export function storeEpoch({ type, epoch }: EpochToStore, options: StoreEpochOptions): void {
+  const { peer, work, clusterId, sessionSecret, done } = options;
   const { epochs } = peer.database.storage;
   const isAccepted = type === "storeAcceptedEpoch";
   // A repair may copy from a leader below acceptedEpoch, and changes currentEpoch only when it finishes.
   const isRepair = peer.repair !== null;
   const idStored = isAccepted || clusterId === null ? null : peer.identity.storeClusterId(clusterId, epoch);
+  const secretStored = isAccepted ? null : peer.sessionSecret.adopt(sessionSecret, epoch);
+  const prepared = (): Promise<unknown> =>
+    secretStored === null ? peer.membershipStored() : Promise.all([peer.membershipStored(), secretStored]);
   const stored = isAccepted
     ? epochs.setAcceptedEpoch(isRepair ? Math.max(epoch, epochs.acceptedEpoch) : epoch)
-    : peer.membershipStored().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch)));
+    : prepared().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch)));
   work.do(Promise.all([stored, idStored]), {
     done: () => done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch }),
     failed: (error) => peer.fail("an epoch file cannot be written", error),

@@ -51,7 +51,7 @@ export class MembershipFiles {
     if (text === null) return;
     const lines = bytesOf(this.#byHand.inDynamicFile);
     const kept = lines === "" ? text : `${text}\n${lines}\n`;
-    await writeFileAtomically(this.#disk, `${this.#config}.bak`, kept, this.#config);
+    await writeFileAtomically(this.#disk, `${this.#config}.bak`, kept, { like: this.#config });
   }
 
   async storeNext(membership: VersionedMembership): Promise<void> {

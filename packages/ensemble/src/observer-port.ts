@@ -91,6 +91,7 @@ export class ObserverPort {
       syncFromDisk,
       concurrentSyncs,
       clusterId: () => peer.identity.clusterId,
+      sessionSecret: peer.sessionSecret.current,
     });
     const driver = new MachineDriver<ObserverMasterInput, LinkOutput>({
       machine,

@@ -11,6 +11,7 @@ import type {
   ServerStats,
   SessionIds,
   SessionPolicy,
+  SessionSecret,
   ZooKeeperServer,
 } from "@vivarium/server";
 import type { DamagedDataError } from "@vivarium/storage";
@@ -46,6 +47,7 @@ export interface PeerContext {
   readonly listening: ListeningTime;
   readonly membership: Membership;
   readonly identity: MemberIdentity;
+  readonly sessionSecret: SessionSecret;
   readonly marks: HistoryMarks;
   /** This server cannot follow the leader that this vote elected: the next election is to choose another one. */
   decline(vote: Vote): void;

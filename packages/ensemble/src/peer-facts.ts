@@ -23,6 +23,7 @@ export interface PeerState {
   readonly database: Database | null;
   /** Null before it is loaded. */
   readonly identity: MemberIdentity | null;
+  readonly sessionPasswords: ServerFacts["sessionPasswords"];
   /** See `ElectionDriver.foreignLeader`. */
   readonly foreignLeader: string | undefined;
   /** Null before the database is open. */
@@ -43,6 +44,7 @@ export function peerFacts(state: PeerState): ServerFacts {
       state.identity?.exclusion ??
       (server === null ? state.foreignLeader : undefined),
     clusterId: state.identity?.clusterId ?? null,
+    sessionPasswords: state.sessionPasswords,
     lastSnapshot: database?.lastSnapshot ?? null,
     lastSafe: database?.lastSafe ?? 0,
     directorySizes: async () => (await database?.storage.sizes()) ?? { dataDirBytes: 0, dataLogDirBytes: 0 },

@@ -13,8 +13,20 @@ import type { ServerConfig } from "@vivarium/config";
 import { broken, invariant, isFault } from "@vivarium/foundation";
 import { Role, ServerState } from "@vivarium/protocol";
 import { type Logger, LogThrottle } from "@vivarium/runtime";
-import type { Address, RunningServer, ServerFacts, ServerPorts, ZooKeeperServer } from "@vivarium/server";
-import { ClientPort, Database, Outcome, ServerStats, supervised, supervisedPorts } from "@vivarium/server";
+import {
+  type Address,
+  ClientPort,
+  Database,
+  Outcome,
+  type RunningServer,
+  type ServerFacts,
+  type ServerPorts,
+  ServerStats,
+  SessionSecret,
+  supervised,
+  supervisedPorts,
+  type ZooKeeperServer,
+} from "@vivarium/server";
 import { listenPersistently } from "@vivarium/wire";
 import { CommittedLog, type LogEntry, type Membership, type Vote } from "@vivarium/zab";
 import { checkAgainstData } from "./configured-membership.ts";
@@ -65,6 +77,7 @@ export class QuorumPeer implements RunningServer {
   #servers: ServerFactory | null = null;
   #database: Database | null = null;
   #memberRepair: MemberRepair | null = null;
+  #sessionSecret: SessionSecret | null = null;
   #memberIdentity: MemberIdentity | null = null;
   /** This server is refused, or its epoch is implausible, and it did not vote in the last election. */
   #isExcluded = false;
@@ -144,6 +157,7 @@ export class QuorumPeer implements RunningServer {
       budget: this.#options.ports.budget,
       repair: this.#memberRepair,
       identity: this.#memberIdentity,
+      sessionPasswords: this.#sessionSecret?.status,
       foreignLeader: this.#election.foreignLeader,
       server: this.#port.listener.service === null ? null : this.server,
     });
@@ -228,6 +242,7 @@ export class QuorumPeer implements RunningServer {
     this.#hasSynced = !needsSnapshot && !this.#isBlank && database.storage.epochs.currentEpoch > 0;
     await this.#recall();
     await this.#loadIdentity();
+    this.#sessionSecret = await SessionSecret.load({ ...this.#options, database, passwords: auth.sessionPasswords });
     // Clients' port first: while the other is waited for, four-letter words tell how the server is.
     await this.#listenForClients();
     if (this.#isQuarantined) return this.#leaveElections();
@@ -327,6 +342,7 @@ export class QuorumPeer implements RunningServer {
       log: this.#log,
       alarms: this.#alarms,
       identity: this.#identity,
+      sessionSecret: this.#sessionSecret ?? broken("the session secret is loaded before the first election"),
       marks: new HistoryMarks(ports.disk, this.database.storage, this.#committedLog),
       decline: (vote) => this.#election.decline(vote),
       historyOf: (serverId) => this.#election.historyOf(serverId),

@@ -116,7 +116,7 @@ async function writeConfiguration(disk: Disk, { file, id, membership }: ServerCo
   const self = membership.members.find((member) => member.id === id) ?? broken("a recovered member is listed");
   const text = (await readSmallFile(disk, file)) ?? "";
   const copy = await unusedName(disk, `${file}.${KEPT}`);
-  await writeFileAtomically(disk, copy, text, file);
+  await writeFileAtomically(disk, copy, text, { like: file });
   const kept = [copy];
   // A pending reconfig of the old ensemble must not be waited for.
   const next = `${file}.dynamic.next`;

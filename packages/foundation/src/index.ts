@@ -16,3 +16,4 @@ export {
 export { limitInBytes, type MemorySplit, splitMemory } from "./memory-split.ts";
 export { nearestName } from "./nearest-name.ts";
 export { freed, poisonFreedMemory } from "./poison.ts";
+export { escapeControls, escapeControlsInLines, redactUrl, redactUrlsIn } from "./safe-text.ts";

@@ -7,7 +7,7 @@
  * A reader skips unknown tags and extra bytes at the end of a field, so both can be added without a new protocol version.
  * Send anything else that is not standard only to a peer that has announced the capability for it.
  */
-import { bool, type Codec, type Infer, int, number, Reader, record, Writer } from "@vivarium/jute";
+import { bool, type Codec, type Infer, int, number, Reader, record, ustring, Writer } from "@vivarium/jute";
 import { ClusterId, CommonPoint, EarlierRefusal, Refusal } from "./cluster-id.ts";
 
 /** Bits of {@link QuorumExtension.capabilities}. Never reuse a bit. */
@@ -33,6 +33,8 @@ const FIELDS = {
   isEstablished: { tag: 5, codec: bool },
   /** From a leader, with epoch 0. */
   refusal: { tag: 6, codec: Refusal },
+  /** From a leader: the generated secret from which session passwords are derived. */
+  sessionSecret: { tag: 9, codec: ustring },
 } as const;
 
 type FieldName = keyof typeof FIELDS;

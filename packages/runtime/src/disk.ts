@@ -43,9 +43,20 @@ export interface DiskLock {
   release(): Promise<void>;
 }
 
+/** The permissions of a new file. Without either field it gets `FileMode.file`. */
+export interface CreateOptions {
+  /** Takes the mode, owner and group of this file, if it exists. */
+  readonly like?: string;
+  /** Only the owner has access, whatever the mode of `like` is. */
+  readonly isSecret?: boolean;
+}
+
 export interface Disk {
-  /** @param rightsOf a file that is created may be read and written by whom that one may, if it is there */
-  open(path: string, mode: OpenMode, rightsOf?: string): Promise<DiskFile>;
+  /**
+   * @param options for `OpenMode.create`. With them, whatever is at `path` is removed instead of emptied, so that neither
+   * a symbolic link nor a leftover file decides who can read the content.
+   */
+  open(path: string, mode: OpenMode, options?: CreateOptions): Promise<DiskFile>;
   /** Names in a directory, in no particular order. */
   readDirectory(path: string): Promise<string[]>;
   /** Null when there is nothing at `path`. */

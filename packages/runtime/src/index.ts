@@ -1,10 +1,27 @@
 /** The ports to the outside world: Clock, Random, Network, Disk, each as an interface with its forms. */
 
-export { type MemoryAccount, MemoryBudget, splitMemory } from "@vivarium/foundation";
+export {
+  escapeControls,
+  escapeControlsInLines,
+  type MemoryAccount,
+  MemoryBudget,
+  redactUrl,
+  redactUrlsIn,
+  splitMemory,
+} from "@vivarium/foundation";
 export { account } from "./account.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
-export { DirectoryLockedError, type Disk, type DiskFile, type DiskLock, type FileInfo, OpenMode } from "./disk.ts";
+export {
+  type CreateOptions,
+  DirectoryLockedError,
+  type Disk,
+  type DiskFile,
+  type DiskLock,
+  type FileInfo,
+  OpenMode,
+} from "./disk.ts";
 export { maxOpenFiles } from "./file-descriptors.ts";
+export { FileMode, replaceFile } from "./file-modes.ts";
 export { freeMemory } from "./free-memory.ts";
 export { type Handshake, type Handshakes, plainHandshake, plainHandshakes } from "./handshake.ts";
 export {

@@ -14,6 +14,7 @@ import { open, readFile, stat, unlink, writeFile } from "node:fs/promises";
 import net from "node:net";
 import path from "node:path";
 import { DirectoryLockedError, type DiskLock } from "./disk.ts";
+import { FileMode } from "./file-modes.ts";
 import { flockDirectory } from "./node-flock.ts";
 
 export const LOCK_FILE = "vivarium.lock";
@@ -114,7 +115,7 @@ async function lockBySocket(directory: string, file: string, text: string): Prom
   });
   server.unref();
   try {
-    await writeFile(file, `${text}\n`);
+    await writeFile(file, `${text}\n`, { mode: FileMode.file });
   } catch (error) {
     server.close();
     throw error;
@@ -128,7 +129,7 @@ async function lockBySocket(directory: string, file: string, text: string): Prom
 }
 
 async function lockByFlag(file: string, exclusive: number, text: string): Promise<DiskLock> {
-  const handle = await open(file, fs.constants.O_RDWR | fs.constants.O_CREAT | exclusive);
+  const handle = await open(file, fs.constants.O_RDWR | fs.constants.O_CREAT | exclusive, FileMode.file);
   await handle.truncate(0);
   await handle.write(`${text}\n`, 0);
   return {

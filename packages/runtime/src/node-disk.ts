@@ -2,7 +2,8 @@
 import fs from "node:fs";
 import { mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "./disk.ts";
+import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "./disk.ts";
+import { createExclusively, FileMode, ignoreMissing } from "./file-modes.ts";
 import { lockDirectory } from "./node-directory-lock.ts";
 
 const FLAGS: Record<OpenMode, string> = { read: "r", create: "w+", update: "r+" };
@@ -16,12 +17,15 @@ export class NodeDisk implements Disk {
     this.#hasDurableWrites = platform !== "darwin" && fs.constants.O_DSYNC !== undefined;
   }
 
-  async open(path: string, mode: OpenMode, rightsOf?: string): Promise<DiskFile> {
-    const rights = rightsOf === undefined ? undefined : (await stat(rightsOf).catch(() => undefined))?.mode;
+  async open(path: string, mode: OpenMode, options?: CreateOptions): Promise<DiskFile> {
+    if (mode === "create" && options !== undefined) {
+      await unlink(path).catch(ignoreMissing);
+      return new NodeFile(path, await createExclusively(path, options), this.#hasDurableWrites);
+    }
     return new Promise((resolve, reject) => {
       const opened = (error: Error | null, fd: number): void =>
         error === null ? resolve(new NodeFile(path, fd, this.#hasDurableWrites)) : reject(error);
-      fs.open(path, FLAGS[mode], rights === undefined ? 0o666 : rights & 0o666, opened);
+      fs.open(path, FLAGS[mode], FileMode.file, opened);
     });
   }
 
@@ -54,14 +58,14 @@ export class NodeDisk implements Disk {
   async makeDirectory(path: string): Promise<void> {
     // One level at a time: Node's own recursion never ends where directories cannot be made, as under /proc.
     try {
-      await mkdir(path);
+      await mkdir(path, FileMode.directory);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === "EEXIST" && (await this.stat(path))?.kind === "directory") return;
       const parent = dirname(path);
       if (code !== "ENOENT" || parent === path || (await this.stat(parent)) !== null) throw error;
       await this.makeDirectory(parent);
-      await mkdir(path);
+      await mkdir(path, FileMode.directory);
     }
   }
 

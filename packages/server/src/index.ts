@@ -33,6 +33,7 @@ export type { Session } from "./sessions/session.ts";
 export { SessionExpiry } from "./sessions/session-expiry.ts";
 export { SessionIds } from "./sessions/session-ids.ts";
 export type { Resumed, Resumption, SessionPolicy } from "./sessions/session-policy.ts";
+export { SESSION_PASSWORD_ADVICE, SessionSecret } from "./sessions/session-secret.ts";
 export { newSession, SessionTracker } from "./sessions/session-tracker.ts";
 export { Sessions } from "./sessions/sessions.ts";
 export { UnreachableSessions } from "./sessions/unreachable-sessions.ts";

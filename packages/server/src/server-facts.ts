@@ -1,4 +1,6 @@
 /** What a server knows of itself, for those who tell it: four-letter words, and the rooms beside the server. */
+
+import type { SessionPasswordStatus } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
 import type { MemoryBudget } from "@vivarium/foundation";
 import type { ClusterId, Zxid } from "@vivarium/protocol";
@@ -21,6 +23,8 @@ export interface ServerFacts {
   readonly ensemble?: EnsembleFacts;
   /** Null while it has none; see docs/cluster-identity.md. */
   readonly clusterId: ClusterId | null;
+  /** Undefined until the data is loaded. */
+  readonly sessionPasswords?: SessionPasswordStatus | undefined;
   /** As in server.N and myid; 0 when there is none. */
   readonly serverId: number;
   /** -1: there is none. */

@@ -19,6 +19,7 @@ import type { ServerFacts } from "./server-facts.ts";
 import type { ServerPorts } from "./server-ports.ts";
 import { SessionExpiry } from "./sessions/session-expiry.ts";
 import { SessionIds } from "./sessions/session-ids.ts";
+import { SessionSecret } from "./sessions/session-secret.ts";
 import { SessionTracker } from "./sessions/session-tracker.ts";
 import { Sessions } from "./sessions/sessions.ts";
 import { loadStandaloneId, renewStandaloneId } from "./standalone-identity.ts";
@@ -43,6 +44,7 @@ export class StandaloneServer implements RunningServer {
   /** Who clients are, and what is written down of them: the same for as long as this server runs. */
   #auth: ServerAuth | null = null;
   #clusterId: ClusterId | null = null;
+  #sessionSecret: SessionSecret | null = null;
   #audit = NO_AUDIT;
   #server: ZooKeeperServer | null = null;
   #path: LeaderPath | null = null;
@@ -73,6 +75,7 @@ export class StandaloneServer implements RunningServer {
       serverState: "standalone",
       serverId: 0,
       clusterId: this.#clusterId,
+      sessionPasswords: this.#sessionSecret?.status,
       ...this.#port.numbers,
       config: this.#options.config,
       lastSnapshot: this.#database?.lastSnapshot ?? null,
@@ -116,6 +119,7 @@ export class StandaloneServer implements RunningServer {
     this.#clusterId = await loadStandaloneId(database, ports);
     const auth = await buildAuth({ config, ports, logger });
     this.#auth = auth;
+    this.#sessionSecret = await SessionSecret.load({ ...this.#options, database, passwords: auth.sessionPasswords });
     this.#audit = await openAudit({ ...this.#options, auth: auth.registry });
     await this.#serve(database, auth);
     await this.#port.listen();
@@ -125,7 +129,9 @@ export class StandaloneServer implements RunningServer {
 
   /** Clients are served on the tree that there is now. */
   async #serve(database: Database, auth: ServerAuth): Promise<void> {
-    const server = this.#beginService(database, auth);
+    const firstId = firstSessionId(STANDALONE_SERVER_ID, this.#options.ports.clock.wallMs());
+    await this.#sessionSecret?.beginStandalone(this.#clusterId, firstId);
+    const server = this.#beginService(database, auth, firstId);
     server.sessionEnds.closeOrphaned();
     await database.storage.drained();
     this.#expiry = new SessionExpiry(server);
@@ -160,12 +166,12 @@ export class StandaloneServer implements RunningServer {
     return tree.lastProcessedZxid;
   }
 
-  #beginService(database: Database, auth: ServerAuth): ZooKeeperServer {
+  #beginService(database: Database, auth: ServerAuth, firstId: bigint): ZooKeeperServer {
     const { config, logger, ports } = this.#options;
     const { clock, random, memory, traffic } = ports;
     const { tree } = database;
     const ids = new SessionIds({
-      first: firstSessionId(STANDALONE_SERVER_ID, clock.wallMs()),
+      first: firstId,
       isTaken: (id) => tree.sessions.has(id),
     });
     const sessions = new SessionTracker({ ...config, ids, listening: this.#port.listener.listening });

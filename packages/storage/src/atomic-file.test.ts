@@ -19,11 +19,11 @@ test("a file that is written anew is still nobody else's to read, nor is its cop
   chmodSync(file, 0o600);
   const disk = new NodeDisk();
   await writeFileAtomically(disk, file, "ssl.keyStore.password=new");
-  await writeFileAtomically(disk, copy, "ssl.keyStore.password=new", file);
+  await writeFileAtomically(disk, copy, "ssl.keyStore.password=new", { like: file });
   await writeFileAtomically(disk, other, "");
   const rights = (path: string): number => statSync(path).mode & 0o777;
   assert.equal(readFileSync(file, "utf8"), "ssl.keyStore.password=new");
   assert.deepEqual([rights(file), rights(copy)], [0o600, 0o600]);
-  assert.equal(rights(other), 0o666 & ~process.umask());
+  assert.equal(rights(other), 0o640 & ~process.umask());
   rmSync(home, { recursive: true });
 });

@@ -1,6 +1,6 @@
 /** Small files that are either the old ones or the new ones, whatever happens: NAME.tmp, sync, rename, sync. */
 import { dirname } from "node:path";
-import type { Disk } from "@vivarium/runtime";
+import type { CreateOptions, Disk } from "@vivarium/runtime";
 import { storageErrorFrom } from "./storage-error.ts";
 
 /** One byte for each character, up to U+00FF. */
@@ -8,13 +8,18 @@ const BYTES_ONLY = /^[\0-\xff]*$/;
 
 /**
  * @param text its characters are the bytes, as those that `readSmallFile` gives
- * @param rightsOf who may read the new file: a zoo.cfg can hold passwords. Default: those who may read the old one
+ * @param options the permissions of the new file. Default: those of the file that it replaces
  */
-export async function writeFileAtomically(disk: Disk, path: string, text: string, rightsOf = path): Promise<void> {
+export async function writeFileAtomically(
+  disk: Disk,
+  path: string,
+  text: string,
+  options: CreateOptions = {},
+): Promise<void> {
   if (!BYTES_ONLY.test(text)) throw new RangeError(`${path}: encode text into bytes first`);
   const unfinished = `${path}.tmp`;
   try {
-    const file = await disk.open(unfinished, "create", rightsOf);
+    const file = await disk.open(unfinished, "create", { like: path, ...options });
     try {
       await file.write(Buffer.from(text, "latin1"), 0);
       await file.datasync();

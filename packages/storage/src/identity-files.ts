@@ -14,6 +14,7 @@ import { storageErrorFrom } from "./storage-error.ts";
 export const CLUSTER_ID_FILE = "clusterId";
 const REFUSAL_FILE = "historyRefused";
 const COMMIT_POINT_FILE = "commitPoint";
+const SESSION_SECRET_FILE = "sessionSecret";
 
 export interface StoredClusterId extends ClusterId {
   /**
@@ -86,6 +87,26 @@ export function readCommitPoint(disk: Disk, directory: string): Promise<TxnMark 
 /** @throws StorageError */
 export function writeCommitPoint(disk: Disk, directory: string, mark: TxnMark): Promise<void> {
   return writeChecked(disk, join(directory, COMMIT_POINT_FILE), mark);
+}
+
+/** The generated secret from which session passwords are derived. */
+export interface StoredSessionSecret {
+  readonly secret: string;
+  /** The last epoch in which it was in use. In a later one, sessions were served without it. -1: it is out of use. */
+  readonly epoch: number;
+  /** Where a standalone server stood when it last started: its highest session ID, in decimal, and its zxid. */
+  readonly start?: { readonly sessionId: string; readonly zxid: Zxid };
+}
+
+/** @returns null if the file is missing or damaged. @throws StorageError */
+export function readSessionSecret(disk: Disk, directory: string): Promise<StoredSessionSecret | null> {
+  return readChecked(disk, join(directory, SESSION_SECRET_FILE));
+}
+
+/** Only the owner can read the file. @throws StorageError */
+export function writeSessionSecret(disk: Disk, directory: string, stored: StoredSessionSecret): Promise<void> {
+  const text = withChecksum(JSON.stringify(stored));
+  return writeFileAtomically(disk, join(directory, SESSION_SECRET_FILE), text, { isSecret: true });
 }
 
 function withChecksum(json: string): string {

@@ -21,12 +21,15 @@ export {
   readClusterId,
   readCommitPoint,
   readRefusal,
+  readSessionSecret,
   removeRefusal,
   type StoredClusterId,
   type StoredRefusal,
+  type StoredSessionSecret,
   writeClusterId,
   writeCommitPoint,
   writeRefusal,
+  writeSessionSecret,
 } from "./identity-files.ts";
 export { LogContinuity, type LogEnd, type Succession } from "./log-continuity.ts";
 export { type LogFileEnd, scanLogFile } from "./log-file-scanner.ts";

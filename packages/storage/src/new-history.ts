@@ -21,7 +21,7 @@ import {
 import type { Disk } from "@vivarium/runtime";
 import type { EpochFiles } from "./epoch-files.ts";
 import type { SnapshotFile } from "./file-names.ts";
-import { removeRefusal, writeClusterId } from "./identity-files.ts";
+import { readSessionSecret, removeRefusal, writeClusterId, writeSessionSecret } from "./identity-files.ts";
 import { StorageError } from "./storage-error.ts";
 
 /** Exceeds the number of elections that the old history can plausibly have had without this server or backup. */
@@ -102,6 +102,11 @@ export async function startNewHistory(options: NewHistoryOptions): Promise<NewHi
   const expiredSessions = keepSessions ? 0 : expireSessions(tree);
   const id = clusterIdOf(tree, options.salt);
   await writeClusterId(disk, directory, { id, isConfirmed: true, origin: { baseZxid, epoch }, epoch });
+  const stored = await readSessionSecret(disk, directory);
+  // A secret that was in use stays in use, although the epoch jumps.
+  if (stored !== null && stored.epoch >= Math.max(epochs.currentEpoch, zxidEpoch(baseZxid))) {
+    await writeSessionSecret(disk, directory, { secret: stored.secret, epoch });
+  }
   await epochs.setAcceptedEpoch(epoch);
   tree.lastProcessedZxid = makeZxid(epoch, 0);
   const snapshot = await options.writeSnapshot(tree.snapshotSource()).finally(() => {

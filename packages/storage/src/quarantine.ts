@@ -119,7 +119,7 @@ export async function quarantineFiles(
     const original = join(directories.snapshots, name);
     const copy = join(target.snapshots, name);
     const bytes = await readSmallFile(disk, original);
-    if (bytes !== null && !(await exists(disk, copy))) await writeFileAtomically(disk, copy, bytes, original);
+    if (bytes !== null && !(await exists(disk, copy))) await writeFileAtomically(disk, copy, bytes, { like: original });
   }
   if (marker.epochsLost) await resetDamagedEpochFiles(disk, directories.snapshots);
   const next: RepairMarker = { ...marker, step: "sync" };

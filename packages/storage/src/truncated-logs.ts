@@ -70,7 +70,7 @@ async function saveCopy({ path, offset }: TornTail, options: TruncateTailOptions
     const older = (await disk.readDirectory(directory)).filter((name) => COPY_NAME.test(name));
     older.sort((a, b) => sequenceOf(b) - sequenceOf(a));
     const copy = join(directory, `${sequenceOf(older[0] ?? "0") + 1}.${basename(path)}.from-${offset}`);
-    const target = await disk.open(copy, "create", path);
+    const target = await disk.open(copy, "create", { like: path });
     try {
       const header = new Writer(LOG_HEADER_BYTES);
       writeLogHeader(header);

@@ -2,7 +2,7 @@
  * The files of one server's life. When the server is killed, no operation answers any more, files are closed and locks
  * released; what was under way is waited for, so that it cannot disturb the next life.
  */
-import type { Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "@vivarium/runtime";
+import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "@vivarium/runtime";
 
 export class MortalDisk implements Disk {
   readonly #disk: Disk;
@@ -37,9 +37,9 @@ export class MortalDisk implements Disk {
     });
   }
 
-  open(path: string, mode: OpenMode, rightsOf?: string): Promise<DiskFile> {
+  open(path: string, mode: OpenMode, options?: CreateOptions): Promise<DiskFile> {
     return this.#answer(async () => {
-      const file = await this.#disk.open(path, mode, rightsOf);
+      const file = await this.#disk.open(path, mode, options);
       this.#open.add(file);
       return {
         path,

@@ -2,6 +2,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { FileMode } from "@vivarium/runtime";
 import { selfSigned } from "@vivarium/tls";
 
 export class TestCertificate {
@@ -17,7 +18,7 @@ export class TestCertificate {
     const directory = await mkdtemp(join(tmpdir(), "vivarium-testkit-"));
     try {
       const file = join(directory, "server.pem");
-      await writeFile(file, this.#own.key + this.pem);
+      await writeFile(file, this.#own.key + this.pem, { mode: FileMode.secretFile });
       // One port for both, because `seed` comes through memory, where there is no TLS.
       return await start({ "client.portUnification": "true", "ssl.keyStore.location": file, "ssl.clientAuth": "none" });
     } finally {

@@ -1,10 +1,8 @@
 // How far a command is: a bar that is drawn over itself on a terminal, and lines elsewhere.
 
-import type { Terminal } from "./terminal.ts";
+import { type Terminal, WIPE_LINE } from "./terminal.ts";
 
 const BAR = 24;
-/** Goes to the start of the line and empties it. */
-const WIPE = "\r\x1b[K";
 const LINE = 78;
 
 export class ProgressLine {
@@ -21,7 +19,7 @@ export class ProgressLine {
     if (isInteractive) {
       const filled = Math.round(Math.min(1, share) * BAR);
       const bar = `${"█".repeat(filled)}${"░".repeat(BAR - filled)} ${Math.floor(share * 100)} %`;
-      this.#terminal.complain(`${WIPE}${`${bar}  ${doing}`.slice(0, LINE)}`);
+      this.#terminal.complain(`${WIPE_LINE}${`${bar}  ${doing}`.slice(0, LINE)}`);
     } else if (doing !== this.#said) {
       this.#said = doing;
       this.#terminal.complain(`${doing}\n`);
@@ -34,11 +32,11 @@ export class ProgressLine {
   }
 
   note(text: string): void {
-    this.#terminal.complain(`${this.#terminal.isInteractive ? WIPE : ""}${text}\n`);
+    this.#terminal.complain(`${this.#terminal.isInteractive ? WIPE_LINE : ""}${text}\n`);
   }
 
   /** Takes the bar away. */
   end(): void {
-    if (this.#terminal.isInteractive) this.#terminal.complain(WIPE);
+    if (this.#terminal.isInteractive) this.#terminal.complain(WIPE_LINE);
   }
 }

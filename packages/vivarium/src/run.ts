@@ -4,7 +4,7 @@
 import { nearestName } from "@vivarium/foundation";
 import { ExitCode } from "./exit-code.ts";
 import type { StartServer } from "./server-command.ts";
-import type { Terminal } from "./terminal.ts";
+import { guardedTerminal, type Terminal } from "./terminal.ts";
 
 export interface RunOptions {
   /** The words after `vivarium`. */
@@ -32,6 +32,9 @@ const commands = new Map<string, Command>(
     "hash-password": hashPassword,
   }),
 );
+
+/** These write coloured log lines, which the log format has already escaped and redacted. */
+const LOGGING_COMMANDS: ReadonlySet<Command> = new Set([server, ensemble, gateway]);
 
 const help = `Vivarium: ZooKeeper on Node.js.
 
@@ -67,7 +70,12 @@ export async function run(options: RunOptions): Promise<number> {
   const { terminal, version } = options;
   const [name, ...words] = options.words;
   const command = commands.get(name ?? "");
-  if (command !== undefined) return command(options, words);
+  if (command !== undefined) {
+    return command(
+      LOGGING_COMMANDS.has(command) ? options : { ...options, terminal: guardedTerminal(terminal) },
+      words,
+    );
+  }
   switch (name) {
     case "version":
     case "--version":

@@ -34,7 +34,7 @@ const secrets = [
     "planted-token",
     "planted-scheme",
   ],
-  ...["planted-store", "planted-syntax", "planted-admin", "changeit"],
+  ...["planted-store", "planted-syntax", "planted-admin", "planted-url", "changeit"],
 ];
 
 const jaas = `Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="planted-jaas"; };
@@ -114,6 +114,7 @@ test("a server that runs tells no secret, whatever it is asked", { timeout: 120_
     ...[`ssl.trustStore.location=${stores}trust.p12`, "ssl.trustStore.password=changeit"],
     ...[`session.secretFile=${await write("session", "planted-session".padEnd(40, "!"))}`],
     ...[`token.jwks=${await write("jwks", '{"keys":[]}')}`, "token.issuer=me", "token.audience=zk"],
+    "otlp.endpoint=http://user:planted-url@127.0.0.1:1/?key=planted-url",
   );
   const ready = async (): Promise<string> => {
     for (;;) {

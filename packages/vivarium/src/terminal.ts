@@ -1,5 +1,7 @@
 // What a command sees of the process it runs in; tests put their own in its place.
 
+import { escapeControlsInLines, redactUrlsIn } from "@vivarium/foundation";
+
 export interface Terminal {
   /** What the command was asked for: help, versions, the greeting. */
   print(text: string): void;
@@ -19,6 +21,31 @@ export interface Terminal {
   nowMs(): number;
   /** Ends the process at once. */
   exit(code: number): void;
+}
+
+/** Erases the line that the cursor is on. It is the only terminal sequence that {@link guardedTerminal} lets through. */
+export const WIPE_LINE = "\r\x1b[K";
+
+/**
+ * Wraps the terminal of a command that shows what clients, files or servers have supplied. Control characters other than
+ * line breaks and tabs are escaped, and credentials in the URLs of error messages are hidden. Bytes given to `pour` pass
+ * unchanged.
+ */
+export function guardedTerminal(terminal: Terminal): Terminal {
+  return {
+    print: (text) => terminal.print(escapeControlsInLines(text)),
+    pour: (text) => terminal.pour(typeof text === "string" ? escapeControlsInLines(text) : text),
+    complain(text) {
+      const wipe = text.startsWith(WIPE_LINE) ? WIPE_LINE : "";
+      terminal.complain(wipe + escapeControlsInLines(redactUrlsIn(text.slice(wipe.length))));
+    },
+    colours: false,
+    isInteractive: terminal.isInteractive,
+    onStopSignal: (callback) => terminal.onStopSignal(callback),
+    onInputEnd: (callback) => terminal.onInputEnd(callback),
+    nowMs: () => terminal.nowMs(),
+    exit: (code) => terminal.exit(code),
+  };
 }
 
 /** The process this runs in. */

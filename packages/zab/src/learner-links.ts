@@ -295,6 +295,7 @@ export class LearnerLinks {
       commonPoint: learner.commonPoint ?? undefined,
       isEstablished,
       refusal,
+      sessionSecret: refusal === undefined ? this.#options.sessionSecret : undefined,
     };
     learner.hasConfirmedId = clusterId?.isConfirmed ?? false;
     learner.phase = LinkPhase.invited;

@@ -8,6 +8,8 @@ import type { Membership } from "./membership.ts";
 export type Link = number;
 
 export interface LinkOptions {
+  /** Sent to every admitted Vivarium learner in LEADERINFO. */
+  readonly sessionSecret?: string | undefined;
   readonly id: number;
   readonly membership: Membership;
   readonly tickTimeMs: number;

@@ -1,4 +1,5 @@
 /** One line of the audit log: who did what. Its fields and their order are Apache ZooKeeper's. @see AuditEvent */
+import { escapeControls } from "@vivarium/runtime";
 
 export interface AuditEvent {
   /** "0x" and the session's id in hexadecimal. */
@@ -37,17 +38,15 @@ export type AuditFormat = (event: AuditEvent, atMs: number) => string;
 /** What the appender in Apache's conf/logback.xml writes. */
 const LOGGER = "o.a.z.a.Slf4jAuditLogger";
 
-/** As Apache's file has it, but that nobody can forge a line by his name: control characters are escaped. */
+/** Apache's format, except that control characters are escaped, so that a client cannot forge a line. */
 export const apacheFormat: AuditFormat = (event, atMs) => {
   const level = event.result === "failure" ? "ERROR" : "INFO";
-  const fields = fieldsOf(event).map(([name, value]) => `${name}=${value.replace(/\p{Cc}/gu, escaped)}`);
+  const fields = fieldsOf(event).map(([name, value]) => `${name}=${escapeControls(value)}`);
   return `${localTime(new Date(atMs))} ${level} ${LOGGER}: ${fields.join("\t")}\n`;
 };
 
 export const jsonFormat: AuditFormat = (event, atMs) =>
-  `${JSON.stringify({ time: new Date(atMs).toISOString(), ...Object.fromEntries(fieldsOf(event)) })}\n`;
-
-const escaped = (letter: string): string => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  `${escapeControls(JSON.stringify({ time: new Date(atMs).toISOString(), ...Object.fromEntries(fieldsOf(event)) }))}\n`;
 
 /** 2026-12-17 18:11:27,123 */
 function localTime(date: Date): string {

@@ -1,5 +1,5 @@
 /** Commands about the server as a whole: its figures, its settings, what it runs on. */
-import { isSecret } from "@vivarium/config";
+import { shownValue } from "@vivarium/config";
 import { DIGEST_VERSION } from "@vivarium/protocol";
 import { environmentEntries, FULL_VERSION, monitorLines, type ServerInService, trace } from "@vivarium/server";
 import { connections } from "./clients.ts";
@@ -100,7 +100,7 @@ function configuration({ config, clientPort, serverId }: Asked["facts"]): Data {
 
 /** The settings that were given. What is secret is not told: whoever reaches this port may ask. */
 function given(config: Asked["facts"]["config"]): [name: string, value: string][] {
-  return [...config.given].map(([name, value]) => [name, isSecret(name) ? "***" : value]);
+  return [...config.given].map(([name, value]) => [name, shownValue(name, value)]);
 }
 
 async function serverStats(server: ServerInService, { facts }: Asked): Promise<Data> {

@@ -2,6 +2,8 @@
  * Who changed a node, when, from what to what: told by the logs, one transaction after the other. What was there before the
  * first of them comes from a snapshot, where one is old enough.
  */
+
+import { escapeControls } from "@vivarium/foundation";
 import { OpCode, type Txn, type TxnBody, type TxnHeader, type Zxid } from "@vivarium/protocol";
 import { LogContinuity, listSnapshots, tailText } from "@vivarium/storage";
 import { readEntries } from "../snapshots/read-nodes.ts";
@@ -159,7 +161,7 @@ export function changeText({ header, what, before, after, acl, byItsSessionsEnd 
   const values = {
     created: () => dataText(after),
     changed: () => `${before === undefined ? "?" : dataText(before)} → ${dataText(after)}`,
-    acl: () => (acl ?? []).join(","),
+    acl: () => escapeControls((acl ?? []).join(",")),
     deleted: () => (before === undefined ? "" : `was ${dataText(before)}`),
   };
   const by = byItsSessionsEnd ? "by the end of its" : "by";

@@ -4,9 +4,10 @@
 //   JSON   {"time":"2026-11-23T10:15:02.114Z","level":"warn","message":"fsync was slow","ms":1820,"file":"log.1a"}
 //
 // Invariant: one record is exactly one line, whatever a client put into a path or a name: control characters are escaped, so
-// that nobody can forge a line or a terminal sequence.
+// that a client cannot forge a line or a terminal sequence. Credentials in URLs are hidden.
 
 import { styleText } from "node:util";
+import { escapeControls, redactUrlsIn } from "@vivarium/foundation";
 import type { LogLevel, LogRecord } from "./logger.ts";
 
 export type LineFormat = (record: LogRecord) => string;
@@ -29,7 +30,7 @@ export function textFormat(options: TextFormatOptions = {}): LineFormat {
   return ({ timeMs, level, message, fields }) => {
     const word = level.toUpperCase().padEnd(5);
     const shown = colour ? styleText(levelColours[level], word, { validateStream: false }) : word;
-    let line = `${new Date(timeMs).toISOString()} ${shown} ${printable(message)}`;
+    let line = `${new Date(timeMs).toISOString()} ${shown} ${printable(redactUrlsIn(message))}`;
     let gap = "  ";
     for (const [name, value] of Object.entries(fields)) {
       if (value === undefined) continue;
@@ -45,13 +46,13 @@ export const jsonFormat: LineFormat = ({ timeMs, level, message, fields }) => {
   const line = { time: new Date(timeMs).toISOString(), level, message };
   const extra: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) extra[name in line ? `${name}_` : name] = jsonValue(value);
-  return `${JSON.stringify({ ...line, ...extra })}\n`;
+  return `${escapeControls(safeJson({ ...line, ...extra }))}\n`;
 };
 
 function textValue(value: unknown): string {
-  if (typeof value === "string") return quoteIfNeeded(value);
+  if (typeof value === "string") return quoteIfNeeded(redactUrlsIn(value));
   if (typeof value === "bigint" || typeof value === "number" || typeof value === "boolean") return String(value);
-  if (value instanceof Error) return quoteIfNeeded(value.message);
+  if (value instanceof Error) return quoteIfNeeded(redactUrlsIn(value.message));
   return quoteIfNeeded(safeJson(value));
 }
 
@@ -88,8 +89,13 @@ function causeOf(error: Error): { cause?: unknown } {
 
 function safeJson(value: unknown): string {
   try {
-    return JSON.stringify(value, (_, part) => (typeof part === "bigint" ? String(part) : part)) ?? "null";
+    return JSON.stringify(value, (_, part) => shownPart(part)) ?? "null";
   } catch {
     return '"[cannot be shown]"';
   }
+}
+
+function shownPart(part: unknown): unknown {
+  if (typeof part === "bigint") return String(part);
+  return typeof part === "string" ? redactUrlsIn(part) : part;
 }

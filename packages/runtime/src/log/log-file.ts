@@ -5,6 +5,7 @@
  */
 import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { FileMode } from "../file-modes.ts";
 
 export interface LogFileOptions {
   readonly path: string;
@@ -17,13 +18,13 @@ export interface LogFileOptions {
 
 /** @returns what writes a line, and never throws. @throws the error of the disk when it cannot be written now */
 export function openLogFile({ path, maxBytes, maxFiles, otherwise }: LogFileOptions): (line: string) => void {
-  mkdirSync(dirname(path), { recursive: true });
-  appendFileSync(path, "");
+  mkdirSync(dirname(path), { recursive: true, mode: FileMode.directory });
+  appendFileSync(path, "", { mode: FileMode.file });
   return (line) => {
     try {
       const sizeBytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
       if (sizeBytes > 0 && sizeBytes + Buffer.byteLength(line) > maxBytes) putAside(path, maxFiles);
-      appendFileSync(path, line);
+      appendFileSync(path, line, { mode: FileMode.file });
     } catch {
       otherwise(line);
     }

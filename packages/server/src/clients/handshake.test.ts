@@ -9,7 +9,7 @@ import { TestBed } from "../testing/test-bed.ts";
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 
 test("a new session gets an id, its password and the timeout it asked for", async () => {
-  const bed = await TestBed.start();
+  const bed = await TestBed.start({ "session.generateSecret": false });
   const client = await bed.connect();
   const greeting = await client.hello({ timeOut: 5000 });
   assert.ok(greeting);

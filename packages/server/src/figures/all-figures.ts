@@ -1,5 +1,6 @@
 /** All figures that a server has of itself, by what they are about. */
 
+import type { SessionPasswordStatus } from "@vivarium/access";
 import type { DigestAlarm } from "../digest-alarm.ts";
 import type { ServerInService } from "../server-in-service.ts";
 import type { EnsembleFacts } from "./ensemble-facts.ts";
@@ -34,6 +35,7 @@ export function* figuresOf(known: {
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
   readonly digestAlarm?: DigestAlarm["state"];
+  readonly sessionPasswords?: SessionPasswordStatus | undefined;
   readonly ensemble?: EnsembleFacts | undefined;
 }): Generator<Figure, void, void> {
   const { server, ensemble } = known;

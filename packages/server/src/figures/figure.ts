@@ -6,6 +6,8 @@
  *
  * Names and kinds are Apache ZooKeeper's where it has the figure, because dashboards and alerts are built on them.
  */
+
+import type { SessionPasswordStatus } from "@vivarium/access";
 import type { DigestAlarm } from "../digest-alarm.ts";
 import type { ServerInService } from "../server-in-service.ts";
 import type { EnsembleFacts, LeaderFigures } from "./ensemble-facts.ts";
@@ -19,6 +21,7 @@ export interface FigureSource {
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
   readonly digestAlarm?: DigestAlarm["state"];
+  readonly sessionPasswords?: SessionPasswordStatus | undefined;
   /** Undefined on a standalone server. */
   readonly ensemble: EnsembleFacts | undefined;
   /** Undefined where this server does not lead. */

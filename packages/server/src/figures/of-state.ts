@@ -43,6 +43,24 @@ export const treeFigures: readonly FigureRow[] = [
   gauge("digest_quarantined", "", "1 if this member has stopped serving because its tree is wrong.", (source) =>
     Number(source.digestAlarm === "quarantined"),
   ),
+  gauge(
+    "session_passwords_predictable",
+    "",
+    "1 if this server accepts session passwords that any client can compute, otherwise 0.",
+    ({ sessionPasswords }) => sessionPasswords && Number(sessionPasswords.acceptsComputed),
+  ),
+  gauge(
+    "session_passwords_secret",
+    "",
+    "1 if this server issues session passwords that are derived from a secret, otherwise 0.",
+    ({ sessionPasswords }) => sessionPasswords && Number(sessionPasswords.issuesSecret),
+  ),
+  gauge(
+    "session_secret_id",
+    "",
+    "A fingerprint of the session secret, which must be equal on all members; 0 if there is none.",
+    ({ sessionPasswords }) => sessionPasswords?.secretId,
+  ),
   gauge("tree_digest", "", "The lowest 48 bits of the tree's digest at tree_digest_zxid.", ({ server }) =>
     server !== null && hasDigest(server.tree) ? Number(BigInt.asUintN(48, server.tree.digest())) : undefined,
   ),

@@ -1,5 +1,6 @@
 /** dump: sessions by the time at which they expire, ephemerals by session, connections by the time they are closed. */
 
+import { escapeControls } from "@vivarium/foundation";
 import { sessionHex } from "@vivarium/protocol";
 import type { Clock } from "@vivarium/runtime";
 import type { ClientConnection } from "../clients/client-connection.ts";
@@ -28,7 +29,7 @@ export function* dump({ server }: WordContext): Generator<string, void, void> {
 
 /** Outside of the heap, for a slow reader keeps it: there may be millions. */
 function pathLines(paths: readonly string[]): Buffer {
-  return Buffer.from(paths.length === 0 ? "" : `\t${paths.join("\n\t")}\n`);
+  return Buffer.from(paths.length === 0 ? "" : `\t${paths.map(escapeControls).join("\n\t")}\n`);
 }
 
 function* linesOf(text: Buffer): Generator<string, void, void> {

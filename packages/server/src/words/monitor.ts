@@ -2,6 +2,8 @@
  * mntr: one figure a line, `zk_<name>\t<value>`, under the names that Apache ZooKeeper's dashboards know. A summary is
  * several lines. What stands here is in `figures`.
  */
+
+import { escapeControls } from "@vivarium/foundation";
 import { figuresOf } from "../figures/all-figures.ts";
 import type { Figure } from "../figures/figure.ts";
 import type { Distribution } from "../figures/summary.ts";
@@ -59,7 +61,7 @@ function linesOf(figure: Figure): MonitorLine[] {
 }
 
 function nameOf({ name }: Figure, key: string | undefined): string {
-  return key === undefined ? name : `${key}_${name}`;
+  return key === undefined ? name : `${escapeControls(key)}_${name}`;
 }
 
 const PARTS = { p50: 0.5, p95: 0.95, p99: 0.99, p999: 0.999 };

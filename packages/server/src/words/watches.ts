@@ -1,5 +1,6 @@
 /** wchs, wchc and wchp. As in Apache ZooKeeper they speak of data watches only. */
 
+import { escapeControls } from "@vivarium/foundation";
 import { sessionHex } from "@vivarium/protocol";
 import type { Watcher } from "@vivarium/tree";
 import { ClientConnection } from "../clients/client-connection.ts";
@@ -13,7 +14,7 @@ export function watchSummary({ server }: WordContext): string {
 
 export function* watchesByPath({ server }: WordContext): Generator<string, void, void> {
   for (const [path, watchers] of server?.tree.watches.data.byPath() ?? []) {
-    yield `${path}\n`;
+    yield `${escapeControls(path)}\n`;
     for (const watcher of watchers) yield `\t0x${sessionOf(watcher)}\n`;
   }
   yield "\n";
@@ -22,7 +23,7 @@ export function* watchesByPath({ server }: WordContext): Generator<string, void,
 export function* watchesBySession({ server }: WordContext): Generator<string, void, void> {
   for (const [watcher, paths] of server?.tree.watches.data.byWatcher() ?? []) {
     yield `0x${sessionOf(watcher)}\n`;
-    for (const path of paths) yield `\t${path}\n`;
+    for (const path of paths) yield `\t${escapeControls(path)}\n`;
   }
   yield "\n";
 }

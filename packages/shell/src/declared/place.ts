@@ -6,6 +6,7 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
+import { FileMode } from "@vivarium/runtime";
 import type { Shell } from "../commands/command.ts";
 import { isInside, type Work } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";
@@ -84,7 +85,7 @@ function dataFile(file: string): Place {
     read,
     async write(wanted, options) {
       const changes = changesBetween(wanted, await read(), options);
-      await writeFile(file, wanted.get("")?.data ?? "");
+      await writeFile(file, wanted.get("")?.data ?? "", { mode: FileMode.file });
       return changes;
     },
     close: async () => {},
@@ -114,7 +115,7 @@ function treeFile(file: string, top: string): Place {
       const after = new Map([...kept, ...[...wanted].map(([path, entry]) => [`${top}${path}`, entry] as const)]);
       const pieces: string[] = [];
       for await (const piece of writeEntries(after, isYaml(file))) pieces.push(piece);
-      await writeFile(file, pieces.join(""));
+      await writeFile(file, pieces.join(""), { mode: FileMode.file });
       return changes;
     },
     close: async () => {},

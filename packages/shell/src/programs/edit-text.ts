@@ -2,6 +2,7 @@
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { FileMode } from "@vivarium/runtime";
 import type { Shell } from "../commands/command.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { runProgram } from "./run-program.ts";
@@ -20,7 +21,7 @@ export async function editText(shell: Shell, path: string, data: Uint8Array): Pr
   const forget = (): Promise<void> => rm(folder, { recursive: true });
   const name = path.slice(path.lastIndexOf("/") + 1).replace(/[^\w.-]/g, "_") || "root";
   const file = join(folder, name);
-  await writeFile(file, data, { mode: 0o600 });
+  await writeFile(file, data, { mode: FileMode.secretFile });
   // An editor may come with options: "code --wait".
   const code = await runProgram(shell, [...editor.split(/\s+/), file]);
   const written = await readFile(file);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -97,7 +97,10 @@ test("a template is filled from nodes; what is wrong with it is said", async () 
   await writeFile(bad, "<%= missing %>");
   await typed(server, ["create /t", "create /t/a '<1>'", "create /t/b 2"]);
   assert.equal((await run("template", good)).out, "a=<1>;b=2;");
+  await writeFile(out, "old", { mode: 0o600 });
+  const { mode } = await stat(out);
   await run("template", good, "-o", out);
+  assert.equal((await stat(out)).mode, mode, "the replaced file keeps its mode");
   assert.equal(await readFile(out, "utf8"), "a=<1>;b=2;");
   const failed = await run("template", bad);
   assert.equal(failed.code, 1);

@@ -1,7 +1,6 @@
 /** A text with holes that nodes fill. The template is a program, in JavaScript: use only those that you would run. */
-import { rename, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
 import { NoNodeError, type ReadOptions } from "@vivarium/client";
+import { replaceFile } from "@vivarium/runtime";
 import { Eta } from "eta";
 import type { Shell } from "../commands/command.ts";
 import { UsageError } from "../language/usage-error.ts";
@@ -51,10 +50,8 @@ export class Template {
     }
   }
 
-  /** Whoever reads the file meanwhile sees the old text or the new one, whole. */
-  async write(file: string, text: string): Promise<void> {
-    const unfinished = join(dirname(file), `.vivarium-${process.pid}.tmp`);
-    await writeFile(unfinished, text);
-    await rename(unfinished, file);
+  /** Replaces the file atomically. It keeps its mode. */
+  write(file: string, text: string): Promise<void> {
+    return replaceFile(file, text);
   }
 }

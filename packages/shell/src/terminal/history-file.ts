@@ -2,6 +2,7 @@
 import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
+import { FileMode } from "@vivarium/runtime";
 
 const KEPT_LINES = 1000;
 
@@ -20,7 +21,8 @@ export class HistoryFile {
     const text = await readFile(this.#file, "utf8").catch(() => "");
     const lines = text.split("\n").filter((line) => line !== "");
     const kept = lines.slice(-KEPT_LINES);
-    if (lines.length > 2 * KEPT_LINES) await writeFile(this.#file, `${kept.join("\n")}\n`).catch(() => {});
+    if (lines.length > 2 * KEPT_LINES)
+      await writeFile(this.#file, `${kept.join("\n")}\n`, { mode: FileMode.secretFile }).catch(() => {});
     return kept.reverse();
   }
 
@@ -35,8 +37,8 @@ export class HistoryFile {
 
   async #append(line: string): Promise<void> {
     try {
-      await mkdir(dirname(this.#file), { recursive: true, mode: 0o700 });
-      await appendFile(this.#file, `${line.replaceAll("\n", " ")}\n`, { mode: 0o600 });
+      await mkdir(dirname(this.#file), { recursive: true, mode: FileMode.secretDirectory });
+      await appendFile(this.#file, `${line.replaceAll("\n", " ")}\n`, { mode: FileMode.secretFile });
     } catch {
       // A home that cannot be written to: the history ends with the shell.
     }

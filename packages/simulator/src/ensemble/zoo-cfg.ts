@@ -36,6 +36,8 @@ export function zooCfg(id: number, swarm: SwarmOptions): string {
     `flushDelay=${flushDelayMs}`,
     `globalOutstandingLimit=${outstandingLimit}`,
     `maxClientCnxns=0`,
+    // A session double computes the password of the session that it takes over.
+    "session.generateSecret=false",
     ...Object.entries(swarm.knobs.settings).map(([name, value]) => `${name}=${value}`),
     ...(compression === "" ? [] : [`snapshot.compression.method=${compression}`]),
     ...(swarm.localSessions ? ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"] : []),

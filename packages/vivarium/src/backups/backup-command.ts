@@ -7,7 +7,7 @@ import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { applyRetention, BackupError, BackupFolder, type Retention, rangeOf, takeBackup } from "@vivarium/backup";
 import { kept } from "@vivarium/config";
-import { NodeDisk } from "@vivarium/runtime";
+import { FileMode, NodeDisk } from "@vivarium/runtime";
 import { readAuth } from "../auth-file.ts";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -156,7 +156,7 @@ async function take(plan: Taking, folder: BackupFolder, progress: ProgressLine):
   const origin = await readOrigin(plan.from, plan.auth);
   try {
     // Backups hold all data, whatever its ACLs say.
-    await mkdir(folder.path, { recursive: true, mode: 0o700 });
+    await mkdir(folder.path, { recursive: true, mode: FileMode.secretDirectory });
     const lock = await folder.lock("vivarium backup");
     try {
       const { backup, isNew, bytes, isCurrent } = await takeBackup({
@@ -201,7 +201,10 @@ async function takeToStream(
         if (!entry.isFile()) continue;
         const path = join(entry.parentPath, entry.name);
         const name = path.slice(directory.length + 1).replaceAll("\\", "/");
-        await pipeline(createReadStream(path), tar.entry({ name, mode: 0o600, size: (await stat(path)).size }));
+        await pipeline(
+          createReadStream(path),
+          tar.entry({ name, mode: FileMode.secretFile, size: (await stat(path)).size }),
+        );
       }
       tar.finalize();
     };

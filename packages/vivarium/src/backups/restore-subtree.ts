@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
 import { BackupError, surveySnapshot, writePlainSnapshot } from "@vivarium/backup";
 import { isBelow } from "@vivarium/files";
-import { NodeClock, NodeDisk } from "@vivarium/runtime";
+import { FileMode, NodeClock, NodeDisk } from "@vivarium/runtime";
 import { quoted, runShell } from "@vivarium/shell";
 import { Compression } from "@vivarium/storage";
 import type { DataTree } from "@vivarium/tree";
@@ -69,7 +69,7 @@ export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<Ex
 
 /** Its nodes in the form that `plan` and `apply` read. */
 async function writeSubtree(snapshot: string, subtree: string, file: string): Promise<void> {
-  const output = createWriteStream(file);
+  const output = createWriteStream(file, { mode: FileMode.secretFile });
   const errors = new Collector();
   const below = subtree === "/" ? [] : ["-p", subtree];
   const exitCode = await runShell({

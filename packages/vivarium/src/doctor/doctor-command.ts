@@ -14,6 +14,7 @@ import { compareConfigs, examineConfig, type NamedConfig } from "./examine-confi
 import { examineEnsemble } from "./examine-ensemble.ts";
 import { examineFiles } from "./examine-files.ts";
 import { type Diagnosis, diagnosisOf, findingText, plural } from "./finding.ts";
+import { examineStoredPasswords } from "./session-passwords.ts";
 
 const options: readonly OptionSpec[] = [
   ...identityOptions,
@@ -60,12 +61,14 @@ export async function doctorCommand({ words, terminal }: DoctorCommandOptions): 
 }
 
 function tell(diagnosis: Diagnosis, plan: Plan, terminal: Terminal): ExitCode {
-  const { findings, notes, unchecked = [] } = diagnosis;
+  const { findings, notes, unchecked = [], advisories = [] } = diagnosis;
   if (plan.asJson) terminal.print(`${JSON.stringify(diagnosis, null, 2)}\n`);
   else {
-    terminal.print(findings.map(findingText).join("\n"));
+    terminal.print([...findings, ...advisories].map(findingText).join("\n"));
     if (findings.length > 0) terminal.print(`\n${plural(findings.length, "trouble")}.\n`);
-    else if (unchecked.length === 0) terminal.print("Nothing is wrong.\n");
+    else if (unchecked.length === 0) {
+      terminal.print(advisories.length === 0 ? "Nothing is wrong.\n" : "\nNothing is wrong with the data.\n");
+    }
     if (unchecked.length > 0) {
       terminal.print(`The doctor could not check everything:\n${unchecked.map((line) => `  ${line}\n`).join("")}`);
     }
@@ -109,7 +112,10 @@ async function examine(plan: Plan): Promise<Diagnosis> {
   for (const { kind, place } of plan.places) {
     if (kind === "servers") parts.push(await examineEnsemble({ ...plan, hosts: place }));
     else if (kind === "directory")
-      parts.push(await examineFiles({ snapshots: place, logs: place, isPurged: undefined }));
+      parts.push(
+        await examineFiles({ snapshots: place, logs: place, isPurged: undefined }),
+        await examineStoredPasswords(place),
+      );
     else {
       const { config, ...diagnosis } = await examineConfig(
         place,
@@ -118,6 +124,7 @@ async function examine(plan: Plan): Promise<Diagnosis> {
       parts.push(diagnosis);
       if (config === undefined) continue;
       configs.push({ file: place, config });
+      parts.push(await examineStoredPasswords(new DataDirectories(config).snapshots, config));
       parts.push(await examineServerOf({ file: place, config }, plan));
     }
   }

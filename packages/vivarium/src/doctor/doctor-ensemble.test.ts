@@ -27,6 +27,7 @@ initLimit=40
 maxSessionTimeout=3600000
 maxClientCnxns=20
 4lw.commands.whitelist=*
+session.generateSecret=true
 `;
 
 async function examine(...words: string[]): Promise<Diagnosis & { readonly code: number }> {

@@ -61,6 +61,7 @@ const COMMON: readonly (readonly [
   ["extendedTypesEnabled", (config) => config.extendedTypesEnabled],
   ["digest.enabled", (config) => config.digestEnabled],
   ["sslQuorum", (config) => config.sslQuorum],
+  ["session.secretFile", (config) => (config.sessionSecretFile === undefined ? undefined : "(set)")],
   ["reconfigEnabled", (config) => config.reconfigEnabled],
   ["server lines", ({ membership }, all) => membership.members.map((member) => memberText(member, all)).join(" ")],
 ];

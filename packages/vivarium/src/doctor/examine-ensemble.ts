@@ -17,6 +17,7 @@ import { differentClusters, digestAlarms, severalLeaders } from "./integrity-fin
 import { sampleMembers } from "./member-states.ts";
 import { serverChecks } from "./server-findings.ts";
 import { sessionFindings } from "./session-findings.ts";
+import { examineLivePasswords } from "./session-passwords.ts";
 import { TreeSurvey } from "./tree-survey.ts";
 import { walkTree } from "./walk-tree.ts";
 
@@ -60,7 +61,7 @@ export async function examineEnsemble(options: ExamineOptions): Promise<Diagnosi
     const serving = servers.filter(({ view }) => view.isServing);
     const states = await sampleMembers(serving, asking);
     findings.push(...severalLeaders(states), ...differentClusters(serving));
-    const parts = [{ findings, notes }, digestAlarms(servers), withoutAddress(members)];
+    const parts = [{ findings, notes }, digestAlarms(servers), withoutAddress(members), examineLivePasswords(members)];
     parts.push(await compareMembers(states, { identity, most: mostNodes }));
     if (config === undefined) return diagnosisOf(parts);
     const tree = await examineTree(zk, mostNodes).catch((error: unknown) => {

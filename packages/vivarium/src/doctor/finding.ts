@@ -1,4 +1,5 @@
 /** What the doctor tells: a trouble with its cause, what shows it, and what to do about it. */
+import { escapeControls } from "@vivarium/foundation";
 
 export interface Finding {
   /** The same for the same trouble, for scripts: "slow-fsync". */
@@ -22,20 +23,30 @@ export interface Diagnosis {
   readonly notes: readonly string[];
   /** Why the data could not be checked, as sentences; absent if it could. With any, the outcome is never "healthy". */
   readonly unchecked?: readonly string[];
+  /**
+   * Security weaknesses that are kept for compatibility; absent if there are none. They are shown as warnings, and do not
+   * affect the outcome, because an ensemble with Apache members cannot remove them.
+   */
+  readonly advisories?: readonly Finding[];
 }
 
 /** One of several; errors come first, otherwise in the order of looking. */
 export function diagnosisOf(parts: readonly Diagnosis[]): Diagnosis {
   // Several members lead to one ensemble, whose troubles are told once.
-  const all = parts.flatMap((part) => part.findings);
-  const findings = [...new Map(all.map((one) => [`${one.kind} ${one.where} ${one.cause}`, one])).values()];
+  const findings = distinct(parts.flatMap((part) => part.findings));
+  const advisories = distinct(parts.flatMap((part) => part.advisories ?? []));
   const ranks = { error: 0, warning: 1 } as const;
   const unchecked = [...new Set(parts.flatMap((part) => part.unchecked ?? []))];
   return {
     findings: findings.sort((a, b) => ranks[a.severity] - ranks[b.severity]),
     notes: [...new Set(parts.flatMap((part) => part.notes))],
     ...(unchecked.length === 0 ? {} : { unchecked }),
+    ...(advisories.length === 0 ? {} : { advisories }),
   };
+}
+
+function distinct(findings: readonly Finding[]): Finding[] {
+  return [...new Map(findings.map((one) => [`${one.kind} ${one.where} ${one.cause}`, one])).values()];
 }
 
 /** A diagnosis that only says why something could not be checked. */
@@ -56,10 +67,10 @@ export function bytesText(bytes: number): string {
   return `${value.toFixed(value < 10 && power > 0 ? 1 : 0)} ${UNITS[power]}`;
 }
 
-/** Some lines, for people. */
+/** Formats a finding for people. Its texts may quote clients, so control characters are escaped. */
 export function findingText({ kind, severity, where, cause, evidence, remedy }: Finding): string {
-  const shown = evidence.map((line) => `    ${line}\n`).join("");
-  return `${severity === "error" ? "ERROR  " : "WARNING"} ${kind}: ${where}\n  ${cause}\n${shown}  → ${remedy}\n`;
+  const shown = evidence.map((line) => `    ${escapeControls(line)}\n`).join("");
+  return `${severity === "error" ? "ERROR  " : "WARNING"} ${kind}: ${escapeControls(where)}\n  ${escapeControls(cause)}\n${shown}  → ${escapeControls(remedy)}\n`;
 }
 
 /** The advice for a member that is being repaired, is joining, or was refused. */

@@ -10,6 +10,7 @@ import {
   timeText,
   zxidText,
 } from "@vivarium/files";
+import { escapeControls } from "@vivarium/foundation";
 
 /** By path. Versions and times alone are no difference. */
 export function differencesBetween(
@@ -45,7 +46,7 @@ function changedParts(left: NodeEntry, right: NodeEntry, withStat: boolean): str
 function contentParts({ data, acl, kind, ttlMs, stat }: NodeEntry): object {
   return {
     data: dataText(data),
-    acl: acl.map(aclText).sort().join(","),
+    acl: escapeControls(acl.map(aclText).sort().join(",")),
     kind: ttlMs === undefined ? kind : `${kind} ${ttlMs} ms`,
     owner: sessionText(stat.ephemeralOwner),
   };

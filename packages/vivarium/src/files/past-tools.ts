@@ -12,7 +12,7 @@ import {
   zxidAt,
   zxidText,
 } from "@vivarium/files";
-import { NodeDisk } from "@vivarium/runtime";
+import { FileMode, NodeDisk } from "@vivarium/runtime";
 import { type CommandLine, type OptionSpec, UsageError } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
 import { sequenceArguments, sequenceOption } from "../sequence-option.ts";
@@ -123,7 +123,7 @@ async function applyThere(
   const folder = await mkdtemp(join(tmpdir(), "vivarium-undo-"));
   try {
     const file = join(folder, "tree.json");
-    await writeFile(file, text, { mode: 0o600 });
+    await writeFile(file, text, { mode: FileMode.secretFile });
     const apply = ["apply", file, "--under", path, "--prune", ...sequenceArguments(line)];
     const words = ["--server", server, ...(line.has("yes") ? ["--yes"] : []), ...apply];
     const { stdin, stdout, stderr } = process;

@@ -13,6 +13,7 @@ import {
   timeText,
   zxidText,
 } from "@vivarium/files";
+import { escapeControls } from "@vivarium/foundation";
 import { NodeDisk } from "@vivarium/runtime";
 import { compressionOf } from "@vivarium/storage";
 import { type CommandLine, type OptionSpec, UsageError, wholeNumber } from "../command-line.ts";
@@ -189,7 +190,7 @@ function longText({ path, data, acl, kind, ttlMs, stat }: NodeEntry): string {
     `changed ${timeText(stat.mtime)} ${zxidText(stat.mzxid)}`,
     `children changed ${zxidText(stat.pzxid)}`,
     `version ${stat.version}, children ${stat.cversion}, ACL ${stat.aversion}`,
-    `acl ${acl.map((each) => aclText(each)).join(",")}`,
+    `acl ${acl.map((each) => escapeControls(aclText(each))).join(",")}`,
   ];
   return `${pathText(path)} ${dataText(data)}\n  ${facts.join("\n  ")}\n`;
 }

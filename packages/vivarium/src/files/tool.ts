@@ -1,5 +1,5 @@
 /** A command with several things to do, such as `vivarium log`: each is a row with its words, its options and a function. */
-import { nearestName } from "@vivarium/foundation";
+import { escapeControls, nearestName } from "@vivarium/foundation";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Terminal } from "../terminal.ts";
@@ -99,4 +99,4 @@ export async function pour<Item, Result, Text extends string | Uint8Array>(
   }
 }
 
-export const jsonLine = (value: unknown): string => `${JSON.stringify(value)}\n`;
+export const jsonLine = (value: unknown): string => `${escapeControls(JSON.stringify(value))}\n`;

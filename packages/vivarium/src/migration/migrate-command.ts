@@ -4,7 +4,9 @@ import type { ClientOptions, ServerView } from "@vivarium/client";
 import type { ServerConfig } from "@vivarium/config";
 import { loadConfig } from "@vivarium/ensemble";
 import { zxidHex } from "@vivarium/protocol";
+import { DataDirectories } from "@vivarium/storage";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
+import { hasSessionSecret } from "../doctor/session-passwords.ts";
 import { ExitCode } from "../exit-code.ts";
 import { identityOptions, readIdentity } from "../identity-options.ts";
 import { readSettings } from "../server-command.ts";
@@ -137,6 +139,7 @@ async function migrate(
   const owner = await ownerToRunAs(config);
   const startsOwnProcess = !isBack && plan.vivarium === undefined;
   const doubts = [...before.doubts, ...(startsOwnProcess ? await doubtsAboutOwner(program, owner) : [])];
+  if (isBack) doubts.push(...(await doubtsAboutSessions(config)));
   for (const doubt of doubts) complain(doubt);
   if (doubts.length > 0 && !plan.mayRisk) complain("Nothing was changed; add --yes if it is to be done all the same.");
   if (doubts.length > 0 && !plan.mayRisk) return ExitCode.unexpected;
@@ -252,4 +255,13 @@ function whatComesNext({ self, others }: Survey, old: string, next: string, { fr
       ? `No other member runs ${old}.`
       : `Next, with the same command there: server ${left.join("; then server ")}.`,
   ].join("\n");
+}
+
+/** Apache ZooKeeper accepts only computed session passwords. */
+async function doubtsAboutSessions(config: ServerConfig): Promise<string[]> {
+  if (config.sessionPasswords === "computed") return [];
+  if (!(await hasSessionSecret(new DataDirectories(config).snapshots, config))) return [];
+  return [
+    "Session passwords are derived from a secret, so every session that reaches Apache ZooKeeper would expire. First restart every server with session.passwords=both (a standalone server can skip this), then with session.passwords=computed.",
+  ];
 }

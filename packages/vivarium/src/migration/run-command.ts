@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { mkdtemp, open, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { FileMode } from "@vivarium/runtime";
 
 export interface CommandResult {
   /** How it failed, such as "ended with 1"; null if it succeeded. */
@@ -21,7 +22,7 @@ export async function runCommand(file: string, args: readonly string[], options:
   try {
     directory = await mkdtemp(join(tmpdir(), "vivarium-migrate-"));
     const path = join(directory, "output");
-    const output = await open(path, "a");
+    const output = await open(path, "a", FileMode.secretFile);
     try {
       const child = spawn(file, args, { ...options, detached: true, stdio: ["ignore", output.fd, output.fd] });
       const [code, signal] = await once(child, "exit");

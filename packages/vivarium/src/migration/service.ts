@@ -7,6 +7,7 @@ import { once } from "node:events";
 import { constants } from "node:fs";
 import { open, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { FileMode } from "@vivarium/runtime";
 import { hasEndedWithin, isRunning, serverIn } from "../service/server-process.ts";
 import type { Owner } from "./data-owner.ts";
 import { runCommand } from "./run-command.ts";
@@ -101,7 +102,11 @@ export function ownService({ program, configFile, settings, dataDir, owner }: Ow
       exit = undefined;
       // Root must not follow a link that the owner of the directory has put there.
       const { O_WRONLY, O_APPEND, O_CREAT, O_NOFOLLOW } = constants;
-      const log = await open(logFile, O_WRONLY | O_APPEND | O_CREAT | (owner === undefined ? 0 : O_NOFOLLOW));
+      const log = await open(
+        logFile,
+        O_WRONLY | O_APPEND | O_CREAT | (owner === undefined ? 0 : O_NOFOLLOW),
+        FileMode.file,
+      );
       try {
         if (owner !== undefined && (await log.stat()).nlink === 1) await log.chown(owner.uid, owner.gid);
         const child = spawn(process.execPath, [program, ...words], {

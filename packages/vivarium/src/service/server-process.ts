@@ -7,7 +7,7 @@ import { mkdir, open } from "node:fs/promises";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as wait } from "node:timers/promises";
-import { holderOf } from "@vivarium/runtime";
+import { FileMode, holderOf } from "@vivarium/runtime";
 
 const LOOK_AGAIN_MS = 50;
 
@@ -25,9 +25,9 @@ export async function startInBackground(
   words: readonly string[],
   logDir: string,
 ): Promise<{ pid: number } | { exitCode: number; said: string }> {
-  await mkdir(logDir, { recursive: true });
+  await mkdir(logDir, { recursive: true, mode: FileMode.directory });
   const path = join(logDir, "vivarium.out");
-  const out = await open(path, "a");
+  const out = await open(path, "a", FileMode.file);
   try {
     const { size } = await out.stat();
     const child = spawn(process.execPath, words, { detached: true, stdio: ["ignore", "ignore", out.fd, "ipc"] });

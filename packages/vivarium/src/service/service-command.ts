@@ -2,7 +2,7 @@
 
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { silentLogger } from "@vivarium/runtime";
+import { FileMode, silentLogger } from "@vivarium/runtime";
 import { type CommandLine, optionsHelp, planOf } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readConfig, readLogging, serverOptions } from "../server-command.ts";
@@ -81,7 +81,7 @@ async function start(dataDir: string, { words, terminal, program }: ServiceComma
   }
   const { ZOO_LOG_DIR, ZOO_LOG_FILE } = process.env;
   const logDir = ZOO_LOG_DIR || dataDir;
-  await mkdir(dirname(pidFileOf(dataDir)), { recursive: true });
+  await mkdir(dirname(pidFileOf(dataDir)), { recursive: true, mode: FileMode.directory });
   // One among the words comes later, and counts.
   const logFile = ["--log-file", resolve(logDir, ZOO_LOG_FILE || "vivarium.log")];
   const outcome = await startInBackground([program, "server", ...logFile, ...words], logDir);
@@ -90,7 +90,7 @@ async function start(dataDir: string, { words, terminal, program }: ServiceComma
     terminal.complain(outcome.said);
     return outcome.exitCode;
   }
-  await writeFile(pidFileOf(dataDir), String(outcome.pid));
+  await writeFile(pidFileOf(dataDir), String(outcome.pid), { mode: FileMode.publicFile });
   terminal.print("Starting zookeeper ... STARTED\n");
   return ExitCode.ok;
 }

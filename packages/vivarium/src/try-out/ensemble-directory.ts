@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { digestId, type EnsembleMember } from "@vivarium/client";
 import { loadConfig } from "@vivarium/ensemble";
 import { formatServerLine, Role } from "@vivarium/protocol";
+import { FileMode } from "@vivarium/runtime";
 
 const HOST = "127.0.0.1";
 /** From a server's client port to the ports on which it speaks with the others. */
@@ -48,9 +49,9 @@ export class EnsembleDirectory {
     const { voters, observers, port } = wish;
     const ids = Array.from({ length: voters + observers }, (_, index) => index + 1);
     const members = ids.map((id) => memberAt(id, port, id > voters ? Role.observer : Role.participant));
-    await mkdir(this.path, { recursive: true });
+    await mkdir(this.path, { recursive: true, mode: FileMode.directory });
     const password = randomBytes(12).toString("base64url");
-    await writeFile(this.superUserFile, `${USER}:${password}\n`, { mode: 0o600 });
+    await writeFile(this.superUserFile, `${USER}:${password}\n`, { mode: FileMode.secretFile });
     for (const { id } of members) await this.#write(this.#directoryOf(id), id, members, digestId(USER, password));
     return members;
   }
@@ -82,12 +83,13 @@ export class EnsembleDirectory {
     const lines = [
       ...["tickTime=2000", "initLimit=10", "syncLimit=5", `dataDir=${this.#directoryOf(id)}`],
       ...["reconfigEnabled=true", "standaloneEnabled=false"],
+      "session.generateSecret=true",
       `DigestAuthenticationProvider.superDigest=${superDigest}`,
       ...members.map((member) => `server.${member.id}=${formatServerLine(member)}`),
     ];
-    await mkdir(into, { recursive: true });
-    await writeFile(join(into, "myid"), `${id}\n`);
-    await writeFile(join(into, "zoo.cfg"), `${lines.join("\n")}\n`);
+    await mkdir(into, { recursive: true, mode: FileMode.directory });
+    await writeFile(join(into, "myid"), `${id}\n`, { mode: FileMode.file });
+    await writeFile(join(into, "zoo.cfg"), `${lines.join("\n")}\n`, { mode: FileMode.secretFile });
   }
 }
 

@@ -1,0 +1,120 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseConfig } from "@vivarium/config";
+import type { HelloOptions } from "@vivarium/probe";
+import { sessionPassword } from "@vivarium/protocol";
+import { startServer } from "./start-server.ts";
+import { Ensemble } from "./testing/ensemble.ts";
+import type { Member, Settings } from "./testing/member.ts";
+
+const SECRET_FILE = "/data/version-2/sessionSecret";
+const LONG_SESSIONS = { minSessionTimeout: 600_000, maxSessionTimeout: 600_000 };
+const GENERATES = { ...LONG_SESSIONS, "session.generateSecret": true };
+
+/** Moves a session to a member, as a client does. @returns it with the password issued there; undefined if refused */
+async function resume(ensemble: Ensemble, member: Member, session: HelloOptions): Promise<HelloOptions | undefined> {
+  const client = await ensemble.connect(member);
+  return (await client.hello(session))?.sessionId ? client.session : undefined;
+}
+
+/** Checks that a session of each member moves to each member, and whether computed passwords are accepted. */
+async function assertPasswords(ensemble: Ensemble, expected: { isPredictable: boolean }): Promise<void> {
+  for (const home of ensemble.up) {
+    const { session } = await ensemble.client(home);
+    const computed = { ...session, passwd: sessionPassword(session.sessionId) };
+    for (const member of ensemble.up) {
+      assert.ok(await resume(ensemble, member, session), `from ${home.id} to ${member.id}`);
+      assert.equal((await resume(ensemble, member, computed)) !== undefined, expected.isPredictable);
+    }
+  }
+}
+
+/** A rolling restart, during which one client visits every member after every step. */
+async function roll(ensemble: Ensemble, settings: Settings, session: HelloOptions): Promise<HelloOptions> {
+  let current = session;
+  for (const restarted of ensemble.members) {
+    restarted.settings = settings;
+    await ensemble.restart(restarted);
+    await ensemble.run(3000);
+    await ensemble.serving();
+    for (const member of ensemble.up) {
+      current = (await resume(ensemble, member, current)) ?? assert.fail(`server ${member.id} refused the session`);
+    }
+  }
+  return current;
+}
+
+const hasWarned = (member: Member): boolean => member.said("warn").join().includes("passwords are predictable");
+
+for (const more of [{}, { observerMasterPort: 2191 }]) {
+  test(`a new ensemble shares one generated secret and keeps it, with ${JSON.stringify(more)}`, async () => {
+    const ensemble = await Ensemble.start({ observers: 1, settings: { ...GENERATES, ...more } });
+    await assertPasswords(ensemble, { isPredictable: false });
+    await roll(ensemble, {}, (await ensemble.client(ensemble.leader)).session);
+    await assertPasswords(ensemble, { isPredictable: false });
+    assert.equal(ensemble.members.some(hasWarned), false);
+    await ensemble.end();
+  });
+}
+
+test("an existing ensemble stays compatible and warns, then moves over without losing a session", async () => {
+  const ensemble = await Ensemble.start({ settings: LONG_SESSIONS });
+  let session = await roll(ensemble, GENERATES, (await ensemble.client(ensemble.leader)).session);
+  await assertPasswords(ensemble, { isPredictable: true });
+  assert.ok(ensemble.members.every(hasWarned));
+  for (const passwords of ["computed", "both"])
+    session = await roll(ensemble, { "session.passwords": passwords }, session);
+  session = await roll(ensemble, {}, session);
+  await assertPasswords(ensemble, { isPredictable: false });
+  for (const passwords of ["both", "computed"])
+    session = await roll(ensemble, { "session.passwords": passwords }, session);
+  assert.deepEqual(session.passwd, sessionPassword(session.sessionId ?? 0n), "it can go back to Apache");
+  await ensemble.end();
+});
+
+test("a member whose disk was replaced receives the secret", async () => {
+  const ensemble = await Ensemble.start({ settings: GENERATES });
+  const { session } = await ensemble.client(ensemble.leader);
+  const [member = assert.fail()] = ensemble.followers;
+  await member.kill();
+  member.wipe();
+  member.settings = { joinExistingCluster: true };
+  await member.start();
+  await ensemble.serving();
+  assert.ok(await resume(ensemble, member, session));
+  await assertPasswords(ensemble, { isPredictable: false });
+  await ensemble.end();
+});
+
+test("a secret that has missed an epoch is not imposed on the ensemble when its member leads", async () => {
+  const other = await Ensemble.start({ settings: GENERATES });
+  const stale = (await other.leader.read(SECRET_FILE)) ?? assert.fail();
+  await other.end();
+  const ensemble = await Ensemble.start({ settings: LONG_SESSIONS });
+  const session = await roll(ensemble, {}, (await ensemble.client(ensemble.leader)).session);
+  for (const member of ensemble.members) await member.write(SECRET_FILE, stale);
+  await roll(ensemble, {}, session);
+  await assertPasswords(ensemble, { isPredictable: true });
+  await ensemble.end();
+});
+
+test("a standalone server that grows into an ensemble keeps its sessions, and passes its secret on", async () => {
+  const ensemble = new Ensemble({ settings: LONG_SESSIONS });
+  const first = ensemble.member(1);
+  const { clock, network } = ensemble;
+  const settings = { ...LONG_SESSIONS, dataDir: "/data", clientPort: 2181, preAllocSize: 0 };
+  const { config } = parseConfig({
+    overrides: Object.entries(settings).map(([name, value]) => ({ name, value: String(value) })),
+  });
+  const ports = { clock, disk: first.disk, network: network.host(first.host) };
+  const standalone = await clock.runUntil(startServer({ config, logger: first.logs.logger, ports }));
+  const { session } = await ensemble.client(first);
+  await clock.runUntil(standalone.stop());
+  for (const member of ensemble.members) {
+    await member.start();
+    if (member !== first) await ensemble.serving();
+  }
+  for (const member of ensemble.members) assert.ok(await resume(ensemble, member, session));
+  await assertPasswords(ensemble, { isPredictable: false });
+  await ensemble.end();
+});

@@ -1,0 +1,48 @@
+/** Makes text safe to show: without credentials, and without characters that a terminal or a log parser would act on. */
+
+/** Control characters, line and paragraph separators, and the marks that change the direction of text. */
+const CONTROL = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
+
+const REDACTED = "***";
+
+/**
+ * Writes control characters as `\uXXXX`, including line breaks and tabs. Use it for a value that a client has supplied and
+ * that is shown within one line.
+ */
+export function escapeControls(text: string): string {
+  return text.replace(CONTROL, escapeOf);
+}
+
+/** Like {@link escapeControls}, but keeps line breaks and tabs. Use it for whole outputs. JSON keeps its meaning. */
+export function escapeControlsInLines(text: string): string {
+  return text.replace(CONTROL, (character) =>
+    character === "\n" || character === "\t" ? character : escapeOf(character),
+  );
+}
+
+function escapeOf(character: string): string {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+}
+
+/**
+ * Hides the user information, the query and the fragment of a value that is meant to be one URL. The value need not be a
+ * valid URL: a password with an unescaped `/`, `?` or space is hidden too, and so is one in a URL without a scheme.
+ *
+ * @example
+ * redactUrl("https://user:pass@host/path?key=1"); // "https://***@host/path?***"
+ */
+export function redactUrl(url: string): string {
+  const scheme = /^(?:[^:@?#]*:\/\/)?/.exec(url)?.[0] ?? "";
+  const rest = url.slice(scheme.length);
+  const [at, query] = [rest.lastIndexOf("@"), rest.search(/[?#]/)];
+  // The @ may be part of the query, or the ? part of the password.
+  if (query !== -1 && query < at) return scheme + REDACTED;
+  const user = at === -1 ? "" : `${REDACTED}@`;
+  return scheme + user + (query === -1 ? rest.slice(at + 1) : rest.slice(at + 1, query + 1) + REDACTED);
+}
+
+/** Applies {@link redactUrl} to every URL in a message. A URL ends at white space. */
+export function redactUrlsIn(text: string): string {
+  // A link to a section of the documentation has a fragment, and nothing to hide.
+  return text.replace(/:\/\/\S+/g, (url) => (/[@?]/.test(url) ? redactUrl(url) : url));
+}

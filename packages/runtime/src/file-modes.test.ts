@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { chmod, chown, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { replaceFile } from "./file-modes.ts";
+import { NodeDisk } from "./node-disk.ts";
+
+const posix = { skip: process.platform === "win32" };
+const modeOf = async (path: string): Promise<number> => (await stat(path)).mode & 0o777;
+
+async function directoryFor(t: TestContext, umask: number): Promise<string> {
+  const directory = await mkdtemp(join(tmpdir(), "vivarium-modes-"));
+  const before = process.umask(umask);
+  t.after(() => {
+    process.umask(before);
+    return rm(directory, { recursive: true });
+  });
+  return directory;
+}
+
+for (const [mode, umask] of [
+  [0o600, 0],
+  [0o644, 0o077],
+  [0o755, 0o022],
+] as const) {
+  test(`a replaced file keeps mode ${mode.toString(8)} under umask ${umask.toString(8)}`, posix, async (t) => {
+    const directory = await directoryFor(t, umask);
+    const file = join(directory, "out");
+    await writeFile(file, "old");
+    await chmod(file, mode);
+    await replaceFile(file, "new");
+    assert.deepEqual(
+      [await readFile(file, "utf8"), await modeOf(file), await readdir(directory)],
+      ["new", mode, ["out"]],
+    );
+  });
+}
+
+test("a file that root replaces keeps its owner and group", { skip: process.getuid?.() !== 0 }, async (t) => {
+  const file = join(await directoryFor(t, 0), "out");
+  await writeFile(file, "old");
+  await chown(file, 1234, 2345);
+  await replaceFile(file, "new");
+  const { uid, gid } = await stat(file);
+  assert.deepEqual([uid, gid], [1234, 2345]);
+});
+
+test(
+  "a link planted at a temporary name is not followed, and a secret never inherits a wider mode",
+  posix,
+  async (t) => {
+    const directory = await directoryFor(t, 0);
+    const [victim, unfinished] = [join(directory, "victim"), join(directory, "secret.tmp")];
+    await writeFile(victim, "untouched");
+    await symlink(victim, unfinished);
+    const file = await new NodeDisk().open(unfinished, "create", { like: victim, isSecret: true });
+    await file.write(Buffer.from("secret"), 0);
+    await file.close();
+    assert.deepEqual([await readFile(victim, "utf8"), await modeOf(unfinished)], ["untouched", 0o600]);
+  },
+);

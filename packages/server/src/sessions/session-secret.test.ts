@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { HelloOptions } from "@vivarium/probe";
+import { sessionPassword } from "@vivarium/protocol";
+import { readSmallFile, writeFileAtomically } from "@vivarium/storage";
+import { type Settings, TestBed } from "../testing/test-bed.ts";
+
+const SECRET_FILE = "/data/version-2/sessionSecret";
+/** Behaves as Apache ZooKeeper and earlier versions do. */
+const WITHOUT_SECRET = { "session.generateSecret": false };
+
+/** @returns the session with the password that the server has now issued; undefined if it was refused */
+async function resume(bed: TestBed, session: HelloOptions | undefined): Promise<HelloOptions | undefined> {
+  assert.ok(session !== undefined, "the session was lost before");
+  const client = await bed.connect();
+  return (await client.hello(session))?.sessionId ? client.session : undefined;
+}
+
+async function canTakeOver(bed: TestBed): Promise<boolean> {
+  const { sessionId } = (await bed.client()).session;
+  return (await resume(bed, { sessionId, passwd: sessionPassword(sessionId) })) !== undefined;
+}
+
+/** @returns whether the server warned of predictable passwords */
+async function restart(bed: TestBed, settings: Settings): Promise<boolean> {
+  await bed.stop();
+  bed.settings = settings;
+  const before = bed.said("warn").length;
+  await bed.start();
+  return bed.said("warn").slice(before).join().includes("session passwords are predictable");
+}
+
+test("a new server refuses computed passwords, and keeps its secret across a power failure", async () => {
+  const bed = await TestBed.start();
+  assert.equal(await canTakeOver(bed), false);
+  const { session } = await bed.client();
+  bed.powerFailure();
+  await bed.clock.run(60_000);
+  await bed.start();
+  assert.ok(await resume(bed, session));
+  await bed.client();
+  assert.equal(await restart(bed, {}), false);
+  assert.equal(await canTakeOver(bed), false);
+  assert.deepEqual(
+    bed.said("warn").filter((line) => line.includes("predictable")),
+    [],
+  );
+  await bed.stop();
+});
+
+test("existing data keeps its sessions with a warning, and moves over without losing one", async () => {
+  const bed = await TestBed.start(WITHOUT_SECRET);
+  let session: HelloOptions | undefined = (await bed.client()).session;
+  for (const [settings, isPredictable] of [
+    [{}, true],
+    [{ "session.passwords": "both" }, true],
+    [{}, false],
+  ] as const) {
+    assert.equal(await restart(bed, settings), isPredictable);
+    session = await resume(bed, session);
+    assert.ok(session);
+    assert.equal(await canTakeOver(bed), isPredictable);
+  }
+  await bed.stop();
+});
+
+test("session.passwords=computed gives existing sessions passwords that Apache accepts", async () => {
+  const bed = await TestBed.start();
+  const { session } = await bed.client();
+  await restart(bed, { "session.passwords": "computed" });
+  assert.deepEqual((await resume(bed, session))?.passwd, sessionPassword(session.sessionId));
+  await bed.stop();
+});
+
+test("sessions that a server without the secret has opened on the same files survive the return", async () => {
+  const bed = await TestBed.start();
+  await bed.client();
+  await bed.stop();
+  const stored = await bed.clock.runUntil(readSmallFile(bed.disk, SECRET_FILE));
+  await bed.clock.runUntil(bed.disk.unlink(SECRET_FILE));
+  await bed.clock.run(5000);
+  await bed.start();
+  const { session } = await bed.client();
+  await bed.clock.runUntil(writeFileAtomically(bed.disk, SECRET_FILE, stored ?? ""));
+  for (let round = 0; round < 2; round++) {
+    assert.equal(await restart(bed, {}), true);
+    assert.ok(await resume(bed, session));
+  }
+  await bed.stop();
+});

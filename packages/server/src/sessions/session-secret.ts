@@ -1,0 +1,158 @@
+import type { SessionPasswordStatus, SessionPasswords } from "@vivarium/access";
+import type { ServerConfig } from "@vivarium/config";
+import { type ClusterId, makeZxid, zxidEpoch } from "@vivarium/protocol";
+import type { Logger } from "@vivarium/runtime";
+import { readEpochs, readSessionSecret, type StoredSessionSecret, writeSessionSecret } from "@vivarium/storage";
+import type { Database } from "../database.ts";
+import type { ServerPorts } from "../server-ports.ts";
+
+const SECRET_BYTES = 32;
+
+/** A server's first session ID is its start time in milliseconds, shifted by 16 bits. This is one second of that. */
+const SESSION_IDS_PER_SECOND = 1000n << 16n;
+
+/** How a server or ensemble moves to secret passwords without losing a session. */
+export const SESSION_PASSWORD_ADVICE =
+  "Once no member is Apache ZooKeeper, restart every server with session.passwords=computed (a standalone server can skip this), then with session.passwords=both, then without the setting. No session is lost. See Session passwords in docs/security.md.";
+
+export interface SessionSecretOptions {
+  readonly config: ServerConfig;
+  readonly ports: ServerPorts;
+  readonly logger: Logger;
+  /** Must be loaded. */
+  readonly database: Database;
+  readonly passwords: SessionPasswords;
+}
+
+/**
+ * Owns the generated session secret, in memory and in `version-2/sessionSecret`. A standalone server generates its own.
+ * In an ensemble the leader generates it, and every learner stores the leader's before it stores the leader's epoch.
+ *
+ * Invariant: a secret is current only if no server without it has served this data since. Otherwise clients hold
+ * computed passwords, and refusing those would end their sessions. A secret that is not current still verifies passwords.
+ */
+export class SessionSecret {
+  readonly #options: SessionSecretOptions;
+  #secret: string | undefined;
+  #isCurrent = false;
+  #hasWarned = false;
+
+  private constructor(options: SessionSecretOptions) {
+    this.#options = options;
+  }
+
+  /** @throws StorageError */
+  static async load(options: SessionSecretOptions): Promise<SessionSecret> {
+    const loaded = new SessionSecret(options);
+    const stored = await readSessionSecret(options.ports.disk, loaded.#directory);
+    const isCurrent =
+      stored !== null && stored.epoch >= (await loaded.#dataEpoch()) && !loaded.#hasForeignSession(stored);
+    loaded.#use(stored?.secret, isCurrent);
+    // An empty member learns from its first leader whether the ensemble has a secret.
+    if (options.config.isDistributed && options.database.tree.lastProcessedZxid > 0) loaded.#warnIfPredictable();
+    return loaded;
+  }
+
+  get status(): SessionPasswordStatus {
+    return this.#options.passwords.status;
+  }
+
+  /** The secret to pass on to learners; undefined if none is in use. */
+  get current(): string | undefined {
+    return this.#isCurrent ? this.#secret : undefined;
+  }
+
+  /** The secret for a term that this server leads: the current one, a new one if the configuration calls for it, or none. */
+  propose(clusterId: ClusterId | null): string | undefined {
+    const { config, ports } = this.#options;
+    if (config.sessionSecretFile !== undefined) return undefined;
+    if (this.#isCurrent) return this.#secret;
+    const isRequested = config.given.has("session.passwords") && config.sessionPasswords !== "computed";
+    const isAutomatic = (config.sessionGenerateSecret ?? !config.isDistributed) && this.#isNewHistory(clusterId);
+    if (!isRequested && !isAutomatic) return undefined;
+    return this.#secret ?? Buffer.from(ports.random.bytes(SECRET_BYTES)).toString("hex");
+  }
+
+  /**
+   * Takes over the secret of the leader of `epoch`.
+   * @param secret undefined if the leader has none. Nothing is written then: the new epoch makes the stored one stale.
+   * @returns a promise that must resolve before the epoch is stored, or null if nothing is written
+   */
+  adopt(secret: string | undefined, epoch: number): Promise<void> | null {
+    this.#use(secret ?? this.#secret, secret !== undefined);
+    this.#warnIfPredictable();
+    return secret === undefined ? null : this.#write({ secret, epoch });
+  }
+
+  /**
+   * Decides and stores the secret of a standalone server, before it serves its tree.
+   * @param firstSessionId where the session IDs of this run start
+   * @throws StorageError
+   */
+  async beginStandalone(clusterId: ClusterId | null, firstSessionId: bigint): Promise<void> {
+    const proposed = this.propose(clusterId);
+    const secret = proposed ?? this.#secret;
+    this.#use(secret, proposed !== undefined);
+    this.#warnIfPredictable();
+    if (secret === undefined) return;
+    if (proposed === undefined) return this.#write({ secret, epoch: -1 });
+    const start = { sessionId: String(this.#highestSessionId(firstSessionId)), zxid: this.#lastZxid };
+    await this.#write({ secret, epoch: await this.#dataEpoch(), start });
+  }
+
+  get #directory(): string {
+    return this.#options.database.storage.directories.snapshots;
+  }
+
+  get #lastZxid(): number {
+    return Math.max(0, this.#options.database.tree.lastProcessedZxid);
+  }
+
+  async #dataEpoch(): Promise<number> {
+    const { currentEpoch } = await readEpochs(this.#options.ports.disk, this.#directory);
+    return Math.max(currentEpoch, zxidEpoch(this.#lastZxid));
+  }
+
+  /** Whether the data is empty, or fresh from `restore` or `recover`, and has no session. */
+  #isNewHistory(clusterId: ClusterId | null): boolean {
+    const isUnused = this.#lastZxid === 0 || this.#lastZxid === makeZxid(clusterId?.origin?.epoch ?? 0, 0);
+    return isUnused && this.#options.database.tree.sessions.size === 0;
+  }
+
+  /**
+   * Whether another program, such as Apache ZooKeeper, has opened a session since this standalone server last started.
+   * No epoch tells that, but the other program's IDs start from its own, later start time, while this server's IDs grow
+   * by at most one per transaction.
+   */
+  #hasForeignSession({ start }: StoredSessionSecret): boolean {
+    if (start === undefined) return false;
+    const limit = BigInt(start.sessionId) + BigInt(this.#lastZxid - start.zxid) + SESSION_IDS_PER_SECOND;
+    return this.#highestSessionId(0n) > limit;
+  }
+
+  #highestSessionId(atLeast: bigint): bigint {
+    let highest = atLeast;
+    for (const id of this.#options.database.tree.sessions.keys()) if (id > highest) highest = id;
+    return highest;
+  }
+
+  #use(secret: string | undefined, isCurrent: boolean): void {
+    this.#secret = secret;
+    this.#isCurrent = isCurrent;
+    this.#options.passwords.useGenerated(secret === undefined ? null : { secret, isCurrent });
+  }
+
+  #write(stored: StoredSessionSecret): Promise<void> {
+    return writeSessionSecret(this.#options.ports.disk, this.#directory, stored);
+  }
+
+  #warnIfPredictable(): void {
+    const { acceptsComputed } = this.status;
+    if (acceptsComputed && !this.#hasWarned) {
+      this.#options.logger.warn(
+        `session passwords are predictable, so a client can take over the session of another. ${SESSION_PASSWORD_ADVICE}`,
+      );
+    }
+    this.#hasWarned = acceptsComputed;
+  }
+}

@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { examineLivePasswords } from "./session-passwords.ts";
+
+const member = (predictable: number, secret: number, id: number) => ({
+  session_passwords_predictable: predictable,
+  session_passwords_secret: secret,
+  session_secret_id: id,
+});
+const APACHE = { znode_count: 5 };
+const [DIFFER, PREDICTABLE] = ["session-secrets-differ", "predictable-session-passwords"];
+
+for (const [name, members, kinds] of [
+  ["one secret", [member(0, 1, 7), member(0, 1, 7)], []],
+  ["different secrets", [member(0, 1, 7), member(0, 1, 8)], [DIFFER]],
+  ["a secret beside Apache", [member(0, 1, 7), APACHE], [DIFFER, PREDICTABLE]],
+  ["computed passwords beside Apache", [member(1, 0, 7), APACHE], [PREDICTABLE]],
+  ["a move from computed to both", [member(1, 0, 7), member(1, 1, 7)], [PREDICTABLE]],
+] as const) {
+  test(`the doctor compares session passwords: ${name}`, () => {
+    const servers = members.map((one, index) => ({ name: `server ${index}`, figures: new Map(Object.entries(one)) }));
+    const { findings, advisories = [] } = examineLivePasswords(servers);
+    assert.deepEqual(
+      [...findings, ...advisories].map(({ kind }) => kind),
+      kinds,
+    );
+  });
+}

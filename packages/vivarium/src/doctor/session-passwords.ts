@@ -1,0 +1,93 @@
+/** Checks whether session passwords are predictable, and whether all members accept each other's. */
+import type { ServerConfig } from "@vivarium/config";
+import { NodeDisk } from "@vivarium/runtime";
+import { SESSION_PASSWORD_ADVICE } from "@vivarium/server";
+import { listSnapshots, readEpochs, readSessionSecret } from "@vivarium/storage";
+import type { ServerFacts } from "./ask-servers.ts";
+import type { Diagnosis, Finding } from "./finding.ts";
+
+type SessionConfig = Pick<ServerConfig, "sessionSecretFile" | "sessionPasswords">;
+
+/**
+ * Whether a server on these files has a session secret in use.
+ * @param snapshots the version-2 directory of dataDir
+ * @throws StorageError
+ */
+export async function hasSessionSecret(snapshots: string, config?: SessionConfig): Promise<boolean> {
+  if (config?.sessionSecretFile !== undefined) return true;
+  const disk = new NodeDisk();
+  const stored = await readSessionSecret(disk, snapshots);
+  return stored !== null && stored.epoch >= (await readEpochs(disk, snapshots)).currentEpoch;
+}
+
+/** @param config undefined if only the directory was named */
+export async function examineStoredPasswords(snapshots: string, config?: SessionConfig): Promise<Diagnosis> {
+  try {
+    // The examination of the files reports a directory without data.
+    if ((await listSnapshots(new NodeDisk(), snapshots)).length === 0) return { findings: [], notes: [] };
+    const evidence = await storedEvidence(snapshots, config);
+    return { findings: [], notes: [], advisories: evidence === undefined ? [] : [predictable(snapshots, [evidence])] };
+  } catch (error) {
+    if ((error as Error).name !== "StorageError") throw error;
+    return { findings: [], notes: [`The session secret was not checked: ${(error as Error).message}`] };
+  }
+}
+
+async function storedEvidence(snapshots: string, config: SessionConfig | undefined): Promise<string | undefined> {
+  if (await hasSessionSecret(snapshots, config)) {
+    const mode = config?.sessionPasswords ?? "secret";
+    return mode === "secret" ? undefined : `session.passwords=${mode}`;
+  }
+  return config === undefined
+    ? "No generated session secret is in use. Ignore this if zoo.cfg sets session.secretFile."
+    : "No generated session secret is in use, and session.secretFile is not set.";
+}
+
+/** Examines the servers that answer `mntr`. One without these metrics is Apache ZooKeeper or an older Vivarium. */
+export function examineLivePasswords(servers: readonly Pick<ServerFacts, "name" | "figures">[]): Diagnosis {
+  const states = servers
+    .filter(({ figures }) => figures.size > 0)
+    .map(({ name, figures }) => ({
+      name,
+      acceptsComputed: figures.get("session_passwords_predictable") !== 0,
+      issuesSecret: figures.get("session_passwords_secret") === 1,
+      secretId: figures.get("session_secret_id") ?? 0,
+    }));
+  type State = (typeof states)[number];
+  const accepts = (server: State, issuer: State): boolean =>
+    issuer.issuesSecret ? server.secretId === issuer.secretId : server.acceptsComputed;
+  const conflicts = states.flatMap((issuer) =>
+    states
+      .filter((server) => !accepts(server, issuer))
+      .map((server) => `${server.name} refuses the session passwords that ${issuer.name} issues.`),
+  );
+  const weak = states.filter(({ acceptsComputed }) => acceptsComputed).map(({ name }) => name);
+  return {
+    findings: conflicts.length === 0 ? [] : [differing(states.map(({ name }) => name).join(", "), conflicts)],
+    notes: [],
+    advisories: weak.length === 0 ? [] : [predictable(weak.join(", "), ["Computed session passwords are accepted."])],
+  };
+}
+
+function predictable(where: string, evidence: readonly string[]): Finding {
+  return {
+    kind: "predictable-session-passwords",
+    severity: "warning",
+    where,
+    cause: "Any client can compute the password of another session, take that session over and release its locks.",
+    evidence,
+    remedy: SESSION_PASSWORD_ADVICE,
+  };
+}
+
+function differing(where: string, evidence: readonly string[]): Finding {
+  return {
+    kind: "session-secrets-differ",
+    severity: "error",
+    where,
+    cause: "A client that moves between these servers loses its session.",
+    evidence,
+    remedy:
+      "Give every member the same session.secretFile, or none. While a member is Apache ZooKeeper or an older Vivarium, set session.passwords=computed on the others.",
+  };
+}

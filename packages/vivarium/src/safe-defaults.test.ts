@@ -1,0 +1,145 @@
+// A real server and the commands around it: file modes, session passwords, credentials in URLs and control characters.
+
+import assert from "node:assert/strict";
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { CreateMode, connect, fourLetterWord, OPEN_ACL_UNSAFE } from "@vivarium/client";
+import { parseConfig } from "@vivarium/config";
+import { startServer } from "@vivarium/ensemble";
+import { createLogger, jsonFormat, silentLogger, textFormat } from "@vivarium/runtime";
+import { run } from "./run.ts";
+import { FakeTerminal } from "./testing/fake-terminal.ts";
+
+const HOSTILE = "x\x1b[2J\x9b\u202e\nFORGED";
+const UNSAFE = /(?![\n\t])[\p{Cc}\u202e]|^FORGED/mu;
+
+async function directoryFor(t: TestContext): Promise<string> {
+  const directory = await mkdtemp(join(tmpdir(), "vivarium-defaults-"));
+  t.after(() => rm(directory, { recursive: true }));
+  return directory;
+}
+
+async function serve(dataDir: string, settings: Record<string, string> = {}) {
+  const all = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0", ...settings };
+  const overrides = Object.entries({ ...all, "4lw.commands.whitelist": "*" }).map(([name, value]) => ({ name, value }));
+  const server = await startServer({ config: parseConfig({ overrides }).config, logger: silentLogger });
+  return { server, at: `127.0.0.1:${server.address.port}` };
+}
+
+async function vivarium(...words: string[]): Promise<string> {
+  const terminal = new FakeTerminal();
+  await run({ words, terminal, version: "0", program: "", startServer: () => assert.fail() });
+  return terminal.printed + terminal.complaints;
+}
+
+test("other users cannot read data, audit log, backups or restored data", {
+  skip: process.platform === "win32",
+}, async (t) => {
+  const directory = await directoryFor(t);
+  const umask = process.umask(0);
+  t.after(() => process.umask(umask));
+  const [data, backups, restored] = ["data", "backups", "restored"].map((name) => join(directory, name)) as [
+    string,
+    string,
+    string,
+  ];
+  const { server, at } = await serve(data, { "audit.enable": "true", "audit.file": join(data, "audit.log") });
+  const zk = await connect(at);
+  await zk.create("/a", "private");
+  await zk.close();
+  await server.stop();
+  await vivarium("backup", data, "--to", backups);
+  await vivarium("restore", backups, "--to", restored);
+
+  const again = await serve(restored);
+  const status = again.server.facts().sessionPasswords;
+  await again.server.stop();
+  assert.equal(status?.acceptsComputed, false, "a restored server generates a new secret");
+  const names = await readdir(directory, { recursive: true });
+  assert.ok(names.includes("data/audit.log") && names.some((name) => /^restored.*snapshot/.test(name)));
+  assert.deepEqual(names.filter((name) => name.endsWith("sessionSecret")).sort(), [
+    "data/version-2/sessionSecret",
+    "restored/version-2/sessionSecret",
+  ]);
+  for (const name of names) {
+    const forbidden = name.endsWith("sessionSecret") ? 0o077 : 0o027;
+    assert.equal((await stat(join(directory, name))).mode & forbidden, 0, name);
+  }
+});
+
+for (const [generates, isPredictable] of [
+  ["true", false],
+  ["false", true],
+] as const) {
+  test(`doctor and migrate --back with session.generateSecret=${generates}`, async (t) => {
+    const directory = await directoryFor(t);
+    const { server, at } = await serve(directory, { "session.generateSecret": generates });
+    t.after(() => server.stop());
+    const file = join(directory, "zoo.cfg");
+    await writeFile(file, `dataDir=${directory}\nclientPort=${server.address.port}\n`);
+    for (const place of [at, directory, file]) {
+      assert.equal(
+        (await vivarium("doctor", place)).includes("WARNING predictable-session-passwords"),
+        isPredictable,
+        place,
+      );
+    }
+    assert.equal(
+      (await vivarium("migrate", file, "--back", "--check")).includes("session.passwords=computed"),
+      !isPredictable,
+    );
+    await server.stop();
+  });
+}
+
+test("control characters from a client reach no four-letter word, audit log or log tool", async (t) => {
+  const directory = await directoryFor(t);
+  const audit = join(directory, "audit.log");
+  const { server, at } = await serve(directory, { "audit.enable": "true", "audit.file": audit });
+  const path = "/a\u202e";
+  const zk = await connect(at);
+  const acl = [...OPEN_ACL_UNSAFE, { perms: 1, id: { scheme: "digest", id: `${HOSTILE}:hash` } }];
+  await zk.create(path, HOSTILE, { mode: CreateMode.EPHEMERAL });
+  await zk.setACL(path, acl);
+  await zk.exists(path, { watch: () => {} });
+  const outputs = new Map<string, string>();
+  for (const word of ["wchc", "wchp", "dump"] as const) outputs.set(word, await fourLetterWord(at, word));
+  const snapshot = (await server.facts().takeSnapshot())?.path ?? assert.fail();
+  await server.stop();
+  await zk.close();
+  outputs.set("audit", await readFile(audit, "utf8"));
+  for (const words of [
+    ["log", "dump", directory],
+    ["log", "history", path, directory],
+    ["log", "diff", path, directory, "--from", "0x2"],
+    ["snapshot", "tree", "--long", snapshot],
+  ]) {
+    outputs.set(words.join(" "), await vivarium(...words));
+    outputs.set(`${words.join(" ")} --json`, await vivarium(...words, "--json"));
+  }
+  for (const [name, text] of outputs) {
+    assert.match(text, /\\u202e/, name);
+    assert.doesNotMatch(text, UNSAFE, name);
+  }
+});
+
+test("credentials in URLs and control characters reach no log line or error message", async () => {
+  const url = "http://user:planted@127.0.0.1:1/?key=planted";
+  const texts = [await vivarium("top", url), await vivarium("doctor", url), await vivarium("log", HOSTILE.slice(0, 6))];
+  for (const format of [textFormat(), jsonFormat]) {
+    const logger = createLogger({ now: () => 0, write: (record) => texts.push(format(record)) });
+    logger.warn(url, { url, error: new Error(url), nested: { url }, name: HOSTILE });
+  }
+  for (const value of ["ftp://user:planted pass@host", "user:planted@host"]) {
+    assert.throws(
+      () => parseConfig({ overrides: [{ name: "otlp.endpoint", value }] }),
+      (error: Error) => texts.push(error.message) > 0,
+    );
+  }
+  for (const text of texts) {
+    assert.doesNotMatch(text, /planted/);
+    assert.doesNotMatch(text, UNSAFE);
+  }
+});
