@@ -81,6 +81,7 @@ const DIGEST_RESPONSES: [name: string, fields: Record<string, string>, isAccepte
   ["another nonce", { nonce: "replayed" }, false],
   ["a reused nonce", { nc: "00000002" }, false],
   ["a security layer", { qop: "auth-conf" }, false],
+  ["an oversized token", { padding: "x".repeat(4096) }, false],
   ["another realm", { realm: "elsewhere" }, false],
   ["a response for another service", { "digest-uri": "zookeeper-quorum/zk-sasl-md5" }, false],
 ];
@@ -98,3 +99,20 @@ for (const [name, fields, isAccepted] of DIGEST_RESPONSES) {
     assert.equal(server.user, isAccepted ? "bob" : undefined);
   });
 }
+
+test("a directive that is appended to a DIGEST-MD5 token does not replace the first one", () => {
+  assert.equal(readDirectives(Buffer.from('username="bob",USERNAME="super"')).get("username"), "bob");
+});
+
+test("the DIGEST-MD5 server refuses a response without a client nonce", () => {
+  const server = new DigestMd5Server({ ...endpoint, accounts });
+  const nonce = readDirectives(server.respond(new Uint8Array(0))).get("nonce") ?? "";
+  const fields = {
+    username: "bob",
+    realm: endpoint.host,
+    nonce,
+    nc: "00000001",
+    "digest-uri": "zookeeper/zk-sasl-md5",
+  };
+  assert.throws(() => server.respond(writeDirectives(fields)), /without its parts/);
+});

@@ -110,6 +110,7 @@ export class Prepare {
   /** To be called once a transaction is applied to the tree. */
   applied(zxid: Zxid): void {
     this.#records.applied(zxid);
+    this.#judge.pendingRoles.applied(zxid);
   }
 
   #decide(request: WriteRequest): TxnBody | number {
@@ -150,6 +151,7 @@ export class Prepare {
       const body = this.#judge.perform(op, request, draft);
       if (typeof body === "number") {
         this.#records.rollback(draft.header.zxid);
+        this.#judge.pendingRoles.rollback(draft.header.zxid);
         writer.truncate(bodyStart);
         if (body === ErrorCode.MARSHALLINGERROR) return body;
         draft.hints = undefined;

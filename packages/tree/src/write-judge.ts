@@ -39,6 +39,7 @@ import type { ChangeRecord, ChangeRecords } from "./change-records.ts";
 import type { DataTree } from "./data-tree.ts";
 import type { Hints } from "./hints.ts";
 import { Kind } from "./node-record.ts";
+import { PendingRoles } from "./pending-roles.ts";
 import type { TxnDraft } from "./txn-draft.ts";
 import { WriteLimits } from "./write-limits.ts";
 import type { WriteOp, WriteRequest } from "./write-request.ts";
@@ -52,6 +53,7 @@ export interface WriteJudgeOptions {
 }
 
 export class WriteJudge {
+  readonly pendingRoles = new PendingRoles();
   readonly #tree: DataTree;
   readonly #records: ChangeRecords;
   readonly #auth: AuthRegistry;
@@ -68,10 +70,17 @@ export class WriteJudge {
 
   /** The body of the transaction, or the ErrorCode with which the operation is refused. */
   perform(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
-    if (op.path === ROLES_PATH) {
-      const refused = this.#refuseRoles(op, request);
-      if (refused !== ErrorCode.OK) return refused;
-    }
+    return op.path === ROLES_PATH ? this.#performOnRoles(op, request, draft) : this.#perform(op, request, draft);
+  }
+
+  #performOnRoles(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
+    const body = this.#refuseRoles(op, request) || this.#perform(op, request, draft);
+    if (typeof body === "number" || op.type === OpCode.check || op.type === OpCode.setACL) return body;
+    this.pendingRoles.add(draft.header.zxid, "data" in body ? Roles.parse(body.data) : null);
+    return body;
+  }
+
+  #perform(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
     switch (op.type) {
       case OpCode.setData:
         return this.#setData(op, request, draft);
@@ -279,7 +288,7 @@ export class WriteJudge {
   }
 
   may(node: ChangeRecord, perms: number, { authInfo }: WriteRequest): boolean {
-    const { roles } = this.#tree;
+    const roles = this.pendingRoles.latest(this.#tree.roles);
     if (!this.#auth.checkACL(node.acl, perms, authInfo)) return false;
     return roles === null || this.#auth.checkRoles(roles, node.path, perms, authInfo);
   }

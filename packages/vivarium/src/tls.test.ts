@@ -1,6 +1,7 @@
 // Clients with certificates on a whole server: who they are, what they may, and that every byte arrives.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFile } from "node:fs/promises";
 import { type AddressInfo, connect as connectPlainly, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect as connectTls } from "node:tls";
@@ -109,4 +110,24 @@ test("strangers who begin handshakes and never end them keep nobody out", async 
   await Promise.all(strangers.map((socket) => Promise.race([once(socket, "connect"), once(socket, "close")])));
   const client = await clientOf(t, server, "bob.pem");
   await client.create("/served");
+});
+
+test("a trusted certificate that maps to no identity gets no session", async (t) => {
+  const server = await serve(t, {
+    "ssl.x509.clientCertIdType": "SAN",
+    "ssl.x509.clientCertIdSanMatchRegex": "spiffe://nowhere/.*",
+  });
+  const [ca, own] = await Promise.all([readFile(file("ca.pem")), readFile(file("bob.pem"))]);
+  const port = server.secureAddress?.port ?? 0;
+  const socket = connectTls({ host: "127.0.0.1", port, servername: "localhost", ca, cert: own, key: own });
+  t.after(() => socket.destroy());
+  await once(socket, "secureConnect");
+  // A ConnectRequest for a new session: only zeros behind its length.
+  const request = Buffer.alloc(4 + 28);
+  request.writeInt32BE(28);
+  socket.write(request);
+  const outcome = await Promise.race(["data", "close"].map((event) => once(socket, event).then(() => event)));
+  assert.equal(outcome, "close");
+  const { stats, server: serving } = server.facts();
+  assert.deepEqual([stats.authFailed, serving?.sessions.size], [1, 0]);
 });

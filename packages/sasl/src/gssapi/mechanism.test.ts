@@ -116,3 +116,10 @@ test("the client refuses a server that insists on a security layer", async () =>
   await assert.rejects(client.respond(Uint8Array.of(SEAL, 4, 0, 0, 0)), /security layer/);
   assert.equal(client.isComplete, false);
 });
+
+test("the server ignores the authorization ID that a client asks for (CVE-2026-100252)", () => {
+  const server = new GssapiServer(new Pretended(""));
+  server.respond(Buffer.from("ticket"));
+  server.respond(Uint8Array.of(SEAL, 1, 0, 0, 0, ...Buffer.from("super")));
+  assert.equal(server.user, "bob@REALM");
+});

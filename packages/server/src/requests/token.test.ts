@@ -94,6 +94,7 @@ test("tokens that prove nothing: AUTHFAILED, one line that says why and holds no
     ["signed by nobody", `${part({ alg: "none" })}.${good.split(".")[1]}.`, /token.algorithms|signature/i],
     ["changed", good.replace(/\.[^.]+\./, `.${part({ sub: "root" })}.`), /signature/],
     ["without a user", sign(bed, { sub: undefined }), /no claim sub/],
+    ["an empty user", sign(bed, { sub: "" }), /no claim sub/],
     ["a user who calls himself a group", sign(bed, { sub: "groups=admins" }), /like a group/],
     ["no token", "alice", /./],
     ["nothing", "", /./],
@@ -172,4 +173,24 @@ test("a file that holds no public keys stops the start, and is not quoted", asyn
   await assert.rejects(start(), /it holds a private key/);
   await writeFile(file, "hunter2");
   await assert.rejects(start(), ({ message }: Error) => /it is not JSON/.test(message) && !message.includes("hunter2"));
+});
+
+test("a valid token that does not name token.superUser is subject to ACLs", async (t) => {
+  const { bed } = await begin(t);
+  const client = await bed.client();
+  const requests = [auth("token", sign(bed, { groups: "dev" })), create("/bob", { acl: only("bob") }), getData("/bob")];
+  assert.deepEqual(await answer(bed, client, ...requests), ["OK", "OK", "NOAUTH"]);
+});
+
+test("token.ignoreExpired does not excuse a forged token", async (t) => {
+  const { bed } = await begin(t, { "token.ignoreExpired": true });
+  const forged = sign(bed, {}, stranger.privateKey);
+  assert.deepEqual(await answer(bed, await bed.client(), auth("token", forged)), ["AUTHFAILED"]);
+});
+
+test("a token that fits several keys is refused for its claims once one key verifies it", async (t) => {
+  const { bed, file } = await begin(t);
+  await writeKeys(file, stranger.publicKey, issuer.publicKey);
+  assert.deepEqual(await answer(bed, await bed.client(), auth("token", sign(bed, { aud: "kafka" }))), ["AUTHFAILED"]);
+  assert.match(String(bed.logs.records.find(({ fields }) => "reason" in fields)?.fields["reason"]), /"aud"/);
 });

@@ -1,0 +1,78 @@
+// Checks that the tests of a whole server do not reach.
+
+import assert from "node:assert/strict";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { parseConfig } from "@vivarium/config";
+import { sessionPassword } from "@vivarium/protocol";
+import { SeededRandom, silentLogger, VirtualClock } from "@vivarium/runtime";
+import { buildAuth } from "./build-auth.ts";
+import { ProofEnds } from "./proof-ends.ts";
+
+function authWith(settings: Record<string, string> = {}) {
+  const overrides = Object.entries({ dataDir: "/data", clientPort: "2181", ...settings }).map(([name, value]) => ({
+    name,
+    value,
+  }));
+  const ports = { clock: new VirtualClock(), random: new SeededRandom(1) };
+  return buildAuth({ config: parseConfig({ overrides }).config, ports, logger: silentLogger });
+}
+
+async function fileWith(t: TestContext, name: string, text: string): Promise<string> {
+  const directory = await mkdtemp(join(tmpdir(), "vivarium-access-"));
+  t.after(() => rm(directory, { recursive: true }));
+  await writeFile(join(directory, name), text);
+  return join(directory, name);
+}
+
+test("schemes that are not enabled are not available", async () => {
+  assert.equal((await authWith()).registry.provider("key"), undefined);
+  const { registry } = await authWith({ "DigestAuthenticationProvider.enabled": "false" });
+  assert.equal(registry.provider("digest"), undefined);
+});
+
+test("a short session secret is refused", async (t) => {
+  const file = await fileWith(t, "secret", `${"s".repeat(31)}\n`);
+  await assert.rejects(authWith({ "session.secretFile": file }), /fewer than 32/);
+});
+
+test("session 0 has no valid password", async () => {
+  const { sessionPasswords } = await authWith();
+  assert.deepEqual(
+    [0n, 1n].map((id) => sessionPasswords.isRight(id, sessionPassword(id))),
+    [false, true],
+  );
+});
+
+test("a plug-in authenticates only if it says so and returns a list of identities", async (t) => {
+  const module = await fileWith(
+    t,
+    "plug-in.mjs",
+    `export const createAuthProvider = () => ({
+      scheme: "x", isAuthenticated: "no", prove: async () => ({ ids: "bob" }),
+      authenticate() {}, isValid() {}, matches() {}, userName() {},
+    });`,
+  );
+  const { registry } = await authWith({ "authProvider.1": module });
+  assert.equal(registry.provider("x")?.isAuthenticated, false);
+  assert.equal(await registry.prove("x", new Uint8Array(1), { remoteAddress: "10.0.0.1" }), undefined);
+});
+
+test("a connection ends when the first of its identities expires", async () => {
+  const clock = new VirtualClock();
+  let ended = 0;
+  const ends = new ProofEnds({ clock, over: () => ended++ });
+  const connection = {};
+  for (const [id, lastsMs] of [
+    ["admin", 1000],
+    ["guest", 60_000],
+  ] as const) {
+    ends.proven(connection, { ids: [{ scheme: "token", id }], untilMs: clock.wallMs() + lastsMs });
+  }
+  await clock.run(999);
+  assert.equal(ended, 0);
+  await clock.run(1);
+  assert.equal(ended, 1);
+});
