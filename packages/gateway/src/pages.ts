@@ -26,6 +26,7 @@ import { signInRoutes } from "./routes/sign-ins.ts";
 import type { Servers } from "./servers.ts";
 import { type Sessions, sessionOver } from "./sessions.ts";
 import type { SignIns } from "./sign-ins.ts";
+import type { WalkLimiter } from "./walk-limiter.ts";
 
 const CHALLENGE = 'Basic realm="ZooKeeper", charset="UTF-8"';
 
@@ -51,13 +52,16 @@ export interface PagesOptions {
   readonly servers: Servers;
   readonly admin: AdminServer;
   readonly signIns: SignIns;
+  readonly walks: WalkLimiter;
+  /** Whether /znodes/v1 may answer with JSONP. */
+  readonly allowsJsonp: boolean;
   /** Undefined: there is none. */
   readonly console: ConsoleOptions | undefined;
   readonly reception: Reception;
 }
 
 export function pagesOf(options: PagesOptions): Hono<Env> {
-  const { accounts, sessions, reception, console } = options;
+  const { accounts, sessions, reception, console, allowsJsonp } = options;
   const pages = new Hono<Env>();
   const serve = (page: Page) => reception.serve(page, refusalOf);
   for (const route of routes) {
@@ -69,7 +73,7 @@ export function pagesOf(options: PagesOptions): Hono<Env> {
     "/v1/openapi.json",
     serve(() => document),
   );
-  pages.route("/", contribPages({ accounts, sessions, reception, consoleMayChange: console?.mayChange !== false }));
+  pages.route("/", contribPages({ accounts, sessions, reception, allowsJsonp, consoleMayChange: console?.mayChange !== false }));
   if (console !== undefined) pages.on("GET", ["/", "/console/*"], serve(consolePage(console)));
   const isPreflight = (c: Asking) =>
     c.req.method === "OPTIONS" && "access-control-request-method" in c.env.incoming.headers;
@@ -79,7 +83,7 @@ export function pagesOf(options: PagesOptions): Hono<Env> {
 }
 
 /** Checks what is asked, and runs the route with the session that the request names, or else with the one of its user. */
-function pageOf(route: AnyRoute, { accounts, sessions, servers, admin, signIns, console }: PagesOptions): Page {
+function pageOf(route: AnyRoute, { accounts, sessions, servers, admin, signIns, walks, console }: PagesOptions): Page {
   const isForConsole = route.method === "GET" || route.isSafe === true || console?.mayChange !== false;
   const defaults = checked(route.query, {}, "The address");
   return async (c, exchange, caller) => {
@@ -92,7 +96,7 @@ function pageOf(route: AnyRoute, { accounts, sessions, servers, admin, signIns, 
     const { header } = exchange;
     const authorization = headers.authorization ?? signIns.find(cookies)?.authorization;
     const id = header("zookeeper-session");
-    const session = id === undefined ? undefined : sessions.find(id);
+    const session = id === undefined ? undefined : sessions.use(id);
     if (id !== undefined && session === undefined) throw sessionOver();
     const account = session?.account ?? accounts.of(authorization, caller);
     const { zk, feeds } = account;
@@ -108,6 +112,7 @@ function pageOf(route: AnyRoute, { accounts, sessions, servers, admin, signIns, 
         parameter,
         session,
         exchange,
+        walks,
         caller,
         accounts,
         feeds,

@@ -15,6 +15,7 @@ import type { Reply } from "./reply.ts";
 import type { Servers } from "./servers.ts";
 import type { HeldSession, Sessions } from "./sessions.ts";
 import type { SignIns } from "./sign-ins.ts";
+import type { WalkLimiter } from "./walk-limiter.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
 
@@ -32,7 +33,8 @@ export interface Asked<Query, Body> {
   parameter(name: string): string;
   /** The session that the request names: `zk` is its own, and may have ephemeral nodes and locks. */
   readonly session: HeldSession | undefined;
-  readonly exchange: Pick<Exchange, "whenOver">;
+  readonly exchange: Pick<Exchange, "whenOver" | "client" | "abort" | "hold">;
+  readonly walks: WalkLimiter;
   readonly caller: Caller;
   readonly accounts: Accounts;
   readonly feeds: Feeds;

@@ -6,12 +6,14 @@ import {
   type EnsembleView,
   fourLetterWord,
   hostText,
+  NoAuthError,
   parseConnectString,
   type ServerView,
   type TlsOptions,
   viewEnsemble,
   type ZooKeeper,
 } from "@vivarium/client";
+import { type Problem, problemOf } from "./problem.ts";
 import {
   type ConnectedClient,
   type Dump,
@@ -61,10 +63,25 @@ interface Kept {
   readonly answer: Promise<unknown>;
 }
 
+/** Why the servers do not serve this session; undefined if they do. */
+async function refusalOf(zk: ZooKeeper): Promise<Problem | undefined> {
+  try {
+    await zk.exists("/", { timeoutMs: PATIENCE_MS });
+    return undefined;
+  } catch (error) {
+    if (error instanceof NoAuthError) return undefined;
+    const problem = problemOf(error);
+    if (problem === undefined) throw error;
+    return problem;
+  }
+}
+
 export class Servers {
   readonly #options: ServersOptions;
-  /** By what was asked, for each who may see other things. */
-  readonly #kept = new WeakMap<ZooKeeper, Map<string, Kept>>();
+  /** Views by session, because the membership is read with the caller's identity. */
+  readonly #views = new WeakMap<ZooKeeper, Map<string, Kept>>();
+  /** Answers to four-letter words. All callers share them, so that made-up identities cannot multiply a large answer. */
+  readonly #words = new Map<string, Kept>();
   /** Those that were named by whoever opened the gateway, who also says whether they speak TLS. */
   readonly #named: ReadonlySet<string>;
   readonly #chroot: string;
@@ -79,7 +96,8 @@ export class Servers {
 
   /** Something has just been done that changes what they would say. */
   askAgain(zk: ZooKeeper): void {
-    this.#kept.delete(zk);
+    this.#views.delete(zk);
+    this.#words.clear();
   }
 
   /** A path as servers know it. */
@@ -93,19 +111,33 @@ export class Servers {
     return paths.filter((path) => path.startsWith(`${chroot}/`)).map((path) => path.slice(chroot.length));
   }
 
+  /** @throws Problem 401 if the servers refuse this session */
   view(zk: ZooKeeper): Promise<EnsembleView> {
-    return this.#once(zk, "view", async () => {
+    const kept = this.#views.get(zk) ?? new Map<string, Kept>();
+    this.#views.set(zk, kept);
+    return this.#once(kept, "view", async () => {
       const { connectString: hosts, tls } = this.#options;
-      const view = await viewEnsemble(zk, { hosts, tls, timeoutMs: PATIENCE_MS, before: this.#before });
+      const [view, refusal] = await Promise.all([
+        viewEnsemble(zk, { hosts, tls, timeoutMs: PATIENCE_MS, before: this.#before }),
+        refusalOf(zk),
+      ]);
+      // Other failures are no reason to withhold it: the view matters most when there is no quorum.
+      if (refusal?.status === 401) throw refusal;
       this.#before = view.servers;
       return view;
     });
   }
 
-  /** Asks all of them that serve. */
-  #ask<T>(zk: ZooKeeper, word: string, read: (answer: string) => T): Promise<Told<T>> {
-    return this.#once(zk, word, async () => {
-      const { servers } = await this.view(zk);
+  /**
+   * Sends a four-letter word to every server that serves. The word goes out with the gateway's address and certificate, so
+   * the caller gets the answer only if the servers accept its own session.
+   */
+  async #ask<T>(zk: ZooKeeper, word: string, read: (answer: string) => T): Promise<Told<T>> {
+    const { servers } = await this.view(zk);
+    if (!servers.some(({ isServing }) => isServing)) return { told: new Map(), problems: [] };
+    const refusal = await refusalOf(zk);
+    if (refusal !== undefined) throw refusal;
+    return this.#once(this.#words, word, async () => {
       const told = new Map<ServerView, T>();
       const problems: string[] = [];
       const refusing: (string | null)[] = [];
@@ -161,9 +193,7 @@ export class Servers {
     return fourLetterWord(address, word, { timeoutMs: PATIENCE_MS, tls });
   }
 
-  #once<T>(zk: ZooKeeper, question: string, ask: () => Promise<T>): Promise<T> {
-    const kept = this.#kept.get(zk) ?? new Map<string, Kept>();
-    this.#kept.set(zk, kept);
+  #once<T>(kept: Map<string, Kept>, question: string, ask: () => Promise<T>): Promise<T> {
     const last = kept.get(question);
     const nowMs = this.#options.now();
     if (last !== undefined && nowMs - last.atMs < FRESH_MS) return last.answer as Promise<T>;

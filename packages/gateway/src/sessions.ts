@@ -6,6 +6,7 @@ import { randomUUID } from "node:crypto";
 import type { Handle } from "@vivarium/recipes";
 import type { Timer } from "@vivarium/runtime";
 import type { Account } from "./accounts.ts";
+import { FairPool } from "./fair-pool.ts";
 import { Problem } from "./problem.ts";
 
 export interface HeldSession {
@@ -17,7 +18,24 @@ export interface HeldSession {
 }
 
 interface Held extends HeldSession {
+  readonly openedMs: number;
   timer: Timer;
+  /** Whether a request has run in it. Until then it owns no ephemeral node and no lock. */
+  isUsed: boolean;
+}
+
+/** A session that has not been used for so long after it was opened yields to a new one. */
+const UNUSED_MS = 10_000;
+
+function firstIdle(sessions: readonly Held[]): Held | undefined {
+  return sessions.find(({ isUsed, openedMs, account }) => !isUsed && nowMsOf(account) - openedMs >= UNUSED_MS);
+}
+
+const nowMsOf = ({ zk }: Account): number => zk.ports.clock.monotonicMs();
+
+export interface SessionLimits {
+  readonly maxSessions: number;
+  readonly maxSessionsPerClient: number;
 }
 
 /** What who names such a session is told. */
@@ -27,33 +45,52 @@ export function sessionOver(): Problem {
 }
 
 export class Sessions {
-  readonly #limit: number;
+  readonly #maxPerClient: number;
+  readonly #pool: FairPool<Held>;
   readonly #held = new Map<string, Held>();
 
-  constructor(limit: number) {
-    this.#limit = limit;
+  constructor({ maxSessions, maxSessionsPerClient }: SessionLimits) {
+    this.#maxPerClient = maxSessionsPerClient;
+    this.#pool = new FairPool(maxSessions);
   }
 
   /** Waits until ZooKeeper has granted a session. @throws Problem 503; ConnectionLossError */
-  async open(connect: () => Account, timeoutMs: number): Promise<HeldSession> {
-    if (this.#held.size >= this.#limit) {
-      throw new Problem(503, "Too many sessions are open (gateway.maxSessions). Try again later.", {
-        headers: { "retry-after": "10" },
-      });
-    }
+  async open(client: string, connect: () => Account, timeoutMs: number): Promise<HeldSession> {
+    this.#makeSpaceFor(client);
     const account = connect();
     const id = randomUUID();
     const session: Held = {
-      ...{ id, account, timeoutMs, locks: new Map() },
+      id, account, timeoutMs, locks: new Map(), openedMs: nowMsOf(account), isUsed: false,
       timer: this.#endLater(id, account, timeoutMs),
     };
     this.#held.set(id, session);
+    this.#pool.add(client, session);
     try {
       await account.zk.connected();
     } catch (error) {
       void this.close(id);
       throw error;
     }
+    return session;
+  }
+
+  /** A session that has been used is never evicted: it may hold locks. */
+  #makeSpaceFor(client: string): void {
+    const own = this.#pool.entriesOf(client);
+    const hasItsShare = own.length >= this.#maxPerClient;
+    if (!hasItsShare && !this.#pool.isFull) return;
+    const victim = hasItsShare ? firstIdle(own) : this.#pool.evictFor(client, { idle: firstIdle });
+    if (victim !== undefined) return void this.close(victim.id);
+    const detail = hasItsShare
+      ? `Your address has ${own.length} sessions open (gateway.maxSessionsPerClient). Close one, or raise the limit.`
+      : "Too many sessions are open (gateway.maxSessions). Try again later.";
+    throw new Problem(503, detail, { headers: { "retry-after": "10" } });
+  }
+
+  /** Finds a session in order to run a request in it. */
+  use(id: string): HeldSession | undefined {
+    const session = this.find(id) as Held | undefined;
+    if (session !== undefined) session.isUsed = true;
     return session;
   }
 
@@ -85,6 +122,7 @@ export class Sessions {
     const session = this.#held.get(id);
     if (session === undefined) return false;
     this.#held.delete(id);
+    this.#pool.delete(session);
     session.timer.cancel();
     await session.account.zk.close();
     return true;

@@ -3,27 +3,40 @@
  * what it stands for stays here, in memory. Who knows user and password needs none of this: `Authorization` does.
  */
 import { randomBytes } from "node:crypto";
+import type { MemoryAccount, MemoryBudget } from "@vivarium/runtime";
 import { parse, serialize } from "hono/utils/cookie";
+import { FairPool } from "./fair-pool.ts";
+import { Problem } from "./problem.ts";
 
 /** After which somebody who has not come back is forgotten. */
 const IDLE_MS = 12 * 3_600_000;
+/** After which a sign-in yields to a new one from the same address. */
+const STALE_MS = 15 * 60_000;
+/** The objects of one sign-in, besides its credentials. */
+const SIGN_IN_BYTES = 512;
 
 interface SignIn {
+  readonly secret: string;
   readonly user: string;
   readonly authorization: string;
+  readonly account: MemoryAccount;
   usedMs: number;
+  /** Whether its cookie has ever come back. */
+  isUsed: boolean;
 }
 
 export class SignIns {
-  readonly #limit: number;
+  readonly #pool: FairPool<SignIn>;
   readonly #now: () => number;
-  /** By their secrets; who came last is the last. */
+  readonly #budget: MemoryBudget;
+  /** By their secrets. */
   readonly #known = new Map<string, SignIn>();
   /** Cookies are those of a machine's name: another gateway there has a port of its own. */
   #cookie = "vivarium";
 
-  constructor(limit: number, now: () => number) {
-    this.#limit = limit;
+  constructor(limit: number, now: () => number, budget: MemoryBudget) {
+    this.#pool = new FairPool(limit);
+    this.#budget = budget;
     this.#now = now;
   }
 
@@ -31,15 +44,41 @@ export class SignIns {
     this.#cookie = `vivarium-${port}`;
   }
 
-  /** Returns the header `Set-Cookie`. */
-  open({ user, authorization }: Pick<SignIn, "user" | "authorization">, isSecure: boolean): string {
+  /** @returns the header `Set-Cookie`. @throws Problem 503 */
+  open(client: string, { user, authorization }: Pick<SignIn, "user" | "authorization">, isSecure: boolean): string {
+    if (this.#pool.isFull) this.#evictFor(client);
     const secret = randomBytes(32).toString("base64url");
-    this.#known.set(secret, { user, authorization, usedMs: this.#now() });
-    for (const oldest of this.#known.keys()) {
-      if (this.#known.size <= this.#limit) break;
-      this.#known.delete(oldest);
-    }
+    const account = this.#budget.open({ kind: "gateway", owner: client, shed: () => this.#forget(signIn) });
+    const signIn: SignIn = { secret, user, authorization, account, usedMs: this.#now(), isUsed: false };
+    this.#known.set(secret, signIn);
+    this.#pool.add(client, signIn);
+    if (!account.charge(SIGN_IN_BYTES + 2 * user.length + authorization.length)) throw tooMany();
     return this.#cookieOf(secret, IDLE_MS / 1000, isSecure);
+  }
+
+  /**
+   * A flood of sign-ins replaces its own newest entries. That keeps earlier users signed in even if they share the
+   * attacker's address, as they do behind a proxy that is not in `gateway.trustedProxies`.
+   */
+  #evictFor(client: string): void {
+    const nowMs = this.#now();
+    const olderThan = (ageMs: number, [oldest]: readonly SignIn[]) =>
+      oldest !== undefined && nowMs - oldest.usedMs > ageMs ? oldest : undefined;
+    const expendable = (signIns: readonly SignIn[]) =>
+      signIns.findLast(({ isUsed }) => !isUsed) ?? olderThan(STALE_MS, signIns);
+    const victim = this.#pool.evictFor(client, {
+      idle: (signIns) => olderThan(IDLE_MS, signIns),
+      surplus: (signIns) => expendable(signIns) ?? signIns[0],
+      own: expendable,
+    });
+    if (victim === undefined) throw tooMany();
+    this.#forget(victim);
+  }
+
+  #forget(signIn: SignIn): void {
+    this.#known.delete(signIn.secret);
+    this.#pool.delete(signIn);
+    signIn.account.close();
   }
 
   /** Undefined for who has not signed in, or too long ago. */
@@ -48,17 +87,21 @@ export class SignIns {
     const secret = this.#secretIn(cookies);
     const signIn = this.#known.get(secret);
     if (signIn === undefined) return undefined;
-    this.#known.delete(secret);
     const nowMs = this.#now();
-    if (nowMs - signIn.usedMs > IDLE_MS) return undefined;
+    if (nowMs - signIn.usedMs > IDLE_MS) {
+      this.#forget(signIn);
+      return undefined;
+    }
     signIn.usedMs = nowMs;
-    this.#known.set(secret, signIn);
+    signIn.isUsed = true;
+    this.#pool.touch(signIn);
     return signIn;
   }
 
   /** Returns the header `Set-Cookie`, which makes the browser forget. */
   close(cookies: string | undefined): string {
-    this.#known.delete(this.#secretIn(cookies));
+    const signIn = this.#known.get(this.#secretIn(cookies));
+    if (signIn !== undefined) this.#forget(signIn);
     return this.#cookieOf("", 0, false);
   }
 
@@ -69,4 +112,9 @@ export class SignIns {
   #cookieOf(value: string, maxAge: number, secure: boolean): string {
     return serialize(this.#cookie, value, { path: "/", httpOnly: true, sameSite: "Strict", maxAge, secure });
   }
+}
+
+function tooMany(): Problem {
+  const detail = "Too many users are signed in (ten times gateway.maxIdentities). Try again later.";
+  return new Problem(503, detail, { headers: { "retry-after": "60" } });
 }

@@ -10,7 +10,7 @@ test("pages of a large directory miss nothing that is made between them, in it o
   const all = zk.multi().create("/big", null);
   for (let nth = 1000; nth < 6000; nth++) all.create(`/big/${nth}`, null);
   await all.commit();
-  const page = (...after: string[]) => namesBelow(zk, "/big", { after, recursive: true, limit: 2 });
+  const page = (...after: string[]) => namesBelow(zk, "/big", { after, recursive: true, limit: 2, hold: () => {} });
   assert.deepEqual(await page(), { names: ["1000", "1001"], isAll: false });
   await zk.create("/big/1001/a");
   assert.deepEqual(await page("1001"), { names: ["1001/a", "1002"], isAll: false });

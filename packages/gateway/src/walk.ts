@@ -1,5 +1,6 @@
 /** All below a node, a page at a time, at a cost for the servers that grows with the page and not with the tree. */
 import { NoAuthError, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
+import type { Timer } from "@vivarium/runtime";
 import { childOf } from "./node-address.ts";
 
 export interface Walk {
@@ -7,6 +8,8 @@ export interface Walk {
   readonly after: readonly string[];
   readonly recursive: boolean;
   readonly limit: number;
+  /** Counts memory that the walk holds. It throws to end the walk. */
+  readonly hold: (bytes: number) => void;
 }
 
 /** Nodes whose children are asked for together. */
@@ -15,22 +18,35 @@ export const AT_ONCE = 64;
 const LARGE = 5000;
 const KEPT_MS = 10_000;
 
-/** The last large list of each session. */
-const kept = new WeakMap<ZooKeeper, { readonly path: string; readonly pzxid: number; readonly names: string[] }>();
+/** The most recent large list. One for all sessions, so that made-up identities cannot multiply it. */
+let kept: { readonly zk: ZooKeeper; readonly path: string; readonly pzxid: number; readonly names: string[] } | undefined;
+let keptTimer: Timer | undefined;
+
+/** A string's header and its slot in an array. */
+const NAME_OVERHEAD_BYTES = 24;
+
+export function bytesOfNames(names: readonly string[]): number {
+  return names.reduce((sum, name) => sum + NAME_OVERHEAD_BYTES + name.length, 0);
+}
 
 /** Depth first and by name, so that a page can begin where the one before it ended, whatever has changed since. */
 export async function namesBelow(zk: ZooKeeper, top: string, walk: Walk): Promise<{ names: string[]; isAll: boolean }> {
-  const { recursive, limit } = walk;
+  const { recursive, limit, hold } = walk;
   const names: string[] = [];
   const visit = async (prefix: string, children: readonly string[], [from = "", ...further]: readonly string[]) => {
     const path = prefix === "" ? top : childOf(top, prefix.slice(0, -1));
     const descends = recursive && !(await areLeaves(zk, path, children.length));
+    if (descends) hold(bytesOfNames(children));
     const first = children.findIndex((name) => name >= from);
     for (let at = first; at !== -1 && at < children.length && names.length <= limit; at += AT_ONCE) {
       const some = children.slice(at, at + AT_ONCE);
       const lists = descends ? await Promise.all(some.map((name) => visibleChildren(zk, childOf(path, name)))) : [];
       for (const [nth, name] of some.entries()) {
-        if (name !== from && names.push(prefix + name) > limit) return;
+        if (name !== from) {
+          // The page repeats the prefix in every name, so a deep tree makes it far larger than the lists.
+          if (recursive) hold(NAME_OVERHEAD_BYTES + prefix.length + name.length);
+          if (names.push(prefix + name) > limit) return;
+        }
         const below = lists[nth];
         if (below?.length) await visit(`${prefix}${name}/`, below, name === from ? further : []);
       }
@@ -60,13 +76,18 @@ export async function areLeaves(zk: ZooKeeper, path: string, count: number): Pro
 }
 
 export async function sortedChildren(zk: ZooKeeper, path: string): Promise<readonly string[]> {
-  const known = kept.get(zk);
+  const known = kept?.zk === zk ? kept : undefined;
   // Reading the data needs the same permission as listing, on every server.
   if (known?.path === path && known.pzxid === (await zk.getData(path)).stat.pzxid) return known.names;
   const { children, stat } = await zk.getChildren(path);
   const names = children.sort();
   if (names.length < LARGE) return names;
-  if (!kept.has(zk)) zk.ports.clock.setTimer(KEPT_MS, () => kept.delete(zk), { background: true });
-  kept.set(zk, { path, pzxid: stat.pzxid, names });
+  kept = { zk, path, pzxid: stat.pzxid, names };
+  keptTimer?.cancel();
+  keptTimer = zk.ports.clock.setTimer(KEPT_MS, forgetKept, { background: true });
   return names;
+}
+
+function forgetKept(): void {
+  kept = undefined;
 }

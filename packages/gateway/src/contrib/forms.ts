@@ -15,11 +15,11 @@ const types: readonly (readonly [type: string, form: Form])[] = [
   ["application/octet-stream", "octet"],
 ];
 
-/** The first that is understood; JSON for who takes anything. */
-export function formOf(accept: string | undefined): Form {
+/** The first form in `Accept` that is supported and allowed; JSON if there is none. */
+export function formOf(accept: string | undefined, allowsJsonp = false): Form {
   for (const one of (accept ?? "").split(",")) {
     const found = types.find(([type]) => one.trim().startsWith(type));
-    if (found !== undefined) return found[1];
+    if (found !== undefined && (allowsJsonp || found[1] !== "javascript")) return found[1];
   }
   return "json";
 }

@@ -13,23 +13,30 @@ import { refuseConsole } from "../port/strangers.ts";
 import { Problem } from "../problem.ts";
 import type { Reply } from "../reply.ts";
 import type { Sessions } from "../sessions.ts";
-import { contentTypeOf, type Fields, formOf, written } from "./forms.ts";
+import { contentTypeOf, type Fields, type Form, formOf, written } from "./forms.ts";
 
 const ZNODES = "/znodes/v1";
 const SESSIONS = "/sessions/v1";
 const DEFAULT_EXPIRE_S = 5;
+
+/** Requests that may be answered with JSONP. */
+const jsonpRequests = new WeakSet<Context>();
+const formAsked = (c: Context): Form => formOf(c.req.header("accept"), jsonpRequests.has(c));
 
 export interface ContribOptions {
   readonly accounts: Accounts;
   readonly sessions: Sessions;
   readonly reception: Reception;
   readonly consoleMayChange: boolean;
+  /** JSONP is a script, which a page of another site can include. */
+  readonly allowsJsonp: boolean;
 }
 
-export function contribPages({ accounts, sessions, reception, consoleMayChange }: ContribOptions): Hono<Env> {
+export function contribPages({ accounts, sessions, reception, consoleMayChange, allowsJsonp }: ContribOptions): Hono<Env> {
   const pages = new Hono<Env>();
   const serve = (page: Page) =>
     reception.serve((c, exchange, caller) => {
+      if (allowsJsonp) jsonpRequests.add(c);
       if (!consoleMayChange && !["GET", "HEAD"].includes(c.req.method)) refuseConsole(c.env.incoming.headers);
       return page(c, exchange, caller);
     }, refusalOf);
@@ -41,7 +48,7 @@ export function contribPages({ accounts, sessions, reception, consoleMayChange }
     serve((c, exchange, caller) => {
       const id = c.req.query("session") ?? "";
       const path = pathOf(c.req.path.slice(ZNODES.length));
-      const account = id === "" ? accounts.of(exchange.header("authorization"), caller) : sessions.find(id)?.account;
+      const account = id === "" ? accounts.of(exchange.header("authorization"), caller) : sessions.use(id)?.account;
       if (account === undefined) throw new Problem(401, `session ${id} not found`);
       account.users++;
       return work(c, { zk: account.zk, path, exchange }).finally(() => account.users--);
@@ -58,7 +65,7 @@ export function contribPages({ accounts, sessions, reception, consoleMayChange }
         return answer(c, "child", { path, uri, child_uri_template: template, children });
       }
       const { data, stat } = await zk.getData(path);
-      if (formOf(c.req.header("accept")) === "octet") return octets(data);
+      if (formAsked(c) === "octet") return octets(data);
       const isText = c.req.query("dataformat") === "utf8";
       const field = isText ? { dataUtf8: data?.toString("utf8") } : { data64: data?.toString("base64") };
       return answer(c, "stat", { path, uri: addressOf(c), ...field, ...stat });
@@ -69,7 +76,7 @@ export function contribPages({ accounts, sessions, reception, consoleMayChange }
     `${ZNODES}/*`,
     withClient(async (c, { zk, path, exchange }) => {
       const stat = await zk.setData(path, await dataOf(c, exchange), { version: versionOf(c, path) });
-      if (formOf(c.req.header("accept")) === "octet") return { status: 204 };
+      if (formAsked(c) === "octet") return { status: 204 };
       return answer(c, "stat", { path, uri: addressOf(c), ...stat });
     }),
   );
@@ -104,13 +111,13 @@ function sessionPages(
   const pages = new Hono<Env>();
   pages.post(
     `${SESSIONS}/*`,
-    serve(async (c, _exchange, caller) => {
+    serve(async (c, exchange, caller) => {
       const operation = c.req.query("op");
       if (operation !== "create") throw new Problem(400, `bad operation ${operation}`);
       const seconds = Number(c.req.query("expire") ?? DEFAULT_EXPIRE_S);
       if (!Number.isInteger(seconds) || seconds < 1 || seconds > 1_000_000) throw new Problem(400, "bad expire");
       const connect = () => accounts.openOwn(c.req.header("authorization"), caller, seconds * 1000);
-      const { id } = await sessions.open(connect, seconds * 1000);
+      const { id } = await sessions.open(exchange.client, connect, seconds * 1000);
       const uri = `${addressOf(c).replace(/\/$/, "")}/${id}`;
       return answer(c, "session", { id, uri }, { status: 201, headers: { location: uri } });
     }),
@@ -141,7 +148,7 @@ function refusalOf({ message, status, more: { headers = {} } }: Problem, c: Cont
 
 function existing(c: Context, stat: Stat | null): Reply {
   if (stat === null) return { status: 404 };
-  return { status: formOf(c.req.header("accept")) === "octet" ? 204 : 200 };
+  return { status: formAsked(c) === "octet" ? 204 : 200 };
 }
 
 function octets(data: Buffer | null): Reply {
@@ -150,7 +157,7 @@ function octets(data: Buffer | null): Reply {
 }
 
 function answer(c: Context, name: string, fields: Fields, { status, headers: more }: Reply = { status: 200 }): Reply {
-  const form = formOf(c.req.header("accept"));
+  const form = formAsked(c);
   const callback = c.req.query("callback");
   // Letters and digits only, or somebody else's words would run in a page.
   const isName = callback === undefined || /^\w{1,100}$/.test(callback);

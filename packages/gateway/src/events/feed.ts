@@ -3,9 +3,10 @@
  * the node has become.
  */
 import { NoAuthError, NoNodeError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import type { Timer } from "@vivarium/runtime";
+import type { MemoryAccount, MemoryBudget, Timer } from "@vivarium/runtime";
 import { dataJson, statJson } from "../node-json.ts";
 import { Journal } from "./journal.ts";
+import type { JournalPool } from "./journal-pool.ts";
 
 /** Kept for readers that are slow or come back. */
 const LIMITS = { entries: 1000, characters: 2 << 20 };
@@ -15,29 +16,71 @@ const MAX_DATA_BYTES = 64 << 10;
 const BEAT_MS = 15_000;
 /** Of one turn of the event loop, for telling readers. */
 const TURN_MS = 3;
+/** Events whose nodes have not been read yet. More are replaced by one `gap`. */
+const MAX_PENDING = 10_000;
+/** The objects of a feed, its watch and its timers, and those of one pending event. */
+const FEED_BYTES = 2048;
+const PENDING_BYTES = 128;
+
+export interface FeedOptions {
+  readonly path: string;
+  readonly recursive: boolean;
+  /** The client that the feed is charged to. */
+  readonly owner: string;
+  readonly budget: MemoryBudget;
+  readonly journals: JournalPool;
+}
+
+type Pending = Pick<WatchEvent, "type" | "path" | "zxid">;
+
+const bytesOf = ({ path }: Pending): number => PENDING_BYTES + 2 * path.length;
 
 export class Feed {
-  readonly journal: Journal;
   readonly #zk: ZooKeeper;
-  readonly #watch: Watch;
+  readonly #options: FeedOptions;
+  /** Covers the feed and its pending events. If it is shed, the feed ends and its readers reconnect. */
+  readonly #account: MemoryAccount;
+  readonly #pending: Pending[] = [];
+  #journal = new Journal(0, LIMITS);
+  #watch: Watch | undefined;
+  #isReading = false;
   readonly #listeners = new Set<() => void>();
   /** Those that are yet to be called. */
   readonly #due = new Set<() => void>();
   #isStirred = false;
   #isCalling = false;
-  #beat: Timer;
+  #beat: Timer | undefined;
   #isOver = false;
 
-  private constructor(zk: ZooKeeper, watch: Watch) {
+  private constructor(zk: ZooKeeper, options: FeedOptions) {
+    const { budget, owner, path } = options;
     this.#zk = zk;
-    this.#watch = watch;
-    this.journal = new Journal(zk.session.lastZxid ?? 0, LIMITS);
-    this.#beat = this.#nextBeat();
-    void this.#follow();
+    this.#options = options;
+    this.#account = budget.open({ kind: "gateway", owner, shed: () => queueMicrotask(() => void this.close()) });
+    this.#account.charge(FEED_BYTES + 4 * path.length);
   }
 
-  static async open(zk: ZooKeeper, path: string, recursive: boolean): Promise<Feed> {
-    return new Feed(zk, await zk.addWatch(path, { recursive }));
+  /** @throws what the watch is refused with */
+  static async open(zk: ZooKeeper, options: FeedOptions): Promise<Feed> {
+    const feed = new Feed(zk, options);
+    try {
+      feed.#watch = await zk.addWatch(options.path, {
+        recursive: options.recursive,
+        listener: (event) => (event.type === "lost" ? feed.#end() : feed.#enqueue(event)),
+      });
+    } catch (error) {
+      feed.#end();
+      throw error;
+    }
+    feed.#journal = new Journal(zk.session.lastZxid ?? 0, LIMITS);
+    if (feed.#isOver) await feed.#watch.close();
+    else feed.#beat = feed.#nextBeat();
+    void feed.#readPending();
+    return feed;
+  }
+
+  get journal(): Journal {
+    return this.#journal;
   }
 
   /** True: nothing more will come. */
@@ -56,23 +99,41 @@ export class Feed {
 
   async close(): Promise<void> {
     this.#end();
-    await this.#watch.close();
+    await this.#watch?.close();
   }
 
-  async #follow(): Promise<void> {
+  #enqueue(event: Pending): void {
+    if (this.#pending.length >= MAX_PENDING) {
+      for (const dropped of this.#pending.splice(0)) this.#account.release(bytesOf(dropped));
+      this.#enqueue({ type: "gap", path: this.#options.path, zxid: event.zxid });
+    } else if (this.#account.charge(bytesOf(event))) {
+      this.#pending.push(event);
+      void this.#readPending();
+    }
+  }
+
+  async #readPending(): Promise<void> {
+    if (this.#isReading || this.#watch === undefined) return;
+    this.#isReading = true;
     try {
-      for await (const event of this.#watch) {
+      for (let event = this.#pending.shift(); event !== undefined; event = this.#pending.shift()) {
         const change = await this.#described(event);
-        this.journal.push(event.zxid ?? this.#zk.session.lastZxid ?? 0, JSON.stringify(change));
+        if (this.#isOver) return;
+        this.#account.release(bytesOf(event));
+        this.#journal.push(event.zxid ?? this.#zk.session.lastZxid ?? 0, JSON.stringify(change));
+        // Readers that keep up take the event before the pool can drop it.
         this.#wake();
+        this.#options.journals.update(this.#journal);
       }
     } catch {
-      // The session has ended: readers come again, and are told that they have missed something.
+      // The node cannot be read. Readers reconnect and get a `gap`.
+      void this.close();
+    } finally {
+      this.#isReading = false;
     }
-    this.#end();
   }
 
-  async #described(event: WatchEvent) {
+  async #described(event: Pending) {
     const { type, path } = event;
     if (type === "gap" || type === "deleted") return { type, path };
     try {
@@ -117,7 +178,10 @@ export class Feed {
 
   #end(): void {
     this.#isOver = true;
-    this.#beat.cancel();
+    this.#beat?.cancel();
+    this.#pending.length = 0;
+    this.#account.close();
+    this.#options.journals.remove(this.#journal);
     this.#wake();
   }
 }

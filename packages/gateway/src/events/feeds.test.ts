@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MemoryBudget } from "@vivarium/runtime";
 import { TestServer } from "@vivarium/testkit";
-import { Feeds, Seats } from "./feeds.ts";
+import { FeedPool, Feeds } from "./feeds.ts";
 
 test("a feed stays as long as somebody comes back in time, however often, and then goes", async (t) => {
   const server = await TestServer.start({ time: "virtual" });
   t.after(() => server.stop());
-  const feeds = new Feeds(await server.connect(), new Seats(1));
-  const join = () => server.advanceUntil(feeds.join("/", false));
+  const feeds = new Feeds(await server.connect(), new FeedPool({ maxStreams: 1, maxJournalBytes: 1 << 20, budget: new MemoryBudget() }));
+  const join = () => server.advanceUntil(feeds.join("/", false, { client: "a", abort: () => {} }));
   const first = await join();
   first.leave();
   for (let polls = 0; polls < 4; polls++) {

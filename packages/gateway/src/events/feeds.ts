@@ -1,12 +1,14 @@
 /** The feeds that one session keeps, by what they tell of. One that nobody reads stays a while for who comes back. */
 import type { ZooKeeper } from "@vivarium/client";
-import type { Timer } from "@vivarium/runtime";
+import type { MemoryBudget, Timer } from "@vivarium/runtime";
+import { FairPool } from "../fair-pool.ts";
 import { Problem } from "../problem.ts";
 import { Feed } from "./feed.ts";
+import { JournalPool } from "./journal-pool.ts";
 
 /** An EventSource comes back after three seconds, or a little more. */
 const LINGER_MS = 30_000;
-/** Each is a watch on a server, and has no seat. */
+/** Feeds without readers, on all sessions together. Each is a watch on a server. */
 const MAX_LINGERING = 500;
 
 interface Place {
@@ -16,40 +18,67 @@ interface Place {
   end: Timer | undefined;
 }
 
-/** How many readers there may be on all sessions of a gateway together. */
-export class Seats {
-  readonly #limit: number;
-  #taken = 0;
+/** The request that reads a feed. */
+export interface Subscriber {
+  readonly client: string;
+  /** Closes its connection. */
+  abort(): void;
+}
 
-  constructor(limit: number) {
-    this.#limit = limit;
+export interface FeedLimits {
+  readonly maxStreams: number;
+  readonly maxJournalBytes: number;
+  readonly budget: MemoryBudget;
+}
+
+/** What the feeds of all sessions of a gateway share. */
+export class FeedPool {
+  readonly budget: MemoryBudget;
+  readonly journals: JournalPool;
+  /** Feeds without readers, oldest first, each with the function that ends it. */
+  readonly lingering = new Map<Place, () => void>();
+  readonly #seats: FairPool<{ readonly subscriber: Subscriber }>;
+
+  constructor({ maxStreams, maxJournalBytes, budget }: FeedLimits) {
+    this.budget = budget;
+    this.journals = new JournalPool(maxJournalBytes, budget);
+    this.#seats = new FairPool(maxStreams);
   }
 
-  take(): void {
-    if (this.#taken >= this.#limit) {
-      throw new Problem(503, "Too many streams are open (gateway.maxStreams). Try again later.", {
-        headers: { "retry-after": "10" },
-      });
+  /**
+   * Counts one reader. If the pool is full, the client with the most readers loses its newest stream.
+   * @returns the function that gives the seat back
+   * @throws Problem 503
+   */
+  takeSeat(subscriber: Subscriber): () => void {
+    if (this.#seats.isFull) {
+      const victim = this.#seats.evictFor(subscriber.client, { surplus: (seats) => seats.at(-1) });
+      if (victim === undefined) {
+        throw new Problem(503, "Too many streams are open (gateway.maxStreams). Try again later.", {
+          headers: { "retry-after": "10" },
+        });
+      }
+      victim.subscriber.abort();
     }
-    this.#taken++;
-  }
-
-  leave(): void {
-    this.#taken--;
+    const seat = { subscriber };
+    this.#seats.add(subscriber.client, seat);
+    return () => this.#seats.delete(seat);
   }
 }
 
 export class Feeds {
   readonly #zk: ZooKeeper;
-  readonly #seats: Seats;
+  readonly #pool: FeedPool;
   readonly #places = new Map<string, Place>();
-  /** Those that nobody reads, the oldest first, each with what ends it. */
-  readonly #lingering = new Map<Place, () => void>();
   #readers = 0;
 
-  constructor(zk: ZooKeeper, seats: Seats) {
+  constructor(zk: ZooKeeper, pool: FeedPool) {
     this.#zk = zk;
-    this.#seats = seats;
+    this.#pool = pool;
+  }
+
+  get budget(): MemoryBudget {
+    return this.#pool.budget;
   }
 
   /** False when the session may go without anybody missing it. */
@@ -58,20 +87,21 @@ export class Feeds {
   }
 
   /** A place as a reader, to be given back by `leave`. @throws Problem 503; what the watch is refused with */
-  async join(path: string, recursive: boolean): Promise<{ feed: Feed; leave: () => void }> {
-    this.#seats.take();
+  async join(path: string, recursive: boolean, subscriber: Subscriber): Promise<{ feed: Feed; leave: () => void }> {
+    const leaveSeat = this.#pool.takeSeat(subscriber);
+    const { budget, journals, lingering } = this.#pool;
     const key = `${recursive ? "all" : "one"} ${path}`;
-    const place = this.#places.get(key) ?? { feed: Feed.open(this.#zk, path, recursive), readers: 0, end: undefined };
+    const place = this.#places.get(key) ?? { feed: Feed.open(this.#zk, { path, recursive, owner: subscriber.client, budget, journals }), readers: 0, end: undefined };
     this.#places.set(key, place);
     place.readers++;
     this.#readers++;
     place.end?.cancel();
-    this.#lingering.delete(place);
+    lingering.delete(place);
     let isHere = true;
     const leave = () => {
       if (!isHere) return;
       isHere = false;
-      this.#seats.leave();
+      leaveSeat();
       this.#readers--;
       if (--place.readers === 0) this.#linger(key, place);
     };
@@ -87,15 +117,16 @@ export class Feeds {
   }
 
   #linger(key: string, place: Place): void {
+    const { lingering } = this.#pool;
     const end = () => {
       place.end?.cancel();
-      this.#lingering.delete(place);
+      lingering.delete(place);
       this.#forget(key, place);
       void place.feed.then((feed) => feed.close()).catch(() => undefined);
     };
     place.end = this.#zk.ports.clock.setTimer(LINGER_MS, end, { background: true });
-    this.#lingering.set(place, end);
-    if (this.#lingering.size > MAX_LINGERING) this.#lingering.values().next().value?.();
+    lingering.set(place, end);
+    if (lingering.size > MAX_LINGERING) lingering.values().next().value?.();
   }
 
   /** Another one may have taken its place. */

@@ -13,10 +13,18 @@ export interface EventId {
 
 export interface Entry {
   readonly id: EventId;
-  readonly json: string;
   /** As a server-sent event: the same bytes for all readers. */
   readonly bytes: Uint8Array;
 }
+
+interface KeptEntry extends Entry {
+  /** The length of its JSON. */
+  readonly characters: number;
+}
+
+/** The objects of one entry, besides its bytes. */
+const ENTRY_OVERHEAD_BYTES = 400;
+const encoder = new TextEncoder();
 
 export interface JournalLimits {
   readonly entries: number;
@@ -25,8 +33,9 @@ export interface JournalLimits {
 
 export class Journal {
   readonly #limits: JournalLimits;
-  readonly #entries: Entry[] = [];
+  readonly #entries: KeptEntry[] = [];
   #characters = 0;
+  #sizeBytes = 0;
   #first = 0;
   /** Everything after this is here. */
   #since: EventId;
@@ -46,11 +55,23 @@ export class Journal {
     return this.#entries.at(-1)?.id ?? this.#since;
   }
 
+  /** The memory that its entries hold. */
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  /** Drops the oldest entries until the rest fits. */
+  trimTo(sizeBytes: number): void {
+    while (this.#sizeBytes > sizeBytes) this.#forget();
+  }
+
   push(zxid: number, json: string): void {
     const { last } = this;
     const nth = last.zxid === zxid && Number.isFinite(last.nth) ? last.nth + 1 : 0;
     const id = { zxid, nth };
-    this.#entries.push({ id, json, bytes: eventBytes(id, json) });
+    const bytes = eventBytes(id, json);
+    this.#entries.push({ id, bytes, characters: json.length });
+    this.#sizeBytes += bytes.length + ENTRY_OVERHEAD_BYTES;
     this.#characters += json.length;
     while (this.#entries.length > this.#limits.entries || this.#characters > this.#limits.characters) this.#forget();
   }
@@ -59,7 +80,8 @@ export class Journal {
     const entry = this.#entries.shift();
     if (entry === undefined) return;
     this.#first++;
-    this.#characters -= entry.json.length;
+    this.#characters -= entry.characters;
+    this.#sizeBytes -= entry.bytes.length + ENTRY_OVERHEAD_BYTES;
     this.#since = entry.id;
   }
 
@@ -78,7 +100,14 @@ export class Journal {
 
 /** @see https://html.spec.whatwg.org/multipage/server-sent-events.html */
 export function eventBytes(id: EventId, json: string): Uint8Array {
-  return Buffer.from(`id: ${formatEventId(id)}\ndata: ${json}\n\n`);
+  // Not Buffer.from: a small entry would keep a whole slab of Node's buffer pool alive.
+  return encoder.encode(`id: ${formatEventId(id)}\ndata: ${json}\n\n`);
+}
+
+/** The event that `eventBytes` has encoded. */
+export function eventOf({ bytes }: Entry): unknown {
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8");
+  return JSON.parse(text.slice(text.indexOf("{")));
 }
 
 function isAfter(a: EventId, b: EventId): boolean {

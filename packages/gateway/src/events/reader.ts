@@ -43,7 +43,7 @@ export class Reader {
       this.#hasMissed = false;
       this.#position = journal.end;
       const json = JSON.stringify({ type: "gap", path: this.#path });
-      entry = { id: journal.last, json, bytes: eventBytes(journal.last, json) };
+      entry = { id: journal.last, bytes: eventBytes(journal.last, json) };
     } else if (entry !== undefined) {
       this.#position++;
     }

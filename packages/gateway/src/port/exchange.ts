@@ -2,10 +2,11 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Problem } from "../problem.ts";
 import type { Reply, ReplyHeaders } from "../reply.ts";
+import type { BufferLease, BufferPool } from "./buffer-pool.ts";
 
 /** What came from a node may be somebody's HTML: no browser may ever take it for a page of this site. */
 const NO_PAGE = "default-src 'none'; frame-ancestors 'none'; sandbox";
-/** Bodies up to this size are not counted: they are served whatever the large ones hold. */
+/** A response up to this size fits into the kernel's socket buffer, and is not counted. */
 const SMALL_BYTES = 16 << 10;
 /** For which a reader of a large answer may take nothing of it. */
 const STALLED_MS = 30_000;
@@ -14,15 +15,16 @@ const NOTHING = Buffer.alloc(0);
 /** Shared by all exchanges of a gateway. */
 export interface BodyLimits {
   readonly maxBodyBytes: number;
-  /** What is left of `maxBufferedBytes`. */
-  freeBytes: number;
+  readonly buffers: BufferPool;
 }
 
 export class Exchange {
+  /** The client whose share of each pool the request uses. Set once the caller is known. */
+  client = "";
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
   readonly #limits: BodyLimits;
-  #heldBytes = 0;
+  #lease: BufferLease | undefined;
 
   constructor(incoming: IncomingMessage, outgoing: ServerResponse, limits: BodyLimits) {
     this.#incoming = incoming;
@@ -39,10 +41,21 @@ export class Exchange {
     else this.#outgoing.setMaxListeners(0).on("close", callback);
   }
 
+  /** Closes the connection without a response. */
+  abort(): void {
+    this.#outgoing.destroy();
+  }
+
+  /** Counts memory that the request holds until it is over. @throws Problem 503 */
+  hold(bytes: number): void {
+    if (!this.#hold(bytes)) throw noRoom();
+  }
+
   /** @throws Problem 400, 413 or 503 */
   body(): Promise<Buffer> {
     const { maxBodyBytes } = this.#limits;
     const incoming = this.#incoming;
+    const declaredBytes = Number(this.header("content-length") ?? maxBodyBytes);
     return new Promise((resolve, reject) => {
       // One buffer that doubles: a list of chunks would cost a hundred times the body of who sends it byte by byte.
       let body = NOTHING;
@@ -50,18 +63,22 @@ export class Exchange {
       // The rest flows on, for nobody: who is cut off while sending never sees the answer.
       const refuse = (problem: Problem) => {
         incoming.off("data", take);
+        this.#lease?.release(body.length);
         body = NOTHING;
         reject(problem);
       };
       const take = (chunk: Buffer) => {
         const endBytes = sizeBytes + chunk.length;
         if (endBytes > maxBodyBytes) return refuse(tooLarge(maxBodyBytes));
-        if (endBytes > SMALL_BYTES && !this.#hold(chunk.length)) return refuse(noRoom());
-        if (endBytes > body.length) body = Buffer.concat([body], Math.max(endBytes, 2 * body.length));
+        if (endBytes > body.length) {
+          const capacity = Math.max(endBytes, Math.min(2 * body.length, declaredBytes));
+          if (!this.#hold(capacity - body.length)) return refuse(noRoom());
+          body = Buffer.concat([body], capacity);
+        }
         sizeBytes += chunk.copy(body, sizeBytes);
       };
       incoming.on("data", take).once("end", () => resolve(body.subarray(0, sizeBytes)));
-      if (Number(this.header("content-length")) > maxBodyBytes) refuse(tooLarge(maxBodyBytes));
+      if (declaredBytes > maxBodyBytes) refuse(tooLarge(maxBodyBytes));
       this.whenOver(() => incoming.readableEnded || refuse(new Problem(400, "The body was cut short.")));
     });
   }
@@ -72,8 +89,8 @@ export class Exchange {
     const { method, socket } = this.#incoming;
     const sizeBytes = typeof body === "string" ? Buffer.byteLength(body) : (body?.length ?? 0);
     if (sizeBytes > SMALL_BYTES) {
-      // A write has happened by now, and must not look as if it had not.
-      if (!this.#hold(sizeBytes) && method === "GET") return this.send(noRoom().toReply(), more);
+      // A write has already happened, and a 503 would say that it had not. A closed connection leaves that open.
+      if (!this.#hold(sizeBytes)) return method === "GET" ? this.send(noRoom().toReply(), more) : this.abort();
       outgoing.setTimeout(STALLED_MS);
     }
     const lines = ["x-content-type-options", "nosniff", "content-security-policy", policy];
@@ -88,18 +105,13 @@ export class Exchange {
     stream(socket);
   }
 
-  /** Counts bytes until the exchange is over. False: there is no room for them. */
+  /** Counts bytes until the exchange is over. @returns false if there is no space for them */
   #hold(bytes: number): boolean {
-    const limits = this.#limits;
-    if (bytes > limits.freeBytes || this.#outgoing.destroyed) return false;
-    if (this.#heldBytes === 0) {
-      this.whenOver(() => {
-        limits.freeBytes += this.#heldBytes;
-      });
+    if (this.#lease === undefined) {
+      this.#lease = this.#limits.buffers.lease(this.client, () => this.abort());
+      this.whenOver(this.#lease.close);
     }
-    limits.freeBytes -= bytes;
-    this.#heldBytes += bytes;
-    return true;
+    return this.#lease.grow(bytes);
   }
 }
 

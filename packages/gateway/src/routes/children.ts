@@ -6,7 +6,7 @@ import { childOf } from "../node-address.ts";
 import { dataJson, dataShape, StatSchema, statJson } from "../node-json.ts";
 import { jsonAnswer, type Reply } from "../reply.ts";
 import { consistency, flag, readAs, route, wholeNumber } from "../route.ts";
-import { namesBelow } from "../walk.ts";
+import { bytesOfNames, namesBelow } from "../walk.ts";
 import { aclJson, Entry } from "./acls.ts";
 
 /** Data on one page, after which no further nodes are read for it. */
@@ -50,22 +50,26 @@ const list = route({
       }),
     },
   },
-  async run({ zk, path, query }) {
+  async run({ zk, path, query, walks, exchange }) {
     const { limit, after, recursive, include } = query;
     const zxid = zk.session.lastZxid ?? 0;
+    const hold = (bytes: number) => exchange.hold(bytes);
     const walk = {
+      hold,
       after: after === "" ? [] : after.split("/"),
       recursive,
       limit: include === "names" ? limit : Math.min(limit, MAX_READS),
     };
-    const { names, isAll } = await readAs({ zk, path }, query.consistency, () => namesBelow(zk, path, walk));
+    const list = () => readAs({ zk, path }, query.consistency, () => namesBelow(zk, path, walk));
+    const { names, isAll } = await (recursive ? walks.run(exchange, list) : list());
     if (include === "names") {
       return pageOf(path, zxid, {
         children: names.map((name) => ({ name })),
         next: isAll ? undefined : names.at(-1),
       });
     }
-    const { children, read } = await described(zk, path, names, include);
+    hold(bytesOfNames(names));
+    const { children, read } = await described(zk, path, names, { include, hold });
     return pageOf(path, zxid, { children, next: isAll && read === names.length ? undefined : names[read - 1] });
   },
 });
@@ -80,14 +84,33 @@ function pageOf(
   return jsonAnswer(page, 200, { "zookeeper-zxid": String(zxid) });
 }
 
+interface Reading {
+  readonly include: Included;
+  /** Counts memory that the page holds. It throws to end the request. */
+  readonly hold: (bytes: number) => void;
+}
+
+/** The objects of a child with its Stat, and those of one ACL entry. */
+const CHILD_BYTES = 256;
+const ACL_ENTRY_BYTES = 96;
+
+function bytesOfChild({ text = "", base64 = "", acl = [] }: z.infer<typeof Child>): number {
+  return acl.reduce((sum, { id }) => sum + ACL_ENTRY_BYTES + id.length, CHILD_BYTES + text.length + base64.length);
+}
+
 /** Reads nodes until the page is full. `read` is how many of the names that took. */
-async function described(zk: ZooKeeper, path: string, names: readonly string[], include: Included) {
+async function described(zk: ZooKeeper, path: string, names: readonly string[], { include, hold }: Reading) {
+  const describe = async (name: string) => {
+    const child = await describedChild(zk, path, name, include);
+    if (child !== undefined) hold(bytesOfChild(child));
+    return child;
+  };
   const children: object[] = [];
   let read = 0;
   for (let sizeBytes = 0; read < names.length && sizeBytes < FULL_PAGE_BYTES; ) {
     const some = names.slice(read, read + READS_AT_ONCE);
     read += some.length;
-    for (const child of await Promise.all(some.map((name) => describedChild(zk, path, name, include)))) {
+    for (const child of await Promise.all(some.map(describe))) {
       if (child === undefined) continue;
       children.push(child);
       if (include !== "stat") sizeBytes += child.stat?.dataLength ?? 0;

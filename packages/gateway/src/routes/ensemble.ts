@@ -4,6 +4,7 @@ import { z } from "zod";
 import { Problem } from "../problem.ts";
 import { jsonAnswer } from "../reply.ts";
 import { route, wholeNumber } from "../route.ts";
+import { visiblePaths } from "../visible-paths.ts";
 
 const address = "/v1/ensemble";
 const number = z.number().nullable();
@@ -95,11 +96,14 @@ const clients = route({
       schema: z.object({ total: z.int(), clients: z.array(Client), problems: Problems }),
     },
   },
-  async run({ zk, servers, query: { find, limit } }) {
+  async run({ zk, servers, walks, exchange, query: { find, limit } }) {
     const { clients: all, problems } = await servers.clients(zk);
+    // Searching in paths that the caller may not list would reveal them letter by letter.
+    const matching = find === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals.filter((path) => path.includes(find)));
+    const visible = new Set(matching.length === 0 ? [] : await walks.run(exchange, () => visiblePaths(zk, matching)));
     const found = all.filter(
       ({ session, address: from, ephemerals }) =>
-        session.includes(find) || from?.includes(find) === true || ephemerals.some((path) => path.includes(find)),
+        session.includes(find) || from?.includes(find) === true || ephemerals.some((path) => visible.has(path)),
     );
     found.sort((a, b) => b.ephemerals.length - a.ephemerals.length);
     const shown = found.slice(0, limit).map((client) => ({ ...client, ephemerals: client.ephemerals.length }));
@@ -114,7 +118,7 @@ const client = route({
   summary: "One session: its ephemeral nodes and watches",
   answers: {
     200: {
-      doc: `At most ${MAX_PATHS} paths of each.`,
+      doc: `At most ${MAX_PATHS} paths of each, and only those whose parent you may list.`,
       schema: z.object({
         ...Client.omit({ ephemerals: true }).shape,
         ephemerals: z.array(z.string()),
@@ -131,8 +135,8 @@ const client = route({
     const watches = servers.here([...watched.told.values()].flatMap((paths) => paths.get(id) ?? []));
     return jsonAnswer({
       ...found,
-      ephemerals: found.ephemerals.slice(0, MAX_PATHS),
-      watches: [...new Set(watches)].sort().slice(0, MAX_PATHS),
+      ephemerals: await visiblePaths(zk, found.ephemerals.slice(0, MAX_PATHS)),
+      watches: await visiblePaths(zk, [...new Set(watches)].sort().slice(0, MAX_PATHS)),
       problems: [...problems, ...watched.problems],
     });
   },

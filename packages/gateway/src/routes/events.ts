@@ -3,7 +3,7 @@
 import { NoAuthError, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { eventStream } from "../events/event-stream.ts";
-import { type EventId, formatEventId, parseEventId } from "../events/journal.ts";
+import { type EventId, eventOf, formatEventId, parseEventId } from "../events/journal.ts";
 import { Reader } from "../events/reader.ts";
 import { Problem } from "../problem.ts";
 import { jsonAnswer } from "../reply.ts";
@@ -39,22 +39,24 @@ const events = route({
     const { path, query, header } = asked;
     const since = idOf(header("last-event-id") ?? query.since);
     const reader = await readerOf(asked, { path, recursive: query.recursive, since });
-    if (query.wait === undefined) return eventStream([reader], { id: reader.id, event: { type: "ready", path } });
+    if (query.wait === undefined) return eventStream([reader], { id: reader.id, event: { type: "ready", path } }, payerOf(asked));
     await untilNews(asked, reader, query.wait * 1000);
     const changes: unknown[] = [];
-    for (let entry = reader.take(); entry !== undefined; entry = reader.take()) changes.push(JSON.parse(entry.json));
+    for (let entry = reader.take(); entry !== undefined; entry = reader.take()) changes.push(eventOf(entry));
     return jsonAnswer({ events: changes, next: formatEventId(reader.id) });
   },
 });
 
 type Asking = Pick<Asked<unknown, unknown>, "zk" | "feeds" | "exchange">;
 
+const payerOf = ({ feeds, exchange }: Asking) => ({ budget: feeds.budget, client: exchange.client });
+
 /** Its seat is given back when the exchange is over, however that ends. */
 async function readerOf(
   { zk, feeds, exchange }: Asking,
   { path, recursive, since }: { path: string; recursive: boolean; since: EventId | undefined },
 ): Promise<Reader> {
-  const { feed, leave } = await feeds.join(path, recursive);
+  const { feed, leave } = await feeds.join(path, recursive, exchange);
   exchange.whenOver(leave);
   const reader = new Reader(feed, path, since);
   if (since !== undefined && reader.hasMissed && !recursive && (await isUnchanged(zk, path, since)))
@@ -119,7 +121,7 @@ const eventsOfMany = route({
         return readerOf(asked, { path, recursive: false, since: zxid === undefined ? undefined : allOf(zxid) });
       }),
     );
-    return eventStream(readers, { id: allOf(zk.session.lastZxid ?? 0), event: { type: "ready" } });
+    return eventStream(readers, { id: allOf(zk.session.lastZxid ?? 0), event: { type: "ready" } }, payerOf(asked));
   },
 });
 

@@ -9,7 +9,8 @@ import { Problem } from "../problem.ts";
 import { jsonAnswer } from "../reply.ts";
 import { flag, route, wholeNumber } from "../route.ts";
 import type { HeldSession } from "../sessions.ts";
-import { AT_ONCE, areLeaves, visibleChildren } from "../walk.ts";
+import { parentOf } from "../visible-paths.ts";
+import { AT_ONCE, areLeaves, bytesOfNames, visibleChildren } from "../walk.ts";
 
 const address = "/v1/locks";
 const MAX_WAIT_S = 300;
@@ -42,11 +43,12 @@ const read = route({
   summary: "Who holds a lock, and who waits",
   query: z.strictObject({ recursive: flag.default(false).describe("true: all locks below the node.") }),
   answers: { 200: { doc: "Locks of every format that recipes know.", schema: Report } },
-  async run({ zk, path, query }) {
-    if (!query.recursive) return jsonAnswer({ ...reportJson(await inspectLocks(zk, [path])), isWhole: true });
-    const { paths, isWhole } = await locksBelow(zk, path);
-    return jsonAnswer({ ...reportJson(await inspectAll(zk, new Set(paths))), isWhole });
-  },
+  run: ({ zk, path, query, walks, exchange }) =>
+    walks.run(exchange, async () => {
+      if (!query.recursive) return jsonAnswer({ ...reportJson(await inspectLocks(zk, [path])), isWhole: true });
+      const { paths, isWhole } = await locksBelow(zk, path, (bytes) => exchange.hold(bytes));
+      return jsonAnswer({ ...reportJson(await inspectAll(zk, new Set(paths))), isWhole });
+    }),
 });
 
 const acquire = route({
@@ -121,10 +123,8 @@ async function inspectAll(zk: ZooKeeper, paths: Set<string>): Promise<LockReport
   }
 }
 
-const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/")) || "/";
-
 /** Nodes with numbered ones below them that have a session, as those of a queue have not. The nearest come first. */
-async function locksBelow(zk: ZooKeeper, top: string): Promise<{ paths: string[]; isWhole: boolean }> {
+async function locksBelow(zk: ZooKeeper, top: string, hold: (bytes: number) => void): Promise<{ paths: string[]; isWhole: boolean }> {
   const found = { paths: [] as string[], isWhole: true };
   const places = [top];
   const look = async (path: string) => {
@@ -132,8 +132,12 @@ async function locksBelow(zk: ZooKeeper, top: string): Promise<{ paths: string[]
     const numbered = names.filter((name) => /\d{10}$/.test(name));
     if (await mayContend(zk, path, numbered)) found.paths.push(path);
     if (await areLeaves(zk, path, names.length)) return;
-    if (places.length + names.length > MAX_LOOKED) found.isWhole = false;
-    else for (const name of names) places.push(childOf(path, name));
+    if (places.length + names.length > MAX_LOOKED) {
+      found.isWhole = false;
+      return;
+    }
+    hold(bytesOfNames(names) + names.length * path.length);
+    for (const name of names) places.push(childOf(path, name));
   };
   for (let at = 0; at < places.length; ) {
     const some = places.slice(at, at + AT_ONCE);

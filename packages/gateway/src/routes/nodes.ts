@@ -110,14 +110,14 @@ const remove = route({
   query: z.strictObject({ recursive: flag.default(false).describe("true: with all below it; none is no error.") }),
   headers: { "If-Match": ifMatch },
   answers: { 204: { doc: "Deleted." } },
-  async run({ zk, path, query, header }) {
+  async run({ zk, path, query, header, walks, exchange }) {
     const ifMatch = header("if-match");
     if (query.recursive) {
       if (path === "/") throw new Problem(400, "The root cannot be deleted. Name what is to go.");
       if (ifMatch !== undefined) {
         throw new Problem(422, "Recursive deletes take several steps, so that If-Match cannot hold for them.");
       }
-      await zk.deleteSubtree(path);
+      await walks.run(exchange, () => zk.deleteSubtree(path));
     } else {
       await ifMatches({ zk, path, ifMatch }, (version) => zk.delete(path, { version }));
     }

@@ -18,8 +18,8 @@ const open = route({
     timeoutMs: z.int().min(1000).max(3_600_000).default(30_000).describe("Ends after so long without a heartbeat."),
   }),
   answers: { 201: { doc: "Open.", schema: Session } },
-  async run({ body: { timeoutMs }, sessions, accounts, authorization, caller }) {
-    const { id } = await sessions.open(() => accounts.openOwn(authorization, caller, timeoutMs), timeoutMs);
+  async run({ body: { timeoutMs }, sessions, accounts, authorization, caller, exchange }) {
+    const { id } = await sessions.open(exchange.client, () => accounts.openOwn(authorization, caller, timeoutMs), timeoutMs);
     return jsonAnswer({ id, timeoutMs }, 201, { location: `${address}/${id}`, "cache-control": "no-store" });
   },
 });

@@ -51,13 +51,13 @@ const signIn = route({
     z.strictObject({ token: z.string().min(1).max(16_000) }),
   ]),
   answers: { 204: { doc: "A cookie that no script can read stands for it. ZooKeeper's ACLs judge what it is worth." } },
-  async run({ signIns, body, accounts, caller }) {
+  async run({ signIns, body, accounts, caller, exchange }) {
     const authorization =
       "token" in body
         ? `Bearer ${body.token}`
         : `Basic ${Buffer.from(`${body.user}:${body.password}`).toString("base64")}`;
     const user = "token" in body ? await bearerOf(accounts.of(authorization, caller).zk) : body.user;
-    const cookie = signIns.open({ user, authorization }, caller.isSecure);
+    const cookie = signIns.open(exchange.client, { user, authorization }, caller.isSecure);
     return { status: 204, headers: { "set-cookie": cookie, ...NEVER_KEPT } };
   },
 });

@@ -1,0 +1,58 @@
+import type { MemoryAccount, MemoryBudget } from "@vivarium/runtime";
+import type { Journal } from "./journal.ts";
+
+/** The journals trim themselves and are never shed, so they may take only this share of the memory budget. */
+const BUDGET_SHARE = 1 / 8;
+/** Trimming visits every journal, so it frees enough for many further events. */
+const TRIMMED_SHARE = 3 / 4;
+
+/**
+ * One limit for the journals of all feeds (`gateway.maxJournalBytes`). When it is exceeded, the largest journals drop their
+ * oldest events. A reader that had not taken those gets a `gap` event.
+ */
+export class JournalPool {
+  readonly #maxBytes: number;
+  readonly #budget: MemoryBudget;
+  readonly #account: MemoryAccount;
+  /** The size that is counted for each journal. */
+  readonly #counted = new Map<Journal, number>();
+  #sizeBytes = 0;
+
+  constructor(maxBytes: number, budget: MemoryBudget) {
+    this.#maxBytes = maxBytes;
+    this.#budget = budget;
+    this.#account = budget.open({ kind: "gateway" });
+  }
+
+  /** Call after a journal has grown. */
+  update(journal: Journal): void {
+    this.#count(journal);
+    const limitBytes = Math.min(this.#maxBytes, BUDGET_SHARE * this.#budget.limitBytes);
+    if (this.#sizeBytes > limitBytes) this.#trimTo(TRIMMED_SHARE * limitBytes);
+    this.#account.set(this.#sizeBytes);
+  }
+
+  /** Empties a journal and stops counting it. */
+  remove(journal: Journal): void {
+    journal.trimTo(0);
+    this.#count(journal);
+    this.#account.set(this.#sizeBytes);
+  }
+
+  #trimTo(targetBytes: number): void {
+    for (let eachBytes = targetBytes; this.#sizeBytes > targetBytes; eachBytes *= TRIMMED_SHARE) {
+      for (const journal of this.#counted.keys()) {
+        if (this.#sizeBytes <= targetBytes) return;
+        journal.trimTo(eachBytes);
+        this.#count(journal);
+      }
+    }
+  }
+
+  #count(journal: Journal): void {
+    const { sizeBytes } = journal;
+    this.#sizeBytes += sizeBytes - (this.#counted.get(journal) ?? 0);
+    if (sizeBytes === 0) this.#counted.delete(journal);
+    else this.#counted.set(journal, sizeBytes);
+  }
+}

@@ -1,0 +1,88 @@
+/** Which entries of a full {@link FairPool} may be evicted. Each function gets one client's entries, oldest first. */
+export interface EvictionPolicy<T> {
+  /** An entry whose loss costs its owner nothing. It yields to every client. */
+  idle?(entries: readonly T[]): T | undefined;
+  /** An entry to take from a client that holds more than an equal share. */
+  surplus?(entries: readonly T[]): T | undefined;
+  /** An entry of the requesting client that its new entry may replace. */
+  own?(entries: readonly T[]): T | undefined;
+}
+
+/**
+ * A pool of limited size that one client cannot monopolize. It only keeps the books: the caller ends what is evicted.
+ *
+ * @example
+ * if (pool.isFull) {
+ *   const victim = pool.evictFor(client, { surplus: (entries) => entries[0] });
+ *   if (victim === undefined) throw new Error("full");
+ *   victim.close();
+ * }
+ * pool.add(client, entry);
+ */
+export class FairPool<T> {
+  readonly #limit: number;
+  readonly #owners = new Map<T, string>();
+  readonly #byClient = new Map<string, Set<T>>();
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  get isFull(): boolean {
+    return this.#owners.size >= this.#limit;
+  }
+
+  /** Oldest first. */
+  entriesOf(client: string): T[] {
+    return [...(this.#byClient.get(client) ?? [])];
+  }
+
+  add(client: string, entry: T): void {
+    this.#owners.set(entry, client);
+    this.#byClient.set(client, (this.#byClient.get(client) ?? new Set<T>()).add(entry));
+  }
+
+  /** Makes an entry the newest of its client. */
+  touch(entry: T): void {
+    const client = this.#owners.get(entry);
+    const entries = client === undefined ? undefined : this.#byClient.get(client);
+    if (entries?.delete(entry)) entries.add(entry);
+  }
+
+  /** Does nothing if the entry is not in the pool. */
+  delete(entry: T): void {
+    const client = this.#owners.get(entry);
+    if (client === undefined) return;
+    this.#owners.delete(entry);
+    const entries = this.#byClient.get(client);
+    entries?.delete(entry);
+    if (entries?.size === 0) this.#byClient.delete(client);
+  }
+
+  /**
+   * Removes one entry for the benefit of `client`: an idle one, else one of the largest client if that client would still
+   * hold at least as many as `client`, else one of `client` itself.
+   * @returns the entry, or undefined if the policy allows none
+   */
+  evictFor(client: string, policy: EvictionPolicy<T>): T | undefined {
+    const victim =
+      this.#idle(policy) ?? policy.surplus?.(this.#surplusFor(client)) ?? policy.own?.(this.entriesOf(client));
+    if (victim !== undefined) this.delete(victim);
+    return victim;
+  }
+
+  #idle(policy: EvictionPolicy<T>): T | undefined {
+    if (policy.idle === undefined) return undefined;
+    for (const entries of [...this.#byClient.values()].sort((a, b) => b.size - a.size)) {
+      const idle = policy.idle([...entries]);
+      if (idle !== undefined) return idle;
+    }
+    return undefined;
+  }
+
+  #surplusFor(client: string): T[] {
+    let largest = new Set<T>();
+    for (const entries of this.#byClient.values()) if (entries.size > largest.size) largest = entries;
+    return largest.size > (this.#byClient.get(client)?.size ?? 0) + 1 ? [...largest] : [];
+  }
+}

@@ -1,0 +1,84 @@
+import type { MemoryAccount, MemoryBudget } from "@vivarium/runtime";
+
+/** The buffers of one HTTP request and its response. */
+export interface BufferLease {
+  /** @returns false if the pool has no space, or the lease has ended */
+  grow(bytes: number): boolean;
+  release(bytes: number): void;
+  close(): void;
+}
+
+interface Holder {
+  readonly account: MemoryAccount;
+  readonly abort: () => void;
+  bytes: number;
+}
+
+interface Client {
+  readonly holders: Set<Holder>;
+  bytes: number;
+}
+
+/** A request that holds no more is never refused, so that small requests are served whatever the large ones hold. */
+const SMALL_BYTES = 16 << 10;
+
+/**
+ * Limits the request and response buffers of a gateway (`gateway.maxBufferedBytes`), and charges them to the memory budget.
+ * When the pool is full, the client that holds the most loses its largest request, or is refused if it asks for more.
+ */
+export class BufferPool {
+  readonly #budget: MemoryBudget;
+  readonly #clients = new Map<string, Client>();
+  #freeBytes: number;
+
+  constructor(limitBytes: number, budget: MemoryBudget) {
+    this.#freeBytes = limitBytes;
+    this.#budget = budget;
+  }
+
+  /** @param abort closes the connection; called when the pool or the budget takes the memory back */
+  lease(owner: string, abort: () => void): BufferLease {
+    const client = this.#clients.get(owner) ?? { holders: new Set(), bytes: 0 };
+    const close = () => {
+      if (!client.holders.delete(holder)) return;
+      this.#count(client, holder, -holder.bytes);
+      holder.account.close();
+      if (client.holders.size === 0) this.#clients.delete(owner);
+    };
+    const shed = () => {
+      close();
+      abort();
+    };
+    const holder: Holder = { account: this.#budget.open({ kind: "gateway", owner, shed }), abort: shed, bytes: 0 };
+    client.holders.add(holder);
+    this.#clients.set(owner, client);
+    const change = (bytes: number) => {
+      if (!client.holders.has(holder)) return false;
+      if (bytes > 0 && holder.bytes + bytes > SMALL_BYTES && !this.#makeSpace(client, bytes)) return false;
+      this.#count(client, holder, bytes);
+      return holder.account.set(holder.bytes);
+    };
+    return { grow: change, release: (bytes) => void change(-bytes), close };
+  }
+
+  #count(client: Client, holder: Holder, bytes: number): void {
+    holder.bytes += bytes;
+    client.bytes += bytes;
+    this.#freeBytes -= bytes;
+  }
+
+  #makeSpace(asking: Client, bytes: number): boolean {
+    while (bytes > this.#freeBytes) {
+      const client = largest(this.#clients.values());
+      if (client === undefined || client.bytes <= asking.bytes + bytes) return false;
+      largest(client.holders)?.abort();
+    }
+    return true;
+  }
+}
+
+function largest<T extends { readonly bytes: number }>(items: Iterable<T>): T | undefined {
+  let found: T | undefined;
+  for (const item of items) if (found === undefined || item.bytes > found.bytes) found = item;
+  return found;
+}

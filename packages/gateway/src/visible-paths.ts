@@ -1,0 +1,35 @@
+import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
+import { AT_ONCE } from "./walk.ts";
+
+/**
+ * Returns the paths whose names this session may learn: those whose parent it may list. If the parent does not exist, the
+ * nearest ancestor that does decides. Four-letter words report paths regardless of ACLs.
+ */
+export async function visiblePaths(zk: ZooKeeper, paths: readonly string[]): Promise<string[]> {
+  const listable = new Map<string, Promise<boolean>>();
+  const mayList = (path: string): Promise<boolean> => {
+    const answer = listable.get(path) ?? check(path);
+    listable.set(path, answer);
+    return answer;
+  };
+  const check = async (path: string): Promise<boolean> => {
+    try {
+      // It needs the same permission as listing, and unlike `exists` it does on every version of Apache ZooKeeper.
+      await zk.getData(path);
+      return true;
+    } catch (error) {
+      if (error instanceof NoNodeError) return path !== "/" && mayList(parentOf(path));
+      if (error instanceof NoAuthError) return false;
+      throw error;
+    }
+  };
+  const visible: string[] = [];
+  for (let at = 0; at < paths.length; at += AT_ONCE) {
+    const some = paths.slice(at, at + AT_ONCE);
+    const allowed = await Promise.all(some.map((path) => mayList(parentOf(path))));
+    visible.push(...some.filter((_, nth) => allowed[nth]));
+  }
+  return visible;
+}
+
+export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/")) || "/";
