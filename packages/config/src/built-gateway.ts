@@ -49,7 +49,7 @@ export const gatewaySettings = {
     form: "property",
     kind: strictFlag,
     default: "false",
-    doc: "In a server: ACLs of the scheme ip and the audit log see each caller's address instead of 127.0.0.1. Each address then counts as an identity.",
+    doc: "In a server: ACLs of the scheme ip and the audit log see each caller's address. Otherwise callers other than 127.0.0.1 and ::1 appear as 0.0.0.0. If set, each address counts as an identity.",
   }),
   gatewayConsole: built("gateway.console", {
     form: "property",
@@ -68,6 +68,12 @@ export const gatewaySettings = {
     kind: sites,
     default: "",
     doc: "Sites whose pages may use it from a browser (CORS), as in https://console.example.com.",
+  }),
+  gatewayJsonp: built("gateway.jsonp", {
+    form: "property",
+    kind: strictFlag,
+    default: "false",
+    doc: "Lets /znodes/v1 answer with JSONP. In a browser that ignores Cross-Origin-Resource-Policy, any site can then read nodes.",
   }),
   gatewayMaxConnections: built("gateway.maxConnections", {
     form: "property",
@@ -91,17 +97,34 @@ export const gatewaySettings = {
     default: "134217728",
     doc: "Of all requests and answers over 16 KiB that are on their way; more are answered with 503.",
   }),
+  gatewayMaxJournalBytes: built("gateway.maxJournalBytes", {
+    form: "property",
+    kind: limit,
+    default: "33554432",
+    doc: "Recent events kept for all readers together, and never more than an eighth of bufferMemoryLimit. A reader that needs older ones gets a gap event.",
+  }),
+  gatewayMaxWalks: built("gateway.maxWalks", {
+    form: "property",
+    kind: limit,
+    default: "8",
+    doc: "Recursive listings, recursive deletes and lock reports that run at a time, at most half of them for one address; more wait.",
+  }),
   gatewayMaxStreams: built("gateway.maxStreams", {
     form: "property",
     kind: limit,
     default: "8000",
-    doc: "Readers of live events at a time; more are answered with 503.",
+    doc: "Readers of live events at a time. At the limit, the address with the most loses one, or is answered with 503.",
   }),
   gatewayMaxSessions: built("gateway.maxSessions", {
     form: "property",
     kind: limit,
     default: "1000",
     doc: "Sessions that it holds for others at a time; more are answered with 503.",
+  }),
+  gatewayMaxSessionsPerClient: optional("gateway.maxSessionsPerClient", {
+    form: "property",
+    kind: limit,
+    doc: "The same for one address. Left out: half of gateway.maxSessions, and at most 16 in a separate gateway, where maxClientCnxns counts them.",
   }),
   gatewayMaxIdentities: optional("gateway.maxIdentities", {
     form: "property",

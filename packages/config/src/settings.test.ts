@@ -165,6 +165,10 @@ const ours = [
     "maxConnectionsPerClient",
     "maxRequestsPerSecond",
     "maxBufferedBytes",
+    "maxJournalBytes",
+    "maxSessionsPerClient",
+    "maxWalks",
+    "jsonp",
   ].map((part) => `gateway.${part}`),
   ...["ssl.crl.location", "ssl.quorum.crl.location", "ssl.ocsp.responderUrl", "ssl.quorum.ocsp.responderUrl"],
   ...["jwks", "issuer", "audience", "algorithms", "claims", "superUser", "clockTolerance", "ignoreExpired"].map(

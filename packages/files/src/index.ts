@@ -3,6 +3,7 @@ export { LineBuffer } from "./line-buffer.ts";
 export { followLog } from "./logs/follow-log.ts";
 export { logFilesAt, versionDirectory } from "./logs/log-files.ts";
 export { changeFields, changeText, historyOf, type NodeChange } from "./logs/node-history.ts";
+export { type HistoryReader, readableChange } from "./logs/readable-change.ts";
 export { endText, isDamaged, type LogRecord, readLogFile, recordOf } from "./logs/read-log.ts";
 export { type Rewritten, rewriteLog } from "./logs/rewrite-log.ts";
 export { isBelow, isSelected, type Selection } from "./logs/selection.ts";

@@ -6,7 +6,10 @@
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
 import type { Guest, InsideNetwork } from "@vivarium/runtime";
-import { Feeds, type Seats } from "./events/feeds.ts";
+import { type FeedPool, Feeds } from "./events/feeds.ts";
+import { type EvictionPolicy, FairPool } from "./fair-pool.ts";
+import { type Caller, guestOf, UNKNOWN_ADDRESS } from "./port/callers.ts";
+import { clientOf } from "./port/shares.ts";
 import { Problem } from "./problem.ts";
 
 export interface AccountsOptions {
@@ -14,21 +17,20 @@ export interface AccountsOptions {
   readonly client: ClientOptions;
   /** Identities at a time, beside those who prove none. */
   readonly maxIdentities: number;
-  /** For readers of live events. */
-  readonly seats: Seats;
+  readonly feedPool: FeedPool;
   readonly inside: Inside | undefined;
 }
 
 /** The way into a server of this process, which takes the gateway's word for a caller's certificate and address. */
 export interface Inside {
   readonly network: InsideNetwork;
-  /** True: each address is an identity, with a session of its own. False: all come from this machine. */
+  /** True: each address is an identity, with a session of its own. False: only 127.0.0.1 and ::1 are passed on. */
   readonly passesAddresses: boolean;
 }
 
 /** Each try costs the servers a session: who insists on a bad token is refused here meanwhile. */
 const RETRY_MS = 5000;
-const THIS_MACHINE: Guest = { address: "127.0.0.1", security: undefined };
+const THIS_MACHINE = ["127.0.0.1", "::1"];
 
 /** Somebody's session. */
 export class Account {
@@ -38,10 +40,10 @@ export class Account {
   users = 0;
   readonly #sinceMs: number;
 
-  constructor(zk: ZooKeeper, seats: Seats) {
+  constructor(zk: ZooKeeper, feedPool: FeedPool) {
     this.zk = zk;
     this.#sinceMs = zk.ports.clock.monotonicMs();
-    this.feeds = new Feeds(zk, seats);
+    this.feeds = new Feeds(zk, feedPool);
   }
 
   /** True: it will never have a session again, and it is time for another try. */
@@ -51,72 +53,106 @@ export class Account {
   }
 }
 
+interface Known {
+  readonly key: string;
+  readonly account: Account;
+}
+
+/**
+ * Any user name and password is a valid digest identity, so made-up ones cannot be told from real ones. A flood of them
+ * replaces its own newest streams, which spares earlier users at the same address.
+ */
+const EVICTION: EvictionPolicy<Known> = {
+  idle: (known) => known.find(({ account }) => account.users === 0 && !account.feeds.isRead),
+  surplus: (known) => known.findLast(({ account }) => account.feeds.isRead) ?? known.at(-1),
+  own: (known) => known.findLast(({ account }) => account.feeds.isRead),
+};
+
 export class Accounts {
   readonly #options: AccountsOptions;
-  #anonymous: Account;
-  /** By a hash of their credentials; the one that was used last is the last. */
-  readonly #known = new Map<string, Account>();
+  /** For callers without credentials, by the few addresses that are shared. They are not in the pool. */
+  readonly #anonymous = new Map<string, Account>();
+  /** By a hash of their credentials. */
+  readonly #known = new Map<string, Known>();
+  readonly #pool: FairPool<Known>;
 
   constructor(options: AccountsOptions) {
     this.#options = options;
-    this.#anonymous = this.#connect(undefined, THIS_MACHINE);
+    this.#pool = new FairPool(options.maxIdentities);
+    this.#anonymousAt(options.inside === undefined ? UNKNOWN_ADDRESS : "127.0.0.1");
   }
 
-  /** The session of whoever sent this header; it stays while it has `users`. @throws Problem 401 or 503 */
-  of(authorization: string | undefined, caller: Guest): Account {
+  /** The session for these credentials. While it has `users`, it is not evicted as idle. @throws Problem 401 or 503 */
+  of(authorization: string | undefined, caller: Caller): Account {
     const identity = identityOf(authorization);
     const guest = this.#guestOf(caller);
-    if (identity === undefined && guest === THIS_MACHINE) {
-      if (this.#anonymous.isOver) this.#anonymous = this.#connect(undefined, guest);
-      return this.#anonymous;
-    }
+    const isShared = guest.address === UNKNOWN_ADDRESS || THIS_MACHINE.includes(guest.address);
+    if (identity === undefined && guest.security === undefined && isShared) return this.#anonymousAt(guest.address);
     const key = createHash("sha256")
       .update(JSON.stringify([identity, guest]))
       .digest("base64");
     const known = this.#known.get(key);
-    this.#known.delete(key);
-    if (this.#known.size >= this.#options.maxIdentities) this.#dismissOne();
-    const account = known === undefined || known.isOver ? this.#connect(identity, guest) : known;
-    this.#known.set(key, account);
+    if (known !== undefined && !known.account.isOver) {
+      this.#pool.touch(known);
+      return known.account;
+    }
+    const client = clientOf(caller.address);
+    if (known !== undefined) this.#pool.delete(known);
+    if (this.#pool.isFull) this.#evictFor(client);
+    const added = { key, account: this.#connect(identity, guest) };
+    this.#known.set(key, added);
+    this.#pool.add(client, added);
+    return added.account;
+  }
+
+  #anonymousAt(address: string): Account {
+    const known = this.#anonymous.get(address);
+    if (known !== undefined && !known.isOver) return known;
+    const account = this.#connect(undefined, { address, security: undefined });
+    this.#anonymous.set(address, account);
     return account;
   }
 
   /** A session that nobody shares. @throws Problem 401 */
-  openOwn(authorization: string | undefined, caller: Guest, sessionTimeoutMs: number): Account {
+  openOwn(authorization: string | undefined, caller: Caller, sessionTimeoutMs: number): Account {
     return this.#connect(identityOf(authorization), this.#guestOf(caller), { sessionTimeoutMs, renewSession: false });
   }
 
-  /** As much of a caller as the server is told. */
-  #guestOf({ address, security }: Guest): Guest {
+  /** What the server is told of a caller. It never gets an address that is not its own, such as 127.0.0.1. */
+  #guestOf(caller: Caller): Guest {
     const { inside } = this.#options;
-    if (inside?.passesAddresses === true) return { address, security };
-    return inside !== undefined && security?.certificate ? { ...THIS_MACHINE, security } : THIS_MACHINE;
+    if (inside === undefined) return { address: UNKNOWN_ADDRESS, security: undefined };
+    const { address, security } = guestOf(caller);
+    if (inside.passesAddresses) return { address, security };
+    return {
+      address: THIS_MACHINE.includes(address) ? address : UNKNOWN_ADDRESS,
+      security: security?.certificate ? security : undefined,
+    };
   }
 
-  #dismissOne(): void {
-    for (const [key, account] of this.#known) {
-      if (account.users > 0 || account.feeds.isRead) continue;
-      this.#known.delete(key);
-      void account.zk.close();
-      return;
+  #evictFor(client: string): void {
+    const victim = this.#pool.evictFor(client, EVICTION);
+    if (victim === undefined) {
+      throw new Problem(503, "Too many different users at a time (gateway.maxIdentities). Try again later.", {
+        headers: { "retry-after": "5" },
+      });
     }
-    throw new Problem(503, "Too many different users at a time (gateway.maxIdentities). Try again later.", {
-      headers: { "retry-after": "5" },
-    });
+    this.#known.delete(victim.key);
+    void victim.account.zk.close();
   }
 
   #connect(identity: Identity | undefined, guest: Guest, more: ClientOptions = {}): Account {
-    const { connectString, client, seats, inside } = this.#options;
+    const { connectString, client, feedPool, inside } = this.#options;
     const way = inside === undefined ? {} : { network: inside.network.from(guest) };
     const proven = identity === undefined ? {} : { auth: [identity] };
     return new Account(
       new ZooKeeper(connectString, { renewSession: true, ...client, ...way, ...proven, ...more }),
-      seats,
+      feedPool,
     );
   }
 
   async close(): Promise<void> {
-    const all = [this.#anonymous, ...this.#known.values()];
+    const all = [...this.#anonymous.values(), ...[...this.#known.values()].map(({ account }) => account)];
     this.#known.clear();
     await Promise.all(all.map(({ zk }) => zk.close()));
   }

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { acl, CreateMode } from "@vivarium/client";
+import { sessionText } from "./node-json.ts";
 import { openBed, refusalOf } from "./testing/bed.ts";
 
 interface Clients {
@@ -31,4 +33,22 @@ test("the server tells how it is, what it counts, and of its clients with what i
   assert.equal((await ask("GET", "/v1/ensemble/clients/0x1")).status, 404);
   // Only an admin server ends sessions, and here is none.
   assert.equal((await refusalOf(await ask("DELETE", `/v1/ensemble/clients/${clients[0]?.session}`))).status, 501);
+});
+
+test("paths from four-letter words are shown only to callers that may list their parents", async (t) => {
+  const { ask, server } = await openBed(t);
+  const zk = await server.connect({ auth: [{ scheme: "digest", auth: "anna:pass" }] });
+  await zk.create("/vault", null, { acl: [acl("auth", "", "rwcda")] });
+  for (const path of ["/vault/secret", "/open"]) await zk.create(path, null, { mode: CreateMode.EPHEMERAL });
+  await zk.exists("/vault/missing/secret", { watch: () => {} });
+  const session = sessionText(server.node("/open")?.stat.ephemeralOwner ?? 0n);
+  const seenBy = async (headers: Record<string, string>) => {
+    const get = async <T>(address: string) => (await (await ask("GET", address, { headers })).json()) as T;
+    const { total } = await get<Clients>("/v1/ensemble/clients?find=secr");
+    const one = await get<{ ephemerals: string[]; watches: string[] }>(`/v1/ensemble/clients/${session}`);
+    return [total, one.ephemerals.sort(), one.watches];
+  };
+  const anna = { authorization: `Basic ${btoa("anna:pass")}` };
+  assert.deepEqual(await seenBy(anna), [1, ["/open", "/vault/secret"], ["/vault/missing/secret"]]);
+  assert.deepEqual(await seenBy({}), [0, ["/open"], []]);
 });

@@ -2,12 +2,13 @@
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import type { ClientOptions } from "@vivarium/client";
-import { type Logger, listenForHttp, type Security } from "@vivarium/runtime";
+import { type Logger, listenForHttp, MemoryBudget, type Security } from "@vivarium/runtime";
 import { Accounts, type Inside } from "./accounts.ts";
 import { AdminServer, type RunAdminCommand } from "./admin-server.ts";
 import type { ConsoleOptions } from "./console.ts";
-import { Seats } from "./events/feeds.ts";
+import { FeedPool } from "./events/feeds.ts";
 import { pagesOf } from "./pages.ts";
+import { BufferPool } from "./port/buffer-pool.ts";
 import { Callers, isLoopback } from "./port/callers.ts";
 import { httpServerOf, shareConnections } from "./port/http-server.ts";
 import { Reception } from "./port/reception.ts";
@@ -15,6 +16,7 @@ import { type ShareLimits, Shares } from "./port/shares.ts";
 import { Servers } from "./servers.ts";
 import { Sessions } from "./sessions.ts";
 import { SignIns } from "./sign-ins.ts";
+import { WalkLimiter } from "./walk-limiter.ts";
 
 /** What makes a port speak HTTPS: `Https` of @vivarium/tls is one. */
 export interface TlsLayer {
@@ -55,12 +57,22 @@ export interface GatewayOptions extends ShareLimits {
   readonly maxStreams?: number;
   /** Sessions held for others at a time. Default 1 000. */
   readonly maxSessions?: number;
+  /** The same for one address. Default half of `maxSessions`; without `inside` at most 16. */
+  readonly maxSessionsPerClient?: number | undefined;
   /** Different users at a time. Default 40, within the maxClientCnxns of a server; with `inside` 1 000. */
   readonly maxIdentities?: number | undefined;
   /** Of a request. Default 1 048 575, the servers' jute.maxbuffer. */
   readonly maxBodyBytes?: number;
   /** Of all large requests and answers that are on their way. Default 128 MiB. */
   readonly maxBufferedBytes?: number;
+  /** Recent events kept for all readers together. Default 32 MiB, and never more than an eighth of `budget`. */
+  readonly maxJournalBytes?: number;
+  /** Operations on whole subtrees that run at a time; more wait. Default 8. */
+  readonly maxWalks?: number;
+  /** Every buffer that a caller can grow is charged here. Default: no limit besides those above. */
+  readonly budget?: MemoryBudget;
+  /** Whether /znodes/v1 may answer with JSONP. Default false. */
+  readonly allowsJsonp?: boolean;
 }
 
 export interface Gateway {
@@ -74,6 +86,10 @@ export interface Gateway {
 const PATIENCE_MS = 10_000;
 /** File descriptors that HTTP leaves to the process: the server in it has files and clients of its own. */
 const HALF_OF_ALL = Number.POSITIVE_INFINITY;
+/** With the 40 identities, the sessions of one address stay below the servers' default `maxClientCnxns` of 60. */
+const SESSIONS_OVER_TCP = 16;
+const SHARED_IDENTITY =
+  "gateway: it authenticates to the servers, so every HTTP caller has the permissions of that identity. Grant it only what anonymous callers may do, or run the gateway in the server's process";
 
 /** @throws the error of listening, such as EADDRINUSE; ClientOptionError */
 export async function openGateway(options: GatewayOptions): Promise<Gateway> {
@@ -81,23 +97,28 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   const { maxConnections = 10_000, maxIdentities = inside === undefined ? 40 : 1000, maxBodyBytes = 0xfffff } = options;
   const callers = new Callers(options.trustedProxies ?? [], (socket) => https?.securityOf(socket));
   const shares = new Shares(options);
-  const sessions = new Sessions(options.maxSessions ?? 1000);
+  const { maxSessions = 1000, maxStreams = 8000, maxJournalBytes = 32 << 20, budget = new MemoryBudget() } = options;
+  const sessionShare = Math.min(Math.ceil(maxSessions / 2), inside === undefined ? SESSIONS_OVER_TCP : maxSessions);
+  const sessions = new Sessions({ maxSessions, maxSessionsPerClient: options.maxSessionsPerClient ?? sessionShare });
+  if (client.sasl !== undefined || client.tls?.cert !== undefined || (client.auth ?? []).length > 0) {
+    logger.warn(SHARED_IDENTITY);
+  }
   const accounts = new Accounts({
-    ...{ connectString, inside, maxIdentities, seats: new Seats(options.maxStreams ?? 8000) },
+    connectString, inside, maxIdentities, feedPool: new FeedPool({ maxStreams, maxJournalBytes, budget }),
     client: { requestTimeoutMs: PATIENCE_MS, maxRequestBytes: maxBodyBytes, ...client },
   });
   const servers = new Servers({ connectString, tls: client.tls, now: Date.now });
   const admin = new AdminServer(options.admin);
-  const signIns = new SignIns(10 * maxIdentities, Date.now);
+  const signIns = new SignIns(10 * maxIdentities, Date.now, budget);
   // By HTTPS no browser takes the gateway for a site whose name is not in its certificate.
   const isLocal = https === undefined && (host === "localhost" || isLoopback(host));
   const reception = new Reception({
     ...{ callers, shares, origins: { allowedOrigins: new Set(options.allowedOrigins), isLocal } },
-    limits: { maxBodyBytes, freeBytes: options.maxBufferedBytes ?? 128 << 20 },
+    limits: { maxBodyBytes, buffers: new BufferPool(options.maxBufferedBytes ?? 128 << 20, budget) },
     onFault: (error, page) => logger.error("a fault of the gateway; please report it", { page, error }),
   });
   const server = httpServerOf(
-    pagesOf({ accounts, sessions, servers, admin, signIns, reception, console: options.console }),
+    pagesOf({ accounts, sessions, servers, admin, signIns, reception, console: options.console, walks: new WalkLimiter(options.maxWalks ?? 8), logReads: new WalkLimiter(1), allowsJsonp: options.allowsJsonp ?? false }),
   );
   https?.layUnder(server);
   shareConnections(server, callers, shares);

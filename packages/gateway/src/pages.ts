@@ -53,6 +53,7 @@ export interface PagesOptions {
   readonly admin: AdminServer;
   readonly signIns: SignIns;
   readonly walks: WalkLimiter;
+  readonly logReads: WalkLimiter;
   /** Whether /znodes/v1 may answer with JSONP. */
   readonly allowsJsonp: boolean;
   /** Undefined: there is none. */
@@ -83,7 +84,7 @@ export function pagesOf(options: PagesOptions): Hono<Env> {
 }
 
 /** Checks what is asked, and runs the route with the session that the request names, or else with the one of its user. */
-function pageOf(route: AnyRoute, { accounts, sessions, servers, admin, signIns, walks, console }: PagesOptions): Page {
+function pageOf(route: AnyRoute, { accounts, sessions, servers, admin, signIns, walks, logReads, console }: PagesOptions): Page {
   const isForConsole = route.method === "GET" || route.isSafe === true || console?.mayChange !== false;
   const defaults = checked(route.query, {}, "The address");
   return async (c, exchange, caller) => {
@@ -113,6 +114,7 @@ function pageOf(route: AnyRoute, { accounts, sessions, servers, admin, signIns, 
         session,
         exchange,
         walks,
+        logReads,
         caller,
         accounts,
         feeds,

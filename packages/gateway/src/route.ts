@@ -35,6 +35,8 @@ export interface Asked<Query, Body> {
   readonly session: HeldSession | undefined;
   readonly exchange: Pick<Exchange, "whenOver" | "client" | "abort" | "hold">;
   readonly walks: WalkLimiter;
+  /** The server reads its logs for one request at a time. */
+  readonly logReads: WalkLimiter;
   readonly caller: Caller;
   readonly accounts: Accounts;
   readonly feeds: Feeds;

@@ -13,7 +13,7 @@ interface Request {
 
 /**
  * Limits how many operations walk a subtree at a time, because each holds memory in proportion to the subtree. One client
- * gets at most half of the slots. The others wait in FIFO order, and are bounded by the number of connections.
+ * gets at most half of the slots. Waiting clients take turns, and their requests are bounded by the number of connections.
  */
 export class WalkLimiter {
   readonly #limit: number;
@@ -39,6 +39,9 @@ export class WalkLimiter {
       return await walk();
     } finally {
       this.#running.splice(this.#running.indexOf(client), 1);
+      for (const waiter of [...this.#waiting]) {
+        if (waiter.client === client && this.#waiting.delete(waiter)) this.#waiting.add(waiter);
+      }
       this.#startWaiters();
     }
   }

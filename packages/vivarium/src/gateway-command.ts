@@ -3,7 +3,7 @@
 import { formatProblem, parseConfig } from "@vivarium/config";
 import { openGateway } from "@vivarium/gateway";
 import { formatHostAndPort } from "@vivarium/protocol";
-import { createLogger, textFormat } from "@vivarium/runtime";
+import { createLogger, MemoryBudget, NodeMemoryGauge, splitMemory, textFormat } from "@vivarium/runtime";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "./command-line.ts";
 import { ExitCode } from "./exit-code.ts";
 import { gatewayOptionsOf } from "./gateway-options.ts";
@@ -31,7 +31,7 @@ const options: readonly OptionSpec[] = [
     name: "set",
     value: "name=value",
     multiple: true,
-    doc: "Any setting gateway.*, ssl.* for HTTPS, or jute.maxbuffer",
+    doc: "Any setting gateway.*, ssl.* for HTTPS, jute.maxbuffer or memoryLimit",
   },
   ...identityOptions,
   { name: "help", short: "h", doc: "This text" },
@@ -65,7 +65,8 @@ export async function gatewayCommand(given: {
     if (config.gatewayPassesAddresses)
       throw new UsageError("gateway.passAddresses needs the gateway in a server's process: vivarium server --http.");
     const port = config.gatewayPort ?? DEFAULT_PORT;
-    const gateway = await openGateway({ ...(await gatewayOptionsOf(config, logger)), ...servers, port });
+    const budget = new MemoryBudget(splitMemory(config, new NodeMemoryGauge().totalBytes).bufferBytes);
+    const gateway = await openGateway({ ...(await gatewayOptionsOf(config, logger)), ...servers, port, budget });
     terminal.print(`${config.gatewayHttps ? "https" : "http"}://${formatHostAndPort(gateway)}/\n`);
     await new Promise<void>((resolve) => {
       const forget = terminal.onStopSignal(() => {

@@ -24,6 +24,10 @@ export async function gatewayOptionsOf(
     maxRequestsPerSecond: config.gatewayMaxRequestsPerSecond,
     maxStreams: config.gatewayMaxStreams,
     maxSessions: config.gatewayMaxSessions,
+    maxSessionsPerClient: config.gatewayMaxSessionsPerClient,
+    maxJournalBytes: config.gatewayMaxJournalBytes,
+    maxWalks: config.gatewayMaxWalks,
+    allowsJsonp: config.gatewayJsonp,
     maxIdentities: config.gatewayMaxIdentities,
   };
 }

@@ -1,12 +1,13 @@
 // The gateway in a server's process: who its callers are to the server.
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { type RequestOptions, request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { connect, ipAcl } from "@vivarium/client";
+import { acl, connect, ipAcl } from "@vivarium/client";
 import { parseConfig } from "@vivarium/config";
 import { collectLogs } from "@vivarium/runtime";
 import { startWholeServer } from "./start-whole-server.ts";
@@ -74,4 +75,95 @@ test("its sessions take nothing of maxClientCnxns", async (t) => {
   for (let count = 0; count < 3; count++) {
     assert.equal((await fetch(`http://127.0.0.1:${port}/v1/sessions`, { method: "POST", body: "{}" })).status, 201);
   }
+});
+
+const basic = (user: string) => ({ authorization: `Basic ${btoa(`${user}:pass`)}` });
+const WITH_ADMIN = { "admin.enableServer": true, "admin.serverAddress": "127.0.0.1", "admin.serverPort": 0 };
+
+async function historyAt(port: number | undefined, path: string, headers: Record<string, string>) {
+  const response = await fetch(`http://127.0.0.1:${port}/v1/history${path}`, { headers });
+  const { changes } = (await response.json()) as {
+    changes?: { what: string; after: { data: string | null }; acl?: string[] }[];
+  };
+  const hashes = (entry: string) => entry.replace(/:[^:]{20,}:/, ":HASH:");
+  return changes?.map(({ what, after, acl = [] }) => [what, after.data, ...acl.map(hashes)].join(" ")) ?? response.status;
+}
+
+test("each history entry is authorized by the ACL that the node had at the time", async (t) => {
+  const { zk, port } = await serve(t, WITH_ADMIN);
+  await zk.addAuth("digest", "anna:pass");
+  const owner = acl("auth", "", "rwcda");
+  await zk.create("/a", "secret", { acl: [owner] });
+  await zk.setData("/a", "public");
+  await zk.setACL("/a", [owner, acl("world", "anyone", "r")]);
+  await zk.setACL("/a", [owner]);
+  await zk.setData("/a", "secret again");
+  assert.equal(await historyAt(port, "/a", {}), 401);
+  assert.equal((await fetch(`http://127.0.0.1:${port}/v1/nodes/a`, { method: "DELETE" })).status, 204);
+  const whileReadable = ["acl public digest:anna:x:cdrwa world:anyone:r"];
+  assert.deepEqual(await historyAt(port, "/a", {}), whileReadable);
+  assert.deepEqual(await historyAt(port, "/a", basic("eve")), whileReadable);
+  assert.deepEqual(await historyAt(port, "/a", basic("anna")), [
+    "created secret digest:anna:HASH:cdrwa",
+    "changed public",
+    "acl public digest:anna:HASH:cdrwa world:anyone:r",
+    "acl public digest:anna:HASH:cdrwa",
+    "changed secret again",
+    "deleted ",
+  ]);
+});
+
+test("roles restrict the history of a deleted node", async (t) => {
+  const superDigest = `root:${createHash("sha1").update("root:pass").digest("base64")}`;
+  const { zk, port } = await serve(t, { ...WITH_ADMIN, "DigestAuthenticationProvider.superDigest": superDigest });
+  await zk.addAuth("digest", "root:pass");
+  await zk.create("/a", "secret");
+  await zk.delete("/a");
+  await zk.create("/zookeeper/roles", JSON.stringify({ all: { members: ["world:anyone"], paths: { "/b": "r" } } }));
+  assert.deepEqual(await historyAt(port, "/a", {}), []);
+  assert.deepEqual(await historyAt(port, "/a", basic("root")), ["created secret world:anyone:cdrwa", "deleted "]);
+});
+
+const addresses: [title: string, settings: object, headers: Record<string, string>, isLocal: boolean][] = [
+  ["a caller at 127.0.0.1", {}, {}, true],
+  ["a remote caller", { "gateway.trustedProxies": "127.0.0.1" }, { "x-forwarded-for": "192.0.2.7" }, false],
+  ["a caller behind an unlisted proxy", {}, { "x-forwarded-for": "192.0.2.7" }, false],
+  ["the same with passAddresses", { "gateway.passAddresses": true }, { forwarded: "for=192.0.2.7" }, false],
+];
+for (const [title, settings, headers, isLocal] of addresses) {
+  test(`ACLs for ip:127.0.0.1 ${isLocal ? "apply" : "do not apply"} to ${title}`, async (t) => {
+    const { zk, port } = await serve(t, { ...WITH_ADMIN, ...settings });
+    const local = [ipAcl("127.0.0.1", "rwcda")];
+    for (const path of ["/a", "/deleted"]) await zk.create(path, "", { acl: local });
+    await zk.delete("/deleted");
+    await zk.setACL("/", local);
+    const ask = (method: string, address: string, more = {}, body?: string) =>
+      fetch(`http://127.0.0.1:${port}${address}`, { method, headers: { ...headers, ...more }, ...(body && { body }) });
+    const { id } = (await (await ask("POST", "/v1/sessions", {}, "{}")).json()) as { id: string };
+    const allowed = [
+      (await ask("GET", "/v1/nodes/a")).ok,
+      (await ask("GET", "/v1/nodes/a", basic("eve"))).ok,
+      (await ask("GET", "/v1/nodes/a", { "zookeeper-session": id })).ok,
+      (await ask("GET", "/znodes/v1/a")).ok,
+      String(await historyAt(port, "/deleted", headers)).includes("created"),
+      (await ask("DELETE", "/v1/ensemble/clients/0x1")).status !== 401,
+    ];
+    assert.deepEqual(allowed, new Array(allowed.length).fill(isLocal));
+  });
+}
+
+test("where authentication is required, the gateway sends no four-letter word for an anonymous caller", async (t) => {
+  const required = { "enforce.auth.enabled": true, "enforce.auth.schemes": "digest" };
+  const { port } = await serve(t, { ...required, "4lw.commands.whitelist": "*" });
+  for (const address of ["", "/figures", "/clients"]) {
+    const statusFor = async (headers: Record<string, string>) =>
+      (await fetch(`http://127.0.0.1:${port}/v1/ensemble${address}`, { headers })).status;
+    assert.deepEqual([await statusFor(basic("anna")), await statusFor({})], [200, 401], address);
+  }
+});
+
+test("its buffers are charged to the server's memory budget", async (t) => {
+  const { port } = await serve(t, { bufferMemoryLimit: 1 << 20, "jute.maxbuffer": 4 << 20 });
+  // The gateway would answer 400 if it kept the body until it had parsed it.
+  await assert.rejects(fetch(`http://127.0.0.1:${port}/v1/multi`, { method: "POST", body: "x".repeat(2 << 20) }));
 });

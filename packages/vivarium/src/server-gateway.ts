@@ -3,7 +3,7 @@
 import type { CommandRunner } from "@vivarium/admin";
 import type { ServerConfig } from "@vivarium/config";
 import type { Gateway } from "@vivarium/gateway";
-import type { InsideNetwork, Logger } from "@vivarium/runtime";
+import type { InsideNetwork, Logger, MemoryBudget } from "@vivarium/runtime";
 import type { RunningServer } from "@vivarium/server";
 import { gatewayOptionsOf } from "./gateway-options.ts";
 import { reachableAt } from "./reachable-at.ts";
@@ -11,11 +11,12 @@ import { reachableAt } from "./reachable-at.ts";
 interface WaysIn extends Pick<RunningServer, "address"> {
   readonly commands: CommandRunner | undefined;
   readonly inside: InsideNetwork;
+  readonly budget: MemoryBudget;
 }
 
 /** Undefined where none is asked for, and where its port cannot be listened on: the server serves its clients all the same. */
 export async function openServerGateway(
-  { address, commands, inside }: WaysIn,
+  { address, commands, inside, budget }: WaysIn,
   config: ServerConfig,
   logger: Logger,
 ): Promise<Gateway | undefined> {
@@ -26,6 +27,7 @@ export async function openServerGateway(
     return await openGateway({
       ...(await gatewayOptionsOf(config, logger)),
       port,
+      budget,
       connectString: reachableAt(address),
       admin: commands && ((request) => commands.run(request)),
       inside: { network: inside, passesAddresses: config.gatewayPassesAddresses },

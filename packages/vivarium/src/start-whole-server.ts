@@ -17,7 +17,7 @@ export const startWholeServer: StartServer = async ({ config, logger }) => {
     const inside = new InsideNetwork(new NodeClock());
     const server = await startServer({ config, logger, made, ports: { inside } });
     const gateway = await openServerGateway(
-      { address: server.address, commands: admin?.commands, inside },
+      { address: server.address, commands: admin?.commands, inside, budget: server.facts().budget },
       config,
       logger,
     );

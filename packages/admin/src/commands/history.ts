@@ -1,9 +1,10 @@
 /**
- * What became of a node, told by this server's logs. Whoever asks may do everything with the tree: the logs also hold what an ACL
- * hid at its time. Apache's server has no such command.
+ * The history of a node, read from this server's logs. Each entry is authorized by the ACL that the node had at the time.
+ * Apache ZooKeeper has no such command.
  */
 import { join } from "node:path";
-import { changeFields, type DataFiles, historyOf, type NodeChange } from "@vivarium/files";
+import { changeFields, type DataFiles, type HistoryReader, historyOf, type NodeChange, readableChange } from "@vivarium/files";
+import type { Id } from "@vivarium/protocol";
 import { NodeDisk } from "@vivarium/runtime";
 import type { ServerInService } from "@vivarium/server";
 import { type Answer, type Asked, type Command, refused } from "./command.ts";
@@ -19,11 +20,13 @@ export const historyCommands: readonly Command[] = [
 /** The newest changes that one answer tells. */
 const MAX_CHANGES = 200;
 const MAX_DATA_BYTES = 8 << 20;
+const ACL_ENTRY_BYTES = 64;
 
 /** Servers whose logs are being read: that is much work, which nobody can have done twice at a time. */
 const busy = new WeakSet<object>();
 
-async function history({ config, logger }: ServerInService, { query }: Asked): Promise<Answer> {
+async function history(server: ServerInService, { query, caller }: Asked): Promise<Answer> {
+  const { config, logger } = server;
   const path = query.get("path") ?? "";
   if (!path.startsWith("/")) return refused(400, "which node? Write ?path=/config/app");
   if (busy.has(config)) return refused(429, "the logs are being read for somebody else: ask again in a moment");
@@ -31,7 +34,7 @@ async function history({ config, logger }: ServerInService, { query }: Asked): P
   try {
     const directory = (place: string) => join(place, "version-2");
     const files = { disk: new NodeDisk(), snapshots: directory(config.dataDir), logs: directory(config.dataLogDir) };
-    const { changes, problems } = await newestChanges(files, path);
+    const { changes, problems } = await newestChanges(files, path, readerOf(server, path, caller.ids));
     return { data: { path, changes: changes.map(changeFields), problems } };
   } catch (error) {
     logger.warn("the admin command history failed", { path, problem: (error as Error).message });
@@ -41,14 +44,29 @@ async function history({ config, logger }: ServerInService, { query }: Asked): P
   }
 }
 
-/** Oldest first, as they are found. */
-async function newestChanges(files: DataFiles, path: string): Promise<{ changes: NodeChange[]; problems: string[] }> {
+/** The ACL is that of the entry's time; the roles are the current ones. */
+function readerOf({ auth, tree: { roles } }: ServerInService, path: string, ids: readonly Id[]): HistoryReader {
+  return {
+    isUnlimited: auth.isUnlimited(ids),
+    may: (acl, perms) => auth.checkACL(acl, perms, ids) && (roles === null || auth.checkRoles(roles, path, perms, ids)),
+  };
+}
+
+const WITHHELD =
+  "Some changes are not listed: the node's ACL at that time did not let you read it, or is no longer known. The superuser sees all changes";
+
+/** The newest changes that the reader may see, oldest first. */
+async function newestChanges(files: DataFiles, path: string, reader: HistoryReader): Promise<{ changes: NodeChange[]; problems: string[] }> {
+  let isWithheld = false;
   const changes: NodeChange[] = [];
   let bytes = 0;
   const reading = historyOf(files, path);
   let next = await reading.next();
   for (; next.done !== true; next = await reading.next()) {
-    for (const change of next.value) {
+    for (const found of next.value) {
+      const change = readableChange(found, reader);
+      isWithheld ||= change === undefined;
+      if (change === undefined) continue;
       changes.push(change);
       bytes += sizeOf(change);
       while (changes.length > MAX_CHANGES || (bytes > MAX_DATA_BYTES && changes.length > 1)) {
@@ -56,7 +74,10 @@ async function newestChanges(files: DataFiles, path: string): Promise<{ changes:
       }
     }
   }
-  return { changes, problems: next.value };
+  return { changes, problems: isWithheld ? [...next.value, WITHHELD] : next.value };
 }
 
-const sizeOf = ({ before, after }: NodeChange): number => (before?.length ?? 0) + (after?.length ?? 0);
+/** An ACL can be as large as the data. */
+function sizeOf({ before, after, acl = [] }: NodeChange): number {
+  return acl.reduce((sum, { id }) => sum + ACL_ENTRY_BYTES + (id.id?.length ?? 0), (before?.length ?? 0) + (after?.length ?? 0));
+}

@@ -4,9 +4,10 @@
  */
 
 import { escapeControls } from "@vivarium/foundation";
-import { OpCode, type Txn, type TxnBody, type TxnHeader, type Zxid } from "@vivarium/protocol";
+import { type ACL, OpCode, type Txn, type TxnBody, type TxnHeader, type Zxid } from "@vivarium/protocol";
+import type { Disk } from "@vivarium/runtime";
 import { LogContinuity, listSnapshots, tailText } from "@vivarium/storage";
-import { readEntries } from "../snapshots/read-nodes.ts";
+import { type NodeEntry, readEntries } from "../snapshots/read-nodes.ts";
 import { aclText, dataFields, dataText, sessionText, zxidText } from "../texts.ts";
 import type { DataFiles } from "../tree-at.ts";
 import { logFilesAt } from "./log-files.ts";
@@ -20,7 +21,10 @@ export interface NodeChange {
   /** Undefined: nobody knows any more. Null: it had none, or there was no node. */
   readonly before: Uint8Array | null | undefined;
   readonly after: Uint8Array | null;
-  readonly acl?: readonly string[];
+  /** The ACL that this change set. */
+  readonly acl?: readonly ACL[];
+  /** The node's ACL after this change, or before a delete. Undefined if the files do not prove what it was. */
+  readonly aclAtTheTime: readonly ACL[] | undefined;
   /** What the session's end has to do with it. */
   readonly byItsSessionsEnd: boolean;
 }
@@ -29,6 +33,8 @@ export interface NodeChange {
 export interface KnownNode {
   readonly data: Uint8Array | null;
   readonly mzxid: Zxid;
+  /** Its ACL, which is certain only for transactions after `zxid`. */
+  readonly acl?: { readonly entries: readonly ACL[]; readonly zxid: Zxid } | undefined;
 }
 
 /**
@@ -39,18 +45,22 @@ export interface KnownNode {
 export async function* historyOf(files: DataFiles, path: string): AsyncGenerator<NodeChange[], string[], undefined> {
   const { disk, logs } = files;
   const walk = new LogWalk(await LogContinuity.read(disk, files));
-  let history = new NodeHistory(path, await oldestKnown(files, path));
+  const snapshot = (await listSnapshots(disk, files.snapshots)).at(-1);
+  let history = new NodeHistory(path, snapshot && (await knownIn(disk, snapshot.path, path)));
   const damages: string[] = [];
   for (const log of await logFilesAt(disk, [logs])) {
     const reading = readLogFile({
       ...{ disk, path: log },
       keep(entry, zxid, offset) {
         const step = walk.record(entry, zxid);
+        // The ACL may have changed between the snapshot and the first record.
+        if (step === null && walk.continuity.between(snapshot?.zxid ?? 0, zxid).kind === "gap") history.forgetAcl();
         if (step?.kind === "gap") {
           damages.push(`${log}: ${step.gap.reason} before the record at byte ${offset}; ${INCOMPLETE}`);
           history = new NodeHistory(path);
         }
         const { txn } = recordOf(entry, zxid, offset);
+        if (txn === undefined) history.forgetAcl();
         const changes = txn === undefined ? [] : history.apply(txn);
         return changes.length === 0 ? undefined : changes;
       },
@@ -74,15 +84,25 @@ export async function* historyOf(files: DataFiles, path: string): AsyncGenerator
 
 const INCOMPLETE = "changes in that range are not listed";
 
-/** What the node was before the first change that the logs tell of, if a snapshot is that old. */
-async function oldestKnown({ disk, snapshots }: DataFiles, path: string): Promise<KnownNode | undefined> {
-  const oldest = (await listSnapshots(disk, snapshots)).at(-1);
-  if (oldest === undefined) return undefined;
-  for await (const batch of readEntries(disk, oldest.path, path)) {
-    const node = batch.find((each) => each.path === path);
-    if (node !== undefined) return { data: node.data, mzxid: node.stat.mzxid };
+/**
+ * What a snapshot says of a node. Writes continue while a snapshot is taken, so its ACL may be newer than the snapshot's
+ * zxid. An ACL that was never changed holds since the node's creation; any other only after the snapshot's last transaction.
+ */
+async function knownIn(disk: Disk, snapshot: string, path: string): Promise<KnownNode | undefined> {
+  const reading = readEntries(disk, snapshot, path);
+  let node: NodeEntry | undefined;
+  let aclZxid: Zxid | undefined;
+  while (aclZxid === undefined) {
+    const next = await reading.next();
+    if (next.done === true) {
+      aclZxid = next.value.lastZxid ?? next.value.digest?.zxid ?? Number.POSITIVE_INFINITY;
+    } else {
+      node ??= next.value.find((each) => each.path === path);
+      if (node?.stat.aversion === 0) aclZxid = node.stat.czxid;
+    }
   }
-  return undefined;
+  await reading.return({ nodeCount: 0, sessions: new Map(), aclCount: 0, digest: null, lastZxid: null });
+  return node && { data: node.data, mzxid: node.stat.mzxid, acl: { entries: node.acl, zxid: aclZxid } };
 }
 
 export class NodeHistory {
@@ -90,12 +110,19 @@ export class NodeHistory {
   readonly #known: KnownNode | undefined;
   /** Undefined: not told by the log yet. */
   #data: Uint8Array | null | undefined;
+  #acl: KnownNode["acl"];
   #owner = 0n;
 
   /** @param known the node in the oldest snapshot there is */
   constructor(path: string, known?: KnownNode) {
     this.#path = path;
     this.#known = known;
+    this.#acl = known?.acl;
+  }
+
+  /** Call when transactions may be missing: the ACL is unknown until the log sets one. */
+  forgetAcl(): void {
+    this.#acl = undefined;
   }
 
   /** What a transaction did to the node; mostly nothing. */
@@ -122,14 +149,16 @@ export class NodeHistory {
       case OpCode.reconfig:
         return [this.#change(header, "changed", copyOf(body.data))];
       case OpCode.setACL:
-        return [{ ...this.#change(header, "acl", this.#before(header) ?? null), acl: body.acl.map(aclText) }];
+        this.#acl = { entries: body.acl, zxid: 0 };
+        return [{ ...this.#change(header, "acl", this.#before(header) ?? null), acl: body.acl }];
       case OpCode.check:
         return [];
       default: {
         this.#data = null;
+        this.#acl = { entries: body.acl, zxid: 0 };
         const change = this.#change(header, "created", copyOf(body.data));
         this.#owner = "ephemeral" in body && body.ephemeral ? header.clientId : 0n;
-        return [{ ...change, acl: body.acl.map(aclText) }];
+        return [{ ...change, acl: body.acl }];
       }
     }
   }
@@ -139,7 +168,8 @@ export class NodeHistory {
     // Another ACL tells nothing of data that nobody knew.
     if (what !== "acl") this.#data = after;
     if (what === "deleted") this.#owner = 0n;
-    return { header, what, before, after, byItsSessionsEnd };
+    const aclAtTheTime = this.#acl !== undefined && header.zxid > this.#acl.zxid ? this.#acl.entries : undefined;
+    return { header, what, before, after, aclAtTheTime, byItsSessionsEnd };
   }
 
   #before({ zxid }: TxnHeader): Uint8Array | null | undefined {
@@ -161,7 +191,7 @@ export function changeText({ header, what, before, after, acl, byItsSessionsEnd 
   const values = {
     created: () => dataText(after),
     changed: () => `${before === undefined ? "?" : dataText(before)} → ${dataText(after)}`,
-    acl: () => escapeControls((acl ?? []).join(",")),
+    acl: () => escapeControls((acl ?? []).map(aclText).join(",")),
     deleted: () => (before === undefined ? "" : `was ${dataText(before)}`),
   };
   const by = byItsSessionsEnd ? "by the end of its" : "by";
@@ -177,7 +207,7 @@ export function changeFields({ header, what, before, after, acl, byItsSessionsEn
     server: serverOf(header.clientId),
     ...(before === undefined ? {} : { before: dataFields(before) }),
     after: dataFields(after),
-    ...(acl === undefined ? {} : { acl }),
+    ...(acl === undefined ? {} : { acl: acl.map(aclText) }),
     byItsSessionsEnd,
   };
 }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { openBed } from "../testing/bed.ts";
 
 test("nodes have the forms that programs for Apache's REST interface read", async (t) => {
-  const { ask, server, gateway } = await openBed(t);
+  const { ask, server, gateway } = await openBed(t, { allowsJsonp: true });
   await server.seed({ "/a": "<&>", "/a/b": "" });
   const uri = `http://127.0.0.1:${gateway.port}/znodes/v1/a`;
   const children = await ask("GET", "/znodes/v1/a?view=children");
@@ -25,6 +25,14 @@ test("nodes have the forms that programs for Apache's REST interface read", asyn
   assert.equal(await (await ask("GET", "/znodes/v1/a", octets)).text(), "<&>");
   assert.equal((await ask("HEAD", "/znodes/v1/a", octets)).status, 204);
   assert.equal((await ask("HEAD", "/znodes/v1/a")).status, 200);
+});
+
+test("without gateway.jsonp, a request for a script gets JSON", async (t) => {
+  const { ask } = await openBed(t);
+  for (const address of ["/znodes/v1/?callback=f", "/znodes/v1/?view=children", "/znodes/v1/none"]) {
+    const response = await ask("GET", address, { headers: { accept: "application/javascript" } });
+    assert.deepEqual([response.headers.get("content-type"), (await response.text())[0]], ["application/json", "{"]);
+  }
 });
 
 test("refusals have its statuses", async (t) => {

@@ -13,6 +13,16 @@ import { Problem } from "../problem.ts";
 export interface Caller extends Guest {
   /** It speaks HTTPS, with the gateway or with a proxy. */
   readonly isSecure: boolean;
+  /** It says that it forwards the request, but it is not a trusted proxy: `address` is not that of the real caller. */
+  readonly isRelayed?: true;
+}
+
+/** Stands for a caller whose address the server is not told. Only an ACL that names every address matches it. */
+export const UNKNOWN_ADDRESS = "0.0.0.0";
+
+/** The caller as ACLs may see it. A proxy's address is not lent to the clients behind it. */
+export function guestOf({ address, security, isRelayed }: Caller): Guest {
+  return { address: isRelayed === true ? UNKNOWN_ADDRESS : address, security };
 }
 
 export class Callers {
@@ -41,7 +51,10 @@ export class Callers {
   of(socket: Socket, headers: IncomingHttpHeaders): Caller {
     const peer = this.#peers.get(socket) ?? this.#meet(socket);
     const forwarded = headers["x-forwarded-for"];
-    if (!peer.isProxy || forwarded === undefined) return peer;
+    if (!peer.isProxy || forwarded === undefined) {
+      const isRelayed = (forwarded ?? headers.forwarded ?? headers["x-real-ip"]) !== undefined;
+      return isRelayed ? { ...peer, isRelayed } : peer;
+    }
     const hops = String(forwarded).split(",").map(plainAddress);
     const address = hops.findLast((hop) => !this.isProxy(hop)) ?? hops[0] ?? "";
     if (isIP(address) === 0) throw new Problem(400, `"${address}" in X-Forwarded-For is no IP address.`);

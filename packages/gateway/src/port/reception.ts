@@ -11,7 +11,7 @@ import { Problem, problemOf } from "../problem.ts";
 import type { Reply } from "../reply.ts";
 import type { Caller, Callers } from "./callers.ts";
 import { type BodyLimits, Exchange } from "./exchange.ts";
-import type { Shares } from "./shares.ts";
+import { clientOf, type Shares } from "./shares.ts";
 import { corsHeaders, type Origins, refuseStrangers } from "./strangers.ts";
 
 export type Env = { Bindings: HttpBindings };
@@ -41,7 +41,9 @@ export class Reception {
       const exchange = new Exchange(incoming, outgoing, limits);
       let reply: Reply;
       try {
-        reply = await page(c, exchange, this.#admit(incoming));
+        const caller = this.#admit(incoming);
+        exchange.client = clientOf(caller.address);
+        reply = await page(c, exchange, caller);
       } catch (error) {
         reply = refusal(this.problemOf(error, c), c);
       }

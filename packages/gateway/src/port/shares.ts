@@ -53,7 +53,7 @@ function take(counts: Map<string, number>, address: string, given: number | unde
 }
 
 /** One machine may choose the last 64 bits of its IPv6 address as it likes. */
-function clientOf(address: string): string {
+export function clientOf(address: string): string {
   if (!address.includes(":")) return address;
   const [before = [], after = []] = address.split("::").map((half) => half.match(/[^:]+/g) ?? []);
   const zeros = new Array<string>(8 - before.length - after.length).fill("0");

@@ -1,6 +1,7 @@
 /** The servers behind the gateway and the clients that they have: for consoles, and for scripts that watch. */
 
 import { z } from "zod";
+import { guestOf } from "../port/callers.ts";
 import { Problem } from "../problem.ts";
 import { jsonAnswer } from "../reply.ts";
 import { route, wholeNumber } from "../route.ts";
@@ -153,7 +154,7 @@ const end = route({
       command: "close_session",
       query,
       authorization,
-      caller,
+      caller: guestOf(caller),
     });
     servers.askAgain(zk);
     return { status: 204 };

@@ -1,6 +1,7 @@
 /** What became of a node: who changed it, when, from what to what, as far back as a server's logs reach. */
 import { NoNodeError } from "@vivarium/client";
 import { z } from "zod";
+import { guestOf } from "../port/callers.ts";
 import { jsonAnswer } from "../reply.ts";
 import { route } from "../route.ts";
 
@@ -11,7 +12,7 @@ const history = route({
   summary: "Who changed a node, when, from what to what",
   answers: {
     200: {
-      doc: "Oldest first; the newest 200. For those who may do everything with the node /.",
+      doc: "Oldest first; the newest 200. Only changes that the ACL at their time let you read.",
       schema: z.object({
         path: z.string(),
         changes: z.array(
@@ -31,27 +32,17 @@ const history = route({
       }),
     },
   },
-  async run({ zk, path, servers, admin, authorization, caller }) {
-    // The root is open to everybody on many servers: what a node was is no more public than what it is.
-    const node = await zk.getData(path).catch((error) => {
+  async run({ zk, path, servers, admin, authorization, caller, logReads, exchange }) {
+    // A node that the caller may not read now has no history for it. The server authorizes each entry.
+    await zk.getData(path).catch((error) => {
       if (!(error instanceof NoNodeError)) throw error;
     });
     const query = { path: servers.there(path) };
-    const { changes, problems } = await admin.ask({
-      method: "GET",
-      command: "history",
-      query,
-      authorization,
-      caller,
-    });
-    // Hashes of passwords are needed only to bring a deleted node back.
-    const told = node === undefined ? changes : (changes as { acl?: string[] }[]).map(withoutHashes);
-    return jsonAnswer({ path, changes: told, problems });
+    const { changes, problems } = await logReads.run(exchange, () =>
+      admin.ask({ method: "GET", command: "history", query, authorization, caller: guestOf(caller) }),
+    );
+    return jsonAnswer({ path, changes, problems });
   },
 });
-
-function withoutHashes(change: { readonly acl?: readonly string[] }): object {
-  return { ...change, acl: change.acl?.map((entry) => entry.replace(/^(digest:[^:]*):[^:]*/, "$1:x")) };
-}
 
 export const historyRoutes = [history];

@@ -1,0 +1,24 @@
+import { type ACL, Perms } from "@vivarium/protocol";
+import { maskDigests } from "@vivarium/tree";
+import type { NodeChange } from "./node-history.ts";
+
+/** What one caller may do with the node whose history it reads. */
+export interface HistoryReader {
+  /** The superuser, or any caller if `skipACL` is set. */
+  readonly isUnlimited: boolean;
+  /** Whether the caller has one of the permissions `perms` under this ACL. */
+  may(acl: readonly ACL[], perms: number): boolean;
+}
+
+/**
+ * Authorizes one history entry by the ACL that the node had at the time. The entry holds data, so it needs READ. As in
+ * `getACL`, password hashes also need ADMIN.
+ *
+ * @returns what the reader may see; undefined for nothing, which includes every entry whose ACL is unknown
+ */
+export function readableChange(change: NodeChange, reader: HistoryReader): NodeChange | undefined {
+  if (reader.isUnlimited) return change;
+  const { aclAtTheTime, acl } = change;
+  if (aclAtTheTime === undefined || !reader.may(aclAtTheTime, Perms.READ)) return undefined;
+  return acl === undefined || reader.may(aclAtTheTime, Perms.ADMIN) ? change : { ...change, acl: maskDigests(acl) };
+}

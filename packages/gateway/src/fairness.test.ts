@@ -1,0 +1,136 @@
+// One address must not take a whole pool of the gateway.
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { MemoryBudget } from "@vivarium/runtime";
+import { TestServer } from "@vivarium/testkit";
+import { Account } from "./accounts.ts";
+import { FeedPool } from "./events/feeds.ts";
+import type { GatewayOptions } from "./index.ts";
+import { BufferPool } from "./port/buffer-pool.ts";
+import { Sessions } from "./sessions.ts";
+import { SignIns } from "./sign-ins.ts";
+import { openBed } from "./testing/bed.ts";
+import { WalkLimiter } from "./walk-limiter.ts";
+
+const ATTACKER = "192.0.2.66";
+const USER = "192.0.2.1";
+const basic = (user: string) => ({ authorization: `Basic ${btoa(`${user}:pass`)}` });
+
+async function behindProxy(t: TestContext, options: Partial<GatewayOptions>) {
+  const { ask } = await openBed(t, { trustedProxies: ["127.0.0.1"], ...options });
+  return (from: string, method: string, address: string, headers = {}, body?: string) =>
+    ask(method, address, { headers: { "x-forwarded-for": from, ...headers }, ...(body && { body }) });
+}
+
+/** True if the stream delivers a change, false if it ends first. */
+async function hearsChange({ body }: Response): Promise<boolean> {
+  try {
+    for await (const chunk of body ?? []) if (Buffer.from(chunk).includes("dataChanged")) return true;
+  } catch (error) {
+    assert.match(String(error), /terminated/);
+  }
+  return false;
+}
+
+for (const user of [USER, ATTACKER]) {
+  test(`made-up logins with open streams lock out no user at ${user}`, async (t) => {
+    const ask = await behindProxy(t, { maxIdentities: 4 });
+    const earlier = await ask(user, "GET", "/v1/events/", basic("anna"));
+    const flood: Response[] = [];
+    for (let nth = 0; nth < 8; nth++) flood.push(await ask(ATTACKER, "GET", "/v1/events/", basic(`fake${nth}`)));
+    assert.equal((await ask(user, "PUT", "/v1/nodes/", basic("ben"), "x")).status, 204);
+    assert.equal(await hearsChange(earlier), true);
+    assert.equal((await Promise.all(flood.map(hearsChange))).filter(Boolean).length, 2);
+  });
+
+  test(`a flood of sign-ins evicts no user at ${user}`, async (t) => {
+    const ask = await behindProxy(t, { maxIdentities: 1 });
+    const signIn = async (from: string, name: string) => {
+      const { headers } = await ask(from, "POST", "/v1/sign-in", {}, JSON.stringify({ user: name, password: "" }));
+      return { cookie: headers.get("set-cookie")?.split(";")[0] ?? "" };
+    };
+    const earlier = await signIn(user, "anna");
+    for (let nth = 0; nth < 25; nth++) await signIn(ATTACKER, `fake${nth}`);
+    const later = await signIn(user, "ben");
+    const nameOf = async (cookie: object) =>
+      ((await (await ask(user, "GET", "/v1/sign-in", cookie)).json()) as { user: string }).user;
+    assert.deepEqual([await nameOf(earlier), await nameOf(later)], ["anna", "ben"]);
+  });
+}
+
+test("sign-ins that are in use yield to another address, and to their own only when they are stale", () => {
+  let nowMs = 0;
+  const signIns = new SignIns(3, () => nowMs, new MemoryBudget());
+  const open = (client: string) => signIns.open(client, { user: client, authorization: "" }, false);
+  for (let nth = 0; nth < 3; nth++) signIns.find(open(ATTACKER));
+  assert.throws(() => open(ATTACKER), { status: 503 });
+  const cookie = open(USER);
+  nowMs += 16 * 60_000;
+  for (let nth = 0; nth < 5; nth++) open(ATTACKER);
+  assert.equal(signIns.find(cookie)?.user, USER);
+});
+
+test("the address with the most streams loses one to another address", async (t) => {
+  const ask = await behindProxy(t, { maxStreams: 3 });
+  const streams: Response[] = [];
+  for (const from of [ATTACKER, ATTACKER, ATTACKER, USER]) streams.push(await ask(from, "GET", "/v1/events/"));
+  assert.equal((await ask(ATTACKER, "GET", "/v1/events/")).status, 503);
+  await ask(USER, "PUT", "/v1/nodes/", {}, "x");
+  assert.deepEqual(await Promise.all(streams.map(hearsChange)), [true, true, false, true]);
+});
+
+test("one address gets half of the sessions, on both interfaces", async (t) => {
+  const ask = await behindProxy(t, { maxSessions: 4 });
+  const statuses: number[] = [];
+  for (const from of [ATTACKER, ATTACKER, ATTACKER, USER]) {
+    statuses.push((await ask(from, "POST", "/v1/sessions", {}, "{}")).status);
+  }
+  statuses.push((await ask(ATTACKER, "POST", "/sessions/v1/?op=create")).status);
+  assert.deepEqual(statuses, [201, 201, 503, 201, 503]);
+});
+
+test("a session that was never used yields, and one that was used does not", async (t) => {
+  const server = await TestServer.start({ time: "virtual" });
+  t.after(() => server.stop());
+  const feedPool = new FeedPool({ maxStreams: 1, maxJournalBytes: 1, budget: new MemoryBudget() });
+  const sessions = new Sessions({ maxSessions: 2, maxSessionsPerClient: 2 });
+  const open = async (client: string) => {
+    const account = new Account(await server.connect(), feedPool);
+    return (await server.advanceUntil(sessions.open(client, () => account, 60_000))).id;
+  };
+  const [used, unused] = [await open(ATTACKER), await open(ATTACKER)];
+  sessions.use(used);
+  await assert.rejects(open(USER), { status: 503 });
+  await server.advance(11_000);
+  await open(USER);
+  assert.deepEqual([sessions.find(used)?.id, sessions.find(unused)?.id], [used, undefined]);
+});
+
+test("the address with the most buffered bytes loses its largest request to another address", () => {
+  const pool = new BufferPool(100_000, new MemoryBudget());
+  const aborted: string[] = [];
+  const grow = (client: string, name: string, bytes: number) => pool.lease(client, () => aborted.push(name)).grow(bytes);
+  const granted = [grow(ATTACKER, "a", 30_000), grow(ATTACKER, "b", 60_000), grow(ATTACKER, "c", 30_000)];
+  assert.deepEqual([granted, grow(USER, "d", 30_000), aborted], [[true, true, false], true, ["b"]]);
+});
+
+test("one address runs at most half of the walks, and waiting addresses take turns", async () => {
+  const started: string[] = [];
+  const ends: (() => void)[] = [];
+  const startAll = async (limit: number, clients: readonly string[]) => {
+    const walks = new WalkLimiter(limit);
+    for (const client of clients) {
+      void walks.run({ client, whenOver: () => {} }, () => {
+        started.push(client);
+        return new Promise<void>((resolve) => ends.push(resolve));
+      });
+    }
+    await new Promise(setImmediate);
+  };
+  await startAll(4, ["a", "a", "a", "b", "b", "c"]);
+  assert.deepEqual(started.splice(0), ["a", "a", "b", "b"]);
+  await startAll(1, ["a", "a", "a", "b"]);
+  ends.at(-1)?.();
+  await new Promise(setImmediate);
+  assert.deepEqual(started, ["a", "b"]);
+});

@@ -1,0 +1,98 @@
+// Everything that a caller can make the gateway hold is charged to the memory budget.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { type TestContext, test } from "node:test";
+import { MemoryBudget } from "@vivarium/runtime";
+import { TestServer } from "@vivarium/testkit";
+import { type FeedLimits, FeedPool, Feeds } from "./events/feeds.ts";
+import { SignIns } from "./sign-ins.ts";
+import { openBed } from "./testing/bed.ts";
+
+const MIB = 1 << 20;
+
+async function feedsOf(t: TestContext, limits: Omit<FeedLimits, "maxStreams">) {
+  const server = await TestServer.start({ time: "virtual" });
+  t.after(() => server.stop());
+  const zk = await server.connect();
+  const feeds = new Feeds(zk, new FeedPool({ maxStreams: 100, ...limits }));
+  const join = async (path: string) =>
+    (await server.advanceUntil(feeds.join(path, true, { client: "a", abort: () => {} }))).feed;
+  return { server, zk, join };
+}
+
+for (const [title, maxJournalBytes, limitBytes] of [
+  ["gateway.maxJournalBytes", MIB, Number.POSITIVE_INFINITY],
+  ["an eighth of the budget", 32 * MIB, 8 * MIB],
+] as const) {
+  test(`all journals together stay within ${title}, and the largest lose events first`, async (t) => {
+    const budget = new MemoryBudget(limitBytes);
+    const { server, zk, join } = await feedsOf(t, { maxJournalBytes, budget });
+    const quiet = await join("/quiet");
+    await server.advanceUntil(zk.create("/quiet"));
+    const feeds = [];
+    for (let depth = 1; depth <= 10; depth++) feeds.push(await join("/a".repeat(depth)));
+    await server.advanceUntil(zk.create("/a".repeat(10), Buffer.alloc(60_000, 1), { makeParents: true }));
+    await server.advance(100);
+    const journalBytes = feeds.reduce((sum, { journal }) => sum + journal.sizeBytes, 0);
+    assert.ok(journalBytes > 0 && journalBytes <= MIB && budget.usedBytes > journalBytes, String(journalBytes));
+    assert.equal(typeof quiet.journal.at(0), "object");
+    await server.advanceUntil(Promise.all([quiet, ...feeds].map((feed) => feed.close())));
+    assert.equal(budget.usedBytes, 0);
+  });
+}
+
+test("a feed whose pending events exhaust the budget ends", async (t) => {
+  const { server, zk, join } = await feedsOf(t, { maxJournalBytes: MIB, budget: new MemoryBudget(100_000) });
+  const feed = await join("/");
+  const all = zk.multi();
+  for (let nth = 0; nth < 20; nth++) all.create(`/${"x".repeat(5000)}${nth}`, null);
+  await server.advanceUntil(all.commit());
+  await server.advance(100);
+  assert.equal(feed.isOver, true);
+});
+
+test("a stream that its client does not read is shed when the budget is exhausted", async (t) => {
+  const budget = new MemoryBudget(300_000);
+  const { gateway, server } = await openBed(t, { budget });
+  const zk = await server.connect();
+  const slow = connect(gateway.port, "127.0.0.1").on("error", () => {});
+  t.after(() => slow.destroy());
+  slow.write("GET /v1/events/ HTTP/1.1\r\nHost: localhost\r\n\r\n");
+  await once(slow, "readable");
+  // Each event takes 360 KB as JSON, and the kernel's buffers take a few of them.
+  for (let count = 0; count < 200 && budget.shedCountOf("gateway") === 0; count++) {
+    await zk.setData("/", Buffer.alloc(60_000));
+  }
+  assert.equal(budget.shedCountOf("gateway"), 1);
+  await once(slow.resume(), "close");
+});
+
+const DEEP = `/deep${`/${"x".repeat(1000)}`.repeat(20)}`;
+const requests: [title: string, method: string, address: string, body?: string][] = [
+  ["a request body", "PUT", "/v1/nodes/new", "x".repeat(200_000)],
+  ["a response", "GET", "/v1/nodes/large/a"],
+  ["a recursive listing", "GET", "/v1/children/deep?recursive=true"],
+  ["a search for locks", "GET", "/v1/locks/deep?recursive=true"],
+];
+for (const [title, method, address, body] of requests) {
+  test(`${title} that exceeds the budget loses its connection, and other requests are served`, async (t) => {
+    const budget = new MemoryBudget(100_000);
+    const { ask, server, faults } = await openBed(t, { budget });
+    await server.seed({ "/large/a": "x".repeat(200_000), [DEEP]: "" });
+    await assert.rejects(ask(method, address, body === undefined ? {} : { body }));
+    assert.deepEqual([(await ask("GET", "/v1/nodes/")).status, budget.usedBytes, faults()], [200, 0, []]);
+  });
+}
+
+test("the largest sign-ins are shed when the budget is exhausted", () => {
+  const budget = new MemoryBudget(20_000);
+  const signIns = new SignIns(100, () => 0, budget);
+  const cookies = [10, 8000, 8000, 8000].map((bytes) =>
+    signIns.open("a", { user: "", authorization: "x".repeat(bytes) }, false),
+  );
+  assert.deepEqual(
+    cookies.map((cookie) => signIns.find(cookie) !== undefined),
+    [true, false, true, true],
+  );
+});
