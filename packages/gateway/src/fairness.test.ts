@@ -109,7 +109,8 @@ test("a session that was never used yields, and one that was used does not", asy
 test("the address with the most buffered bytes loses its largest request to another address", () => {
   const pool = new BufferPool(100_000, new MemoryBudget());
   const aborted: string[] = [];
-  const grow = (client: string, name: string, bytes: number) => pool.lease(client, () => aborted.push(name)).grow(bytes);
+  const grow = (client: string, name: string, bytes: number) =>
+    pool.lease(client, () => aborted.push(name)).grow(bytes);
   const granted = [grow(ATTACKER, "a", 30_000), grow(ATTACKER, "b", 60_000), grow(ATTACKER, "c", 30_000)];
   assert.deepEqual([granted, grow(USER, "d", 30_000), aborted], [[true, true, false], true, ["b"]]);
 });

@@ -104,7 +104,10 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     logger.warn(SHARED_IDENTITY);
   }
   const accounts = new Accounts({
-    connectString, inside, maxIdentities, feedPool: new FeedPool({ maxStreams, maxJournalBytes, budget }),
+    connectString,
+    inside,
+    maxIdentities,
+    feedPool: new FeedPool({ maxStreams, maxJournalBytes, budget }),
     client: { requestTimeoutMs: PATIENCE_MS, maxRequestBytes: maxBodyBytes, ...client },
   });
   const servers = new Servers({ connectString, tls: client.tls, now: Date.now });
@@ -118,7 +121,18 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     onFault: (error, page) => logger.error("a fault of the gateway; please report it", { page, error }),
   });
   const server = httpServerOf(
-    pagesOf({ accounts, sessions, servers, admin, signIns, reception, console: options.console, walks: new WalkLimiter(options.maxWalks ?? 8), logReads: new WalkLimiter(1), allowsJsonp: options.allowsJsonp ?? false }),
+    pagesOf({
+      accounts,
+      sessions,
+      servers,
+      admin,
+      signIns,
+      reception,
+      console: options.console,
+      walks: new WalkLimiter(options.maxWalks ?? 8),
+      logReads: new WalkLimiter(1),
+      allowsJsonp: options.allowsJsonp ?? false,
+    }),
   );
   https?.layUnder(server);
   shareConnections(server, callers, shares);

@@ -74,7 +74,10 @@ export function pagesOf(options: PagesOptions): Hono<Env> {
     "/v1/openapi.json",
     serve(() => document),
   );
-  pages.route("/", contribPages({ accounts, sessions, reception, allowsJsonp, consoleMayChange: console?.mayChange !== false }));
+  pages.route(
+    "/",
+    contribPages({ accounts, sessions, reception, allowsJsonp, consoleMayChange: console?.mayChange !== false }),
+  );
   if (console !== undefined) pages.on("GET", ["/", "/console/*"], serve(consolePage(console)));
   const isPreflight = (c: Asking) =>
     c.req.method === "OPTIONS" && "access-control-request-method" in c.env.incoming.headers;
@@ -84,7 +87,10 @@ export function pagesOf(options: PagesOptions): Hono<Env> {
 }
 
 /** Checks what is asked, and runs the route with the session that the request names, or else with the one of its user. */
-function pageOf(route: AnyRoute, { accounts, sessions, servers, admin, signIns, walks, logReads, console }: PagesOptions): Page {
+function pageOf(
+  route: AnyRoute,
+  { accounts, sessions, servers, admin, signIns, walks, logReads, console }: PagesOptions,
+): Page {
   const isForConsole = route.method === "GET" || route.isSafe === true || console?.mayChange !== false;
   const defaults = checked(route.query, {}, "The address");
   return async (c, exchange, caller) => {

@@ -60,7 +60,12 @@ export class Sessions {
     const account = connect();
     const id = randomUUID();
     const session: Held = {
-      id, account, timeoutMs, locks: new Map(), openedMs: nowMsOf(account), isUsed: false,
+      id,
+      account,
+      timeoutMs,
+      locks: new Map(),
+      openedMs: nowMsOf(account),
+      isUsed: false,
       timer: this.#endLater(id, account, timeoutMs),
     };
     this.#held.set(id, session);

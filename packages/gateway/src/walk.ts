@@ -19,7 +19,9 @@ const LARGE = 5000;
 const KEPT_MS = 10_000;
 
 /** The most recent large list. One for all sessions, so that made-up identities cannot multiply it. */
-let kept: { readonly zk: ZooKeeper; readonly path: string; readonly pzxid: number; readonly names: string[] } | undefined;
+let kept:
+  | { readonly zk: ZooKeeper; readonly path: string; readonly pzxid: number; readonly names: string[] }
+  | undefined;
 let keptTimer: Timer | undefined;
 
 /** A string's header and its slot in an array. */

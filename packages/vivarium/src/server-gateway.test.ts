@@ -86,7 +86,9 @@ async function historyAt(port: number | undefined, path: string, headers: Record
     changes?: { what: string; after: { data: string | null }; acl?: string[] }[];
   };
   const hashes = (entry: string) => entry.replace(/:[^:]{20,}:/, ":HASH:");
-  return changes?.map(({ what, after, acl = [] }) => [what, after.data, ...acl.map(hashes)].join(" ")) ?? response.status;
+  return (
+    changes?.map(({ what, after, acl = [] }) => [what, after.data, ...acl.map(hashes)].join(" ")) ?? response.status
+  );
 }
 
 test("each history entry is authorized by the ACL that the node had at the time", async (t) => {

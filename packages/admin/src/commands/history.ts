@@ -3,7 +3,14 @@
  * Apache ZooKeeper has no such command.
  */
 import { join } from "node:path";
-import { changeFields, type DataFiles, type HistoryReader, historyOf, type NodeChange, readableChange } from "@vivarium/files";
+import {
+  changeFields,
+  type DataFiles,
+  type HistoryReader,
+  historyOf,
+  type NodeChange,
+  readableChange,
+} from "@vivarium/files";
 import type { Id } from "@vivarium/protocol";
 import { NodeDisk } from "@vivarium/runtime";
 import type { ServerInService } from "@vivarium/server";
@@ -56,7 +63,11 @@ const WITHHELD =
   "Some changes are not listed: the node's ACL at that time did not let you read it, or is no longer known. The superuser sees all changes";
 
 /** The newest changes that the reader may see, oldest first. */
-async function newestChanges(files: DataFiles, path: string, reader: HistoryReader): Promise<{ changes: NodeChange[]; problems: string[] }> {
+async function newestChanges(
+  files: DataFiles,
+  path: string,
+  reader: HistoryReader,
+): Promise<{ changes: NodeChange[]; problems: string[] }> {
   let isWithheld = false;
   const changes: NodeChange[] = [];
   let bytes = 0;
@@ -79,5 +90,8 @@ async function newestChanges(files: DataFiles, path: string, reader: HistoryRead
 
 /** An ACL can be as large as the data. */
 function sizeOf({ before, after, acl = [] }: NodeChange): number {
-  return acl.reduce((sum, { id }) => sum + ACL_ENTRY_BYTES + (id.id?.length ?? 0), (before?.length ?? 0) + (after?.length ?? 0));
+  return acl.reduce(
+    (sum, { id }) => sum + ACL_ENTRY_BYTES + (id.id?.length ?? 0),
+    (before?.length ?? 0) + (after?.length ?? 0),
+  );
 }

@@ -135,7 +135,9 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
   const restore = async () => {
     const isDone = await attempt(async () => {
       if (node === undefined && acl?.some((entry) => /^digest:[^:]*:x:/.test(entry))) {
-        throw new Error(`Restoring ${path} needs its password hashes. Sign in as a user that had the admin permission.`);
+        throw new Error(
+          `Restoring ${path} needs its password hashes. Sign in as a user that had the admin permission.`,
+        );
       }
       const rights = acl && { acl: acl.map(aclEntryOf) };
       if (node === undefined) await writeTogether([{ op: "create", path, ...written(bytes), ...rights }]);

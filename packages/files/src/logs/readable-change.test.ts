@@ -34,8 +34,20 @@ interface Case {
 }
 
 const cases: readonly Case[] = [
-  { title: "an open ACL from the snapshot", txns: [create(OPEN), setData], snapshotAt: 1, lostLogs: [1], readable: [2] },
-  { title: "a closed ACL from the snapshot", txns: [create(CLOSED), setData], snapshotAt: 1, lostLogs: [1], readable: [] },
+  {
+    title: "an open ACL from the snapshot",
+    txns: [create(OPEN), setData],
+    snapshotAt: 1,
+    lostLogs: [1],
+    readable: [2],
+  },
+  {
+    title: "a closed ACL from the snapshot",
+    txns: [create(CLOSED), setData],
+    snapshotAt: 1,
+    lostLogs: [1],
+    readable: [],
+  },
   {
     title: "the snapshot's ACL is newer than a change",
     txns: [create(CLOSED), setData, setAcl(OPEN), setData],
@@ -82,7 +94,7 @@ async function append(dataDir: string, zxid: number, body: TxnBody, takesSnapsho
     clock: new NodeClock(),
     random: new SeededRandom(1),
     holder: "a test",
-    preAllocBytes: 0,
+    config: { preAllocSizeKb: 0 },
     onFlushed: ignore,
     onFatal: assert.ifError,
     onSnapshotDue: ignore,
@@ -96,7 +108,10 @@ async function append(dataDir: string, zxid: number, body: TxnBody, takesSnapsho
   const writer = new Writer();
   writeTxn(writer, { header: { clientId: 1n, cxid: zxid, zxid, time: 1, type: body.type }, body, digest: null });
   const entry = writer.copy();
-  //APPEND
+  if (zxid === 1) await storage.takeSnapshot(tree.snapshotSource());
+  tree.apply(readTxn(new Reader(entry)));
+  storage.append(entry, zxid);
+  if (takesSnapshot) await storage.takeSnapshot(tree.snapshotSource());
   await storage.close();
 }
 

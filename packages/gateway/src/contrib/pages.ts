@@ -32,7 +32,13 @@ export interface ContribOptions {
   readonly allowsJsonp: boolean;
 }
 
-export function contribPages({ accounts, sessions, reception, consoleMayChange, allowsJsonp }: ContribOptions): Hono<Env> {
+export function contribPages({
+  accounts,
+  sessions,
+  reception,
+  consoleMayChange,
+  allowsJsonp,
+}: ContribOptions): Hono<Env> {
   const pages = new Hono<Env>();
   const serve = (page: Page) =>
     reception.serve((c, exchange, caller) => {

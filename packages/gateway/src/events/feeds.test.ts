@@ -7,7 +7,10 @@ import { FeedPool, Feeds } from "./feeds.ts";
 test("a feed stays as long as somebody comes back in time, however often, and then goes", async (t) => {
   const server = await TestServer.start({ time: "virtual" });
   t.after(() => server.stop());
-  const feeds = new Feeds(await server.connect(), new FeedPool({ maxStreams: 1, maxJournalBytes: 1 << 20, budget: new MemoryBudget() }));
+  const feeds = new Feeds(
+    await server.connect(),
+    new FeedPool({ maxStreams: 1, maxJournalBytes: 1 << 20, budget: new MemoryBudget() }),
+  );
   const join = () => server.advanceUntil(feeds.join("/", false, { client: "a", abort: () => {} }));
   const first = await join();
   first.leave();

@@ -91,7 +91,11 @@ export class Feeds {
     const leaveSeat = this.#pool.takeSeat(subscriber);
     const { budget, journals, lingering } = this.#pool;
     const key = `${recursive ? "all" : "one"} ${path}`;
-    const place = this.#places.get(key) ?? { feed: Feed.open(this.#zk, { path, recursive, owner: subscriber.client, budget, journals }), readers: 0, end: undefined };
+    const place = this.#places.get(key) ?? {
+      feed: Feed.open(this.#zk, { path, recursive, owner: subscriber.client, budget, journals }),
+      readers: 0,
+      end: undefined,
+    };
     this.#places.set(key, place);
     place.readers++;
     this.#readers++;

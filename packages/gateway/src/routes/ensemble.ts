@@ -100,7 +100,8 @@ const clients = route({
   async run({ zk, servers, walks, exchange, query: { find, limit } }) {
     const { clients: all, problems } = await servers.clients(zk);
     // Searching in paths that the caller may not list would reveal them letter by letter.
-    const matching = find === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals.filter((path) => path.includes(find)));
+    const matching =
+      find === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals.filter((path) => path.includes(find)));
     const visible = new Set(matching.length === 0 ? [] : await walks.run(exchange, () => visiblePaths(zk, matching)));
     const found = all.filter(
       ({ session, address: from, ephemerals }) =>

@@ -39,7 +39,8 @@ const events = route({
     const { path, query, header } = asked;
     const since = idOf(header("last-event-id") ?? query.since);
     const reader = await readerOf(asked, { path, recursive: query.recursive, since });
-    if (query.wait === undefined) return eventStream([reader], { id: reader.id, event: { type: "ready", path } }, payerOf(asked));
+    if (query.wait === undefined)
+      return eventStream([reader], { id: reader.id, event: { type: "ready", path } }, payerOf(asked));
     await untilNews(asked, reader, query.wait * 1000);
     const changes: unknown[] = [];
     for (let entry = reader.take(); entry !== undefined; entry = reader.take()) changes.push(eventOf(entry));

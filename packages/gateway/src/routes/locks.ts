@@ -124,7 +124,11 @@ async function inspectAll(zk: ZooKeeper, paths: Set<string>): Promise<LockReport
 }
 
 /** Nodes with numbered ones below them that have a session, as those of a queue have not. The nearest come first. */
-async function locksBelow(zk: ZooKeeper, top: string, hold: (bytes: number) => void): Promise<{ paths: string[]; isWhole: boolean }> {
+async function locksBelow(
+  zk: ZooKeeper,
+  top: string,
+  hold: (bytes: number) => void,
+): Promise<{ paths: string[]; isWhole: boolean }> {
   const found = { paths: [] as string[], isWhole: true };
   const places = [top];
   const look = async (path: string) => {

@@ -19,7 +19,11 @@ const open = route({
   }),
   answers: { 201: { doc: "Open.", schema: Session } },
   async run({ body: { timeoutMs }, sessions, accounts, authorization, caller, exchange }) {
-    const { id } = await sessions.open(exchange.client, () => accounts.openOwn(authorization, caller, timeoutMs), timeoutMs);
+    const { id } = await sessions.open(
+      exchange.client,
+      () => accounts.openOwn(authorization, caller, timeoutMs),
+      timeoutMs,
+    );
     return jsonAnswer({ id, timeoutMs }, 201, { location: `${address}/${id}`, "cache-control": "no-store" });
   },
 });
