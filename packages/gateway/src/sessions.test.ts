@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { collectLogs } from "@vivarium/runtime";
 import { type Bed, openBed, refusalOf } from "./testing/bed.ts";
 
 async function openSession({ ask }: Bed, timeoutMs = 30_000): Promise<string> {
@@ -37,4 +38,12 @@ test("sessions beyond the limit are refused, and one that ZooKeeper has ended is
   }
   assert.equal(status, 410);
   await openSession(bed);
+});
+
+test("a gateway warns if its callers share an identity of its own", async (t) => {
+  for (const auth of [[], [{ scheme: "digest", auth: "gateway:pass" }]]) {
+    const { logger, records } = collectLogs();
+    await openBed(t, { logger, client: { auth } });
+    assert.equal(records.filter(({ message }) => message.includes("every HTTP caller has")).length, auth.length);
+  }
 });
