@@ -28,6 +28,13 @@ const certain = [
 const ownMetrics = [
   "resident_memory_bytes",
   "memory_limit_bytes",
+  "memory_data_limit_bytes",
+  "memory_budget_limit_bytes",
+  ...["clients", "admin", "gateway", "replication"].flatMap((kind) => [
+    `memory_budget_${kind}_bytes`,
+    `memory_budget_${kind}_shed_count`,
+  ]),
+  "auth_delayed_count",
   "wall_time_ms",
   "archive_error_count",
   "containers_deleted_count",

@@ -9,7 +9,7 @@ import { isAbsolute, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ConfigError, type ServerConfig } from "@vivarium/config";
 import type { Id } from "@vivarium/protocol";
-import type { Logger } from "@vivarium/runtime";
+import { type Logger, LogThrottle } from "@vivarium/runtime";
 import type { AuthProvider } from "@vivarium/tree";
 
 /** What a module named by authProvider.X exports. */
@@ -96,10 +96,12 @@ function isProvider(value: unknown): value is AuthProvider {
  */
 function guarded(provider: AuthProvider, logger: Logger): AuthProvider {
   const { scheme } = provider;
+  // Any client can make a provider fail, as often as it likes.
+  const log = new LogThrottle({ logger, now: () => performance.now() });
   const failed = (error: unknown): undefined => {
     // Not the message: those of JSON.parse and others quote what they were given.
     const [, at] = error instanceof Error ? (error.stack?.match(/^ +at (.*)$/m) ?? []) : [];
-    logger.error("an authentication provider has failed", {
+    log.error("an authentication provider has failed", {
       scheme,
       error: error instanceof Error ? error.name : "",
       at,

@@ -143,6 +143,8 @@ const ours = [
     "ephemeralNodes.total.byte.limit",
     "memoryLimit",
     "bufferMemoryLimit",
+    "auth.maxPacketBytes",
+    "auth.bytesPerSecond",
     "spareFileDescriptors",
     "reusePort",
   ],

@@ -42,6 +42,7 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
     ],
     [0],
   ],
+  ["a protected consumer before a tiny one", [{ bytes: 5 }, { bytes: 99, protectedBytes: 99 }], [1]],
   ["never a consumer that cannot be shed", [{ bytes: 200, isFixed: true }], []],
 ];
 

@@ -12,7 +12,7 @@ export interface MemoryConsumer {
    * spreading its buffers over many connections. Default: the consumer stands alone.
    */
   readonly owner?: string | undefined;
-  /** While it holds no more than this, it is shed only if no other consumer can be. Default 0. */
+  /** While it holds no more than this, it is shed only if the unprotected consumers hold next to nothing. Default 0. */
   readonly protectedBytes?: number | undefined;
   /**
    * Whether its buffers are draining normally. Such a consumer is shed after the stalled consumers of the same owner.
@@ -160,7 +160,8 @@ class Account implements MemoryAccount {
 function chooseVictim(accounts: Iterable<Account>): Account | undefined {
   const sheddable = [...accounts].filter(({ consumer, bytes }) => consumer.shed !== undefined && bytes > 0);
   const unprotected = sheddable.filter(({ consumer, bytes }) => bytes > (consumer.protectedBytes ?? 0));
-  const candidates = ofLargestOwner(unprotected.length > 0 ? unprotected : sheddable);
+  // An attacker that stays within the protection must not get small unprotected consumers shed in its place.
+  const candidates = ofLargestOwner(8 * sumOf(unprotected) >= sumOf(sheddable) ? unprotected : sheddable);
   const stalled = candidates.filter(({ consumer }) => consumer.isProgressing?.() !== true);
   // A few idle connections must not be closed in place of a busy one that holds nearly everything.
   const isStalledSignificant = 4 * sumOf(stalled) >= sumOf(candidates);

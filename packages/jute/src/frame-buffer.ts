@@ -45,6 +45,11 @@ export class FrameBuffer {
     return this.#filled - this.#read + this.#rest.length;
   }
 
+  /** The size of the memory that this buffer owns; 0 while it only looks at the caller's chunk. */
+  get heldBytes(): number {
+    return this.#isCopy ? this.bytes.length : 0;
+  }
+
   /** Takes what has arrived. The chunk must stay as it is until its frames are handed out, or until `keep`. */
   append(chunk: Uint8Array): void {
     if (this.pending === 0) return this.#lookAt(chunk);

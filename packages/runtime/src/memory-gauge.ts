@@ -11,7 +11,33 @@ export interface MemoryGauge {
   residentBytes(): number;
   /** What is left of its address space, in bytes: infinite unless limited (`ulimit -v`). */
   addressSpaceLeftBytes(): number;
+  /** Undefined where garbage collection cannot be forced. */
+  readonly collector?: GarbageCollector;
 }
+
+interface GarbageCollector {
+  /** The bytes of all objects and buffers, including those that are garbage. */
+  allocatedBytes(): number;
+  /** Runs a full garbage collection, which blocks the process. */
+  collect(): void;
+}
+
+let collectGarbage: (() => void) | undefined;
+
+const v8Collector: GarbageCollector = {
+  allocatedBytes() {
+    const statistics = process.getBuiltinModule("node:v8").getHeapStatistics();
+    return statistics.used_heap_size + statistics.external_memory;
+  },
+  collect() {
+    if (collectGarbage === undefined) {
+      // The flag adds `gc` only to contexts that are created after it is set.
+      process.getBuiltinModule("node:v8").setFlagsFromString("--expose-gc");
+      collectGarbage = process.getBuiltinModule("node:vm").runInNewContext("gc") as () => void;
+    }
+    collectGarbage();
+  },
+};
 
 /** For servers that share a process, as in a simulation: none of them ever has too little. */
 export const boundlessMemory: MemoryGauge = {
@@ -25,6 +51,7 @@ export const boundlessMemory: MemoryGauge = {
 const TOTAL_GOOD_FOR_MS = 1000;
 
 export class NodeMemoryGauge implements MemoryGauge {
+  readonly collector: GarbageCollector = v8Collector;
   readonly #addressSpaceBytes: number;
   #totalBytes = 0;
   #askedMs = Number.NEGATIVE_INFINITY;

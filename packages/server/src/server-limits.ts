@@ -10,6 +10,8 @@ export interface RequestLimits {
   globalOutstandingLimit: number;
   /** Heavy writes under way, in bytes, from which on the next ones wait. */
   globalOutstandingBytes: number;
+  /** The rate at which auth and SASL packets are processed. 0: no limit. */
+  authBytesPerSecond: number;
   /** The largest request. */
   maxBufferBytes: number;
   /** Requests larger than this count as large, in bytes; -1: none do. */
@@ -24,10 +26,21 @@ export interface RequestLimits {
   dropStaleRequests: boolean;
 }
 
-export function requestLimits(config: ServerConfig): RequestLimits {
+/** The largest replies. One reply must fit into the memory budget even while its buffer doubles. */
+export function replyLimits(config: ServerConfig, budgetBytes: number) {
+  const maxBytes = Math.floor(budgetBytes / 4);
+  return {
+    multiReadMaxBytes: Math.min(config.multiReadMaxBytes, maxBytes),
+    getChildrenMaxBytes: Math.min(config.getChildrenMaxBytes, maxBytes),
+  };
+}
+
+/** @param budgetBytes the limit of the memory budget */
+export function requestLimits(config: ServerConfig, budgetBytes: number): RequestLimits {
   return {
     globalOutstandingLimit: config.globalOutstandingLimit,
-    globalOutstandingBytes: config.globalOutstandingBytes,
+    globalOutstandingBytes: Math.min(config.globalOutstandingBytes, Math.floor(budgetBytes / 8)),
+    authBytesPerSecond: config.authBytesPerSecond,
     maxBufferBytes: config.maxBufferBytes,
     largeRequestThresholdBytes: config.largeRequestThresholdBytes,
     largeRequestMaxBytes: config.largeRequestMaxBytes,

@@ -28,11 +28,12 @@ import { RequestDispatcher } from "./requests/request-dispatcher.ts";
 import { isWrite } from "./requests/routes.ts";
 import type { TrafficWatch } from "./requests/traffic-watch.ts";
 import type { WriteHost, WritePath } from "./requests/write-path.ts";
-import { requestLimits, throttleOptions } from "./server-limits.ts";
+import { replyLimits, requestLimits, throttleOptions } from "./server-limits.ts";
 import { LocalSessionPath } from "./sessions/local-session-path.ts";
 import type { Session } from "./sessions/session.ts";
 import { SessionEnds } from "./sessions/session-ends.ts";
 import { SessionEstablisher } from "./sessions/session-establisher.ts";
+import { SessionFlood } from "./sessions/session-flood.ts";
 import { OWN_CLIENTS } from "./sessions/session-tracker.ts";
 import type { Sessions } from "./sessions/sessions.ts";
 
@@ -177,6 +178,10 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     return acl !== undefined && this.auth.checkACL(acl, Perms.READ, authInfo);
   }
 
+  watchBytesOf(connection: ClientConnection): number {
+    return this.tree.watches.heapBytesOf(connection);
+  }
+
   connect(connection: ClientConnection, nowMs: number): void {
     if (!this.#identification.recognise(connection)) return;
     this.#establisher.connect(connection, nowMs);
@@ -285,11 +290,12 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   #makeDispatcher(traffic: TrafficWatch | undefined): RequestDispatcher {
     const { tree, auth } = this;
-    const { multiReadMaxBytes, getChildrenMaxBytes } = this.config;
-    const reads = new Reads({ tree, auth, multiReadMaxBytes, getChildrenMaxBytes });
+    const { limitBytes } = this.listener.memoryBudget;
+    const reads = new Reads({ tree, auth, ...replyLimits(this.config, limitBytes) });
     return new RequestDispatcher({
       tree,
-      limits: requestLimits(this.config),
+      clock: this.clock,
+      limits: requestLimits(this.config, limitBytes),
       stats: this.stats,
       identification: this.#identification,
       traffic,
@@ -314,7 +320,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       isTurnOver: () => this.listener.budget.isOver(),
       postpone: (connection) => this.listener.postpone(connection),
       nonsense: (connection, error) => this.listener.nonsense(connection, error),
-      log: (level, message, fields) => this.#say(level, message, fields),
+      log: (level, message, fields) => this.log[level](message, fields),
       answered: (connection, request, zxid) => {
         this.#count(connection, request, zxid);
         // The end of a session that only this server knew.
@@ -334,7 +340,13 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   #makeEstablisher(isReadOnly: boolean, passwords: SessionPasswords): SessionEstablisher {
     const { config, sessions, connectionThrottle } = this;
+    const flood = new SessionFlood({
+      budget: this.listener.memoryBudget,
+      periodMs: config.maxSessionTimeoutMs,
+      sessionCount: () => this.tree.sessions.size + (sessions.local?.size ?? 0),
+    });
     return new SessionEstablisher({
+      flood,
       sessions,
       isReadOnly,
       passwords,
@@ -358,18 +370,13 @@ export class ZooKeeperServer implements ClientService, WriteHost {
         sessions.resume(asked, answer);
       },
       resumed: (connection, session) => this.#established(connection, session),
-      log: (level, message, fields) => this.#say(level, message, fields),
+      log: (level, message, fields) => this.log[level](message, fields),
     });
   }
 
   #attach(connection: ClientConnection, session: Session): void {
     connection.session = session;
     this.#bySession.set(session.id, connection);
-  }
-
-  #say(level: "info" | "warn", message: string, fields: Record<string, unknown>): void {
-    if (level === "warn") this.log.warn(message, fields);
-    else this.logger.info(message, fields);
   }
 }
 

@@ -18,7 +18,11 @@ export interface LogThrottleOptions {
   readonly maxKinds?: number;
 }
 
+type Level = "info" | "warn" | "error";
+
 interface Allowance {
+  /** Of the last line that was left out. */
+  level: Level;
   startedMs: number;
   written: number;
   suppressed: number;
@@ -42,29 +46,37 @@ export class LogThrottle {
 
   /** Writes a warning, unless its kind has had enough; the message is the kind. */
   warn(message: string, fields: LogFields = {}): void {
-    const suppressed = this.#admit(message);
-    if (suppressed === undefined) return;
-    this.#logger.warn(message, suppressed === 0 ? fields : { ...fields, alsoSuppressed: suppressed });
+    this.#write("warn", message, fields);
   }
 
   /** The same at level error. */
   error(message: string, fields: LogFields = {}): void {
-    const suppressed = this.#admit(message);
-    if (suppressed !== undefined) this.#logger.error(message, fields);
+    this.#write("error", message, fields);
+  }
+
+  /** The same at level info. */
+  info(message: string, fields: LogFields = {}): void {
+    this.#write("info", message, fields);
+  }
+
+  #write(level: Level, message: string, fields: LogFields): void {
+    const suppressed = this.#admit(level, message);
+    if (suppressed === undefined) return;
+    this.#logger[level](message, suppressed === 0 ? fields : { ...fields, alsoSuppressed: suppressed });
   }
 
   /** Writes what is still untold, one line per kind; call now and then, and before stopping. */
   flush(): void {
     const now = this.#now();
     for (const [message, kind] of this.#kinds) {
-      if (kind.suppressed > 0) this.#logger.warn(message, { alsoSuppressed: kind.suppressed });
+      if (kind.suppressed > 0) this.#logger[kind.level](message, { alsoSuppressed: kind.suppressed });
       kind.suppressed = 0;
       if (now - kind.startedMs >= this.#intervalMs) this.#kinds.delete(message);
     }
   }
 
   /** The lines left out before this one, or undefined when this one is to be left out too. */
-  #admit(message: string): number | undefined {
+  #admit(level: Level, message: string): number | undefined {
     const now = this.#now();
     const kind = this.#allowanceOf(message, now);
     if (now - kind.startedMs >= this.#intervalMs) {
@@ -72,6 +84,7 @@ export class LogThrottle {
       kind.written = 0;
     }
     if (kind.written >= this.#burst) {
+      kind.level = level;
       kind.suppressed++;
       return undefined;
     }
@@ -85,7 +98,7 @@ export class LogThrottle {
     const known = this.#kinds.get(message);
     if (known !== undefined) return known;
     const name = this.#kinds.size < this.#maxKinds ? message : "other warnings";
-    const kind = this.#kinds.get(name) ?? { startedMs: now, written: 0, suppressed: 0 };
+    const kind = this.#kinds.get(name) ?? { level: "warn", startedMs: now, written: 0, suppressed: 0 };
     this.#kinds.set(name, kind);
     return kind;
   }

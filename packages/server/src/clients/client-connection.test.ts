@@ -1,7 +1,7 @@
 // The memory of outputs is shared by all connections, but never before a socket is done with it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Connection } from "@vivarium/runtime";
+import { type Connection, MemoryBudget, VirtualClock } from "@vivarium/runtime";
 import { ServerStats } from "../figures/server-stats.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 
@@ -24,6 +24,9 @@ function given() {
     mayHear: () => true,
     needsFlush: () => {},
     closing: () => {},
+    memoryBudget: new MemoryBudget(),
+    clock: new VirtualClock(),
+    watchBytesOf: () => 0,
     stats: new ServerStats(),
   };
   const connection = new ClientConnection({

@@ -14,12 +14,13 @@ import { bytesOfIds, type Caller, ipId, type WatchEvent, type Watcher } from "@v
 import { ConnectionFigures } from "../figures/connection-figures.ts";
 import type { Expiring } from "../sessions/expiry-queue.ts";
 import type { Session } from "../sessions/session.ts";
+import { ConnectionMemory, type ConnectionMemoryHost } from "./connection-memory.ts";
 import { Intake } from "./intake.ts";
 import { Outlet, type OutletHost } from "./outlet.ts";
 import { Reason } from "./reading.ts";
 
 /** What a connection needs of its server. */
-export interface ConnectionHost extends OutletHost {
+export interface ConnectionHost extends OutletHost, ConnectionMemoryHost {
   /** Whether these identities may hear of the event. */
   mayHear(event: WatchEvent, authInfo: readonly Id[]): boolean;
   /** The connection is over, whoever ended it: called once, before its socket is gone. */
@@ -34,6 +35,7 @@ export class ClientConnection implements Watcher, Caller, Expiring {
   readonly intake: Intake;
   readonly outlet: Outlet;
   readonly figures: ConnectionFigures;
+  readonly memory: ConnectionMemory;
   readonly #host: ConnectionHost;
 
   /** The connection's own deadline for showing life, in the listener's expiry queue. */
@@ -65,7 +67,8 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     this.#host = host;
     this.figures = new ConnectionFigures(options);
     this.intake = new Intake(options);
-    this.outlet = new Outlet({ socket, host, figures: this.figures });
+    this.memory = new ConnectionMemory(this, host);
+    this.outlet = new Outlet({ socket, host, figures: this.figures, memory: this.memory });
     this.#authInfo = [ipId(socket.remoteAddress)];
   }
 
@@ -110,7 +113,9 @@ export class ClientConnection implements Watcher, Caller, Expiring {
 
   /** A watch has fired: tell the client, if it may read the node. */
   process(event: WatchEvent): void {
-    if (this.state === "closed" || !this.#host.mayHear(event, this.authInfo)) return;
+    // A one-time watch is used up, whether or not the client may see the event.
+    this.memory.updateWatches();
+    if (this.state === "closed" || this.isShed || !this.#host.mayHear(event, this.authInfo)) return;
     event.packet ??= notification(event);
     // A client that watches much and reads nothing must not take the server's memory.
     if (this.outlet.isOverLimit) return this.close("it does not take its watch events");
@@ -133,6 +138,20 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     this.outlet.discard();
     this.close("abandoned");
     this.socket.destroy();
+  }
+
+  /**
+   * The memory budget is exhausted: drops the output and destroys the socket. The session lives on.
+   * This can happen in the middle of any request, so the rest is left to `close`, which follows when the socket is gone.
+   */
+  shed(): void {
+    this.outlet.shed();
+    this.intake.reading.stop(Reason.shed);
+    this.socket.destroy(new Error("it was the largest consumer of the exhausted memory budget"));
+  }
+
+  get isShed(): boolean {
+    return this.intake.reading.isStoppedBy(Reason.shed);
   }
 
   describe(): string {

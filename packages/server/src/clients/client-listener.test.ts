@@ -7,6 +7,7 @@ import {
   DEFAULT_HANDSHAKE_LIMITS,
   HandshakeStage,
   LogThrottle,
+  MemoryBudget,
   type Network,
   plainHandshake,
   VirtualClock,
@@ -42,7 +43,14 @@ function given(count: number) {
   const limits = { maxClientCnxns: 0, maxCnxns: 0, sessionlessTimeoutMs: 1000, maxFrameBytes: 1000, tickTimeMs: 1000 };
   const log = new LogThrottle({ logger: collectLogs().logger, now: () => clock.monotonicMs() });
   const stats = new ServerStats();
-  const listener = new ClientListener({ clock, limits, stats, log, fourLetterWord: () => false });
+  const listener = new ClientListener({
+    clock,
+    limits,
+    stats,
+    log,
+    memoryBudget: new MemoryBudget(),
+    fourLetterWord: () => false,
+  });
   const writes: number[] = [];
   const connections = Array.from({ length: count }, (_, id) => {
     const socket = {

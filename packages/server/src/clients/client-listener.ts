@@ -9,6 +9,7 @@
  *
  * Source: client protocol facts, sections 1 and 14. @see NIOServerCnxnFactory
  */
+import type { MemoryBudget } from "@vivarium/foundation";
 import { ProtocolError } from "@vivarium/jute";
 import {
   type Clock,
@@ -46,6 +47,7 @@ export interface ListenerLimits extends SilenceLimits {
 /** Who serves the clients at present: one term as standalone server, leader, follower or observer. */
 export interface ClientService {
   readonly mayHear: ConnectionHost["mayHear"];
+  readonly watchBytesOf: ConnectionHost["watchBytesOf"];
   /** The current frame is the ConnectRequest. */
   connect(connection: ClientConnection, nowMs: number): void;
   /** More bytes of an open connection have arrived. */
@@ -63,6 +65,7 @@ export interface ListenerOptions {
   limits: ListenerLimits;
   stats: ServerStats;
   log: LogThrottle;
+  memoryBudget: MemoryBudget;
   /** The first four bytes as an integer: handles them and returns true if they are a four-letter word. */
   fourLetterWord(connection: ClientConnection, word: number): boolean;
 }
@@ -82,6 +85,8 @@ const TLS_REFUSED =
 
 export class ClientListener implements ConnectionHost {
   readonly stats: ServerStats;
+  readonly clock: Clock;
+  readonly memoryBudget: MemoryBudget;
   readonly turn: TurnClock;
   readonly budget: TurnBudget;
   /** The time during which this server could hear its clients. All their timeouts are measured in it. */
@@ -103,6 +108,8 @@ export class ClientListener implements ConnectionHost {
     this.#host = host;
     this.stats = host.stats;
     const { clock } = host;
+    this.clock = clock;
+    this.memoryBudget = host.memoryBudget;
     this.turn = new TurnClock(clock);
     this.budget = new TurnBudget(clock);
     this.#output = new OutputQueue({ clock, turn: this.turn, budget: this.budget });
@@ -196,6 +203,10 @@ export class ClientListener implements ConnectionHost {
 
   mayHear(...asked: Parameters<ConnectionHost["mayHear"]>): boolean {
     return this.service?.mayHear(...asked) ?? false;
+  }
+
+  watchBytesOf(connection: ClientConnection): number {
+    return this.service?.watchBytesOf(connection) ?? 0;
   }
 
   closing(connection: ClientConnection): void {
@@ -293,10 +304,11 @@ export class ClientListener implements ConnectionHost {
     socket.onDrain = () => this.#drained(connection);
     socket.onEnd = () => this.#ended(connection);
     socket.onClose = (error) => this.#gone(connection, error);
+    connection.memory.update();
   }
 
   #received(connection: ClientConnection, chunk: Uint8Array): void {
-    if (connection.state === "closed" || connection.state === "answering") return;
+    if (connection.state === "closed" || connection.state === "answering" || connection.isShed) return;
     const { intake } = connection;
     const nowMs = this.#host.clock.monotonicMs();
     intake.arrivedMs = nowMs;
@@ -310,6 +322,7 @@ export class ClientListener implements ConnectionHost {
       intake.frames.keep();
       this.postpone(connection);
     }
+    connection.memory.update();
     this.budget.end();
   }
 
@@ -321,6 +334,7 @@ export class ClientListener implements ConnectionHost {
   #attendToLate(connection: ClientConnection, nowMs: number): void {
     this.#advance(connection, nowMs);
     connection.intake.frames.keep();
+    connection.memory.update();
     if (connection.intake.hasEnded && !connection.intake.isLate) endWith(connection);
   }
 
@@ -378,6 +392,7 @@ export class ClientListener implements ConnectionHost {
 
   #gone(connection: ClientConnection, error: Error | null): void {
     if (!this.#connections.delete(connection.id)) return;
+    connection.memory.close();
     connection.intake.frames.clear();
     this.#silent.remove(connection);
     const origin = originOf(connection.socket, connection.isSecure);

@@ -1,6 +1,5 @@
 /** The client ports of a server, with TLS and without, on one listener with the limits of its configuration. */
 import type { ServerConfig } from "@vivarium/config";
-import { splitMemory } from "@vivarium/foundation";
 import {
   DEFAULT_HANDSHAKE_LIMITS,
   type Handshake,
@@ -11,6 +10,7 @@ import {
   LogThrottle,
 } from "@vivarium/runtime";
 import type { ServerStats } from "../figures/server-stats.ts";
+import { MemoryKeeper } from "../memory-keeper.ts";
 import type { ServerFacts } from "../server-facts.ts";
 import type { ServerPorts } from "../server-ports.ts";
 import { answerFourLetterWord } from "../words/index.ts";
@@ -39,14 +39,15 @@ export class ClientPort {
   readonly #options: ClientPortOptions;
   readonly #plainHandshakes: HandshakeStage;
   readonly #secureHandshakes: HandshakeStage;
+  readonly #memoryKeeper: MemoryKeeper;
   #inside: Listener | undefined;
 
   constructor(options: ClientPortOptions) {
     const { config, ports, logger, stats } = options;
     const { clock } = ports;
     this.#options = options;
-    ports.budget.limitBytes = splitMemory(config, ports.memory.totalBytes).bufferBytes;
     const log = new LogThrottle({ logger, now: () => clock.monotonicMs() });
+    this.#memoryKeeper = new MemoryKeeper({ config, budget: ports.budget, gauge: ports.memory, clock, log });
     const handshakes = (handshake: Handshake) =>
       new HandshakeStage({ handshake, limits: clientHandshakeLimits(config), clock, log, figures: stats });
     this.#plainHandshakes = handshakes(ports.handshakes.clients);
@@ -55,6 +56,7 @@ export class ClientPort {
       clock,
       stats,
       log,
+      memoryBudget: ports.budget,
       limits: {
         maxClientCnxns: config.maxClientCnxns,
         maxCnxns: config.maxCnxns,
@@ -89,6 +91,7 @@ export class ClientPort {
   async listen(door?: Address): Promise<void> {
     const { clientPort, clientPortAddress, secureClientPort, secureClientPortAddress } = this.#options.config;
     const { inside } = this.#options.ports;
+    this.#memoryKeeper.start();
     if (inside !== undefined)
       this.#inside ??= await inside.listen({ port: 0 }, (socket) => this.listener.accept(socket, false));
     // A server that waits for its own name tries again, and may have one of them already.
@@ -102,6 +105,7 @@ export class ClientPort {
 
   /** Takes no more requests, waits for `done` with those that it has, and closes all connections. */
   async close(done: () => Promise<unknown>): Promise<void> {
+    this.#memoryKeeper.stop();
     void this.#inside?.close();
     await this.listener.close();
     this.listener.stopReading();

@@ -17,7 +17,7 @@ test("memory that a socket has taken a moment later, and never told, is used aga
   };
   const host = { needsFlush: () => undefined, stats: new ServerStats() };
   const figures = new ConnectionFigures({ nowMs: 0, wallMs: 0 });
-  const outlet = new Outlet({ socket: socket as unknown as Connection, host, figures });
+  const outlet = new Outlet({ socket: socket as unknown as Connection, host, figures, memory: { update() {} } });
   for (let turn = 0; turn < 100; turn++) {
     outlet.send(new Uint8Array(100_000));
     outlet.flush();

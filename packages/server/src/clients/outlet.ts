@@ -23,12 +23,22 @@ const OUTPUT_HIGH_WATER_BYTES = 1 << 20;
 /** Above this much unsent output a connection that is due another watch event is closed instead. */
 const OUTPUT_LIMIT_BYTES = 64 << 20;
 const REPLY_START_BYTES = 4 + REPLY_HEADER_BYTES;
+/** What Node.js keeps for each write that waits in a socket, besides its bytes. */
+const WRITE_OVERHEAD_BYTES = 256;
 const FIRST_OUTPUT_BYTES = 512;
 /** An output buffer that has grown beyond this is given back once it is sent. */
 const KEPT_OUTPUT_BYTES = 64 << 10;
 
 /** For the outputs of all connections. */
 const outputMemory = new SpareMemory(16 << 20);
+
+export interface OutletOptions {
+  readonly socket: Connection;
+  readonly host: OutletHost;
+  readonly figures: ConnectionFigures;
+  /** Is told when the outlet's memory may have grown or shrunk. It may call `shed`. */
+  readonly memory: { update(): void };
+}
 
 export class Outlet {
   readonly #socket: Connection;
@@ -40,8 +50,13 @@ export class Outlet {
   /** Set while this outlet stands in the server's list of those to flush. */
   #isDue = false;
   #isClosed = false;
+  readonly #memory: OutletOptions["memory"];
+  /** The capacity of `#out` when `#memory` was last told. */
+  #reportedBytes = FIRST_OUTPUT_BYTES;
+  #socketBytes = 0;
 
-  constructor({ socket, host, figures }: { socket: Connection; host: OutletHost; figures: ConnectionFigures }) {
+  constructor({ socket, host, figures, memory }: OutletOptions) {
+    this.#memory = memory;
     this.#socket = socket;
     this.#host = host;
     this.#figures = figures;
@@ -50,6 +65,11 @@ export class Outlet {
   /** Where a reply's body is appended; another one after each `flush`. */
   get out(): Writer {
     return this.#out;
+  }
+
+  /** The memory that the socket still holds. */
+  get socketBytes(): number {
+    return this.#socketBytes;
   }
 
   /** Leaves room for a reply's length and header; the body is appended to `out` before `finishReply`. */
@@ -100,7 +120,13 @@ export class Outlet {
     this.#wantFlush();
   }
 
+  #report(): void {
+    this.#reportedBytes = this.#out.bytes.length;
+    this.#memory.update();
+  }
+
   #wantFlush(): void {
+    if (this.#out.bytes.length !== this.#reportedBytes) this.#report();
     if (this.#isDue) return;
     this.#isDue = true;
     this.#host.needsFlush(this);
@@ -121,16 +147,20 @@ export class Outlet {
       out.reset();
     } else {
       this.#given.push(out.bytes);
+      this.#socketBytes += out.bytes.length + WRITE_OVERHEAD_BYTES;
       // Who has asked for much will ask for as much again; who does not, keeps little.
       this.#out = new Writer(FIRST_OUTPUT_BYTES, Math.min(out.length, OUTPUT_HIGH_WATER_BYTES), outputMemory);
     }
     if (isTaken && this.#given.length > 0) this.taken();
+    else this.#report();
   }
 
   /** The socket has taken all that it was given. */
   taken(): void {
     for (const bytes of this.#given) outputMemory.give(bytes);
     this.#given.length = 0;
+    this.#socketBytes = 0;
+    this.#report();
   }
 
   /** Asked at each request. A socket that has nothing of ours need not be. */
@@ -157,6 +187,14 @@ export class Outlet {
   close(): void {
     this.flush();
     this.#isClosed = true;
+  }
+
+  /** Drops all output and sends nothing more. The memory is not pooled again, because the socket may still read it. */
+  shed(): void {
+    this.#isClosed = true;
+    this.#out = new Writer(FIRST_OUTPUT_BYTES);
+    this.#given.length = 0;
+    this.#socketBytes = 0;
   }
 
   /** Forgets what is not yet sent. */

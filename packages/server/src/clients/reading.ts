@@ -7,16 +7,17 @@
  *   turn        LateQueue                 until a turn of the event loop has had time for what it has sent
  *   proof       Identification            until it is known whether an auth packet proves what it says
  *   rate        TrafficWatch              until its rate allows for another request
- *   weight      RequestDispatcher         until there is room for its next request, which is a heavy one
+ *   weight      RequestDispatcher         until there is room for its next request, a heavy write or a metered login
+ *   shed        ClientConnection          for good: the memory budget has dropped the connection
  *
  * A closed connection is read whatever the reasons, for its client's end comes after all else that was sent.
  */
 import type { Connection } from "@vivarium/runtime";
 
 /** Bits, so that a set of them is a number. */
-export const Reason = { handshake: 1, limits: 2, turn: 4, proof: 8, rate: 16, weight: 32 } as const;
+export const Reason = { handshake: 1, limits: 2, turn: 4, proof: 8, rate: 16, weight: 32, shed: 64 } as const;
 export type Reason = (typeof Reason)[keyof typeof Reason];
-const HOLDS_BACK = Reason.limits | Reason.proof | Reason.rate | Reason.weight;
+const HOLDS_BACK = Reason.limits | Reason.proof | Reason.rate | Reason.weight | Reason.shed;
 
 export class Reading {
   readonly #socket: Connection;

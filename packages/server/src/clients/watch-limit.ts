@@ -33,11 +33,18 @@ export class WatchLimit {
     if (left !== undefined) this.#removals.push(left);
   }
 
-  /** After watches may have been set. Nobody is closed while there are some of a connection that is over. */
+  /**
+   * Charges and limits watches after a read. No connection is closed while watches of a closed one are left.
+   */
   enforce(asker: ClientConnection): void {
     // It can have been closed in the middle of its setWatches.
     if (asker.state === "closed") this.forget(asker);
-    const { watches, limitBytes } = this.#options;
+    const { watches, limitBytes, listener } = this.#options;
+    if (!watches.isEmpty || asker.memory.hasWatches) {
+      asker.memory.updateWatches();
+      // The watches of closed connections are no longer charged, so they must go at least as fast as new ones come.
+      while (watches.heapBytes > listener.memoryBudget.limitBytes / 2 && this.#removals.step());
+    }
     while (watches.heapBytes > limitBytes) {
       if (!this.#removals.step()) this.#dropLargest();
     }

@@ -44,6 +44,12 @@ export const connectionFigures: readonly FigureRow[] = [
     return server?.connectionThrottle.drop;
   }),
   gauge("auth_failed_count", "requests", "Refused proofs of identity.", "authFailed"),
+  counter(
+    "auth_delayed_count",
+    "requests",
+    "Auth and SASL packets that had to wait (`auth.bytesPerSecond`).",
+    "authDelayed",
+  ),
   gauge(
     "outstanding_tls_handshake",
     "connections",

@@ -1,8 +1,8 @@
 /** Figures of the process. With `metricsProvider.exportJvmInfo` the Prometheus page adds those of Node.js itself. */
 
-import { limitInBytes } from "@vivarium/foundation";
+import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/foundation";
 import { maxOpenFiles } from "@vivarium/runtime";
-import { distribution, type FigureRow, gauge } from "./figure.ts";
+import { counter, distribution, type FigureRow, gauge } from "./figure.ts";
 import { openFiles, residentBytes } from "./process-figures.ts";
 
 export const processFigures: readonly FigureRow[] = [
@@ -16,13 +16,34 @@ export const processFigures: readonly FigureRow[] = [
   gauge(
     "memory_limit_bytes",
     "bytes",
-    "What it may occupy: with more, writes are refused (`memoryLimit`).",
+    "What it may occupy (`memoryLimit`). The tree stops growing earlier, at `memory_data_limit_bytes`.",
     (context) => {
       const { server } = context;
       const limit = server === null ? Infinity : limitInBytes(server.config.memoryLimit, server.memory.totalBytes);
       return limit === Infinity ? undefined : limit;
     },
   ),
+  gauge(
+    "memory_data_limit_bytes",
+    "bytes",
+    "What it may occupy besides the memory budget before writes that make the tree grow are refused.",
+    ({ server }) =>
+      server === null ? undefined : finite(splitMemory(server.config, server.memory.totalBytes).dataBytes),
+  ),
+  gauge("memory_budget_limit_bytes", "bytes", "The limit of the memory budget (`bufferMemoryLimit`).", ({ server }) =>
+    finite(server?.listener.memoryBudget.limitBytes ?? Infinity),
+  ),
+  ...MEMORY_KINDS.flatMap((kind) => [
+    gauge(`memory_budget_${kind}_bytes`, "bytes", `Buffers charged to the memory budget: ${kind}.`, ({ server }) =>
+      server?.listener.memoryBudget.usedBytesOf(kind),
+    ),
+    counter(
+      `memory_budget_${kind}_shed_count`,
+      "consumers",
+      `Consumers disconnected because the memory budget was exhausted: ${kind}.`,
+      ({ server }) => server?.listener.memoryBudget.shedCountOf(kind),
+    ),
+  ]),
   gauge(
     "wall_time_ms",
     "ms",
@@ -32,3 +53,7 @@ export const processFigures: readonly FigureRow[] = [
     },
   ),
 ];
+
+function finite(bytes: number): number | undefined {
+  return Number.isFinite(bytes) ? bytes : undefined;
+}

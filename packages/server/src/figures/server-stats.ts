@@ -40,6 +40,7 @@ export class ServerStats {
   staleReplies = 0;
   largeRequestsRejected = 0;
   authFailed = 0;
+  authDelayed = 0;
   /** Requests answered, by `operationIndex` of their type. */
   readonly #operations = new Float64Array(128);
 

@@ -86,6 +86,13 @@ export class Identification {
   }
 
   auth(connection: ClientConnection, xid: number, reader: Reader): void {
+    const sizeBytes = reader.remaining;
+    const { authMaxPacketBytes } = this.#options.config;
+    if (sizeBytes > authMaxPacketBytes) {
+      connection.outlet.reply({ xid, zxid: 0, err: ErrorCode.AUTHFAILED });
+      const reason = `it has ${sizeBytes} bytes, and auth.maxPacketBytes is ${authMaxPacketBytes}`;
+      return this.#failed(connection, "refused an auth packet that is too large", reason);
+    }
     const { scheme, auth } = AuthPacket.read(reader);
     if (this.#options.auth.registry.turnsAway(scheme, auth)) {
       this.#options.warn("a client looks for another ensemble than this one", { client: connection.describe() });
@@ -142,6 +149,7 @@ export class Identification {
     if (sasl === undefined) return answer(connection, xid, null);
     try {
       const { token: next, ids } = sasl.respond(connection, token);
+      connection.memory.saslBytes = ids.length > 0 ? 0 : Math.max(connection.memory.saslBytes, saslStateBytes(token));
       if (!this.#add(connection, ids)) throw new SaslError(TOO_MANY);
       answer(connection, xid, next);
     } catch (error) {
@@ -174,6 +182,11 @@ export class Identification {
     this.#options.warn(message, { client: connection.describe(), ...(reason === undefined ? {} : { reason }) });
     connection.close("authentication failed");
   }
+}
+
+/** An unfinished exchange keeps its state, and may keep a token both as text and parsed. */
+function saslStateBytes(token: Uint8Array): number {
+  return 4096 + 4 * token.length;
 }
 
 function answer(connection: ClientConnection, xid: number, token: Uint8Array | null): void {

@@ -8,7 +8,7 @@
  * turn of the event loop takes longer than its budget.
  */
 import type { ServerConfig } from "@vivarium/config";
-import { Fifo, invariant, limitInBytes } from "@vivarium/foundation";
+import { Fifo, invariant, limitInBytes, type MemoryBudget } from "@vivarium/foundation";
 import { assertEntryZxid, ErrorCode, OpCode, sessionHex, type Txn, type Zxid, zxidCounter } from "@vivarium/protocol";
 import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/runtime";
 import { type AuthRegistry, type Crc32, Prepare, type Prepared, type WriteRequest } from "@vivarium/tree";
@@ -55,7 +55,11 @@ export interface DecidingHost extends WriteHost {
   readonly clock: Clock;
   readonly memory: MemoryGauge;
   readonly log: LogThrottle;
-  readonly listener: { readonly turn: { readonly wallMs: number }; readonly budget: TurnBudget };
+  readonly listener: {
+    readonly turn: { readonly wallMs: number };
+    readonly budget: TurnBudget;
+    readonly memoryBudget: MemoryBudget;
+  };
 }
 
 export interface LeaderPathOptions {
@@ -101,7 +105,8 @@ export class LeaderPath implements WritePath {
     const { tree, auth, config, log, stats } = server;
     const memory = new MemoryLimit({
       gauge: server.memory,
-      limit: config.memoryLimit,
+      settings: config,
+      budget: server.listener.memoryBudget,
       tree,
       log,
     });

@@ -8,14 +8,14 @@
  * A delete frees capacity at once, although the process returns the memory later or never: the tree reuses it. Every
  * member's tree records its own peak size, so this also holds for a leader that was elected after the deletes.
  */
-import { limitInBytes } from "@vivarium/foundation";
+import { type MemoryBudget, splitMemory } from "@vivarium/foundation";
 import type { LogThrottle, MemoryGauge } from "@vivarium/runtime";
 import { type DataTree, ZNODE_BYTES } from "@vivarium/tree";
 
 export interface MemoryLimitOptions {
   gauge: MemoryGauge;
-  /** Bytes, or up to 1 a share of all that there is; 0 for no limit. */
-  limit: number;
+  settings: Parameters<typeof splitMemory>[0];
+  budget: Pick<MemoryBudget, "usedBytes">;
   tree: Pick<DataTree, "sizeBytes" | "peakSizeBytes">;
   log: Pick<LogThrottle, "warn">;
 }
@@ -28,13 +28,18 @@ const REFUSED_BYTES = 64 << 10;
 const SPARE_ADDRESS_BYTES = 256 << 20;
 /** If the process grows by this share in spite of the limit, the tree is not reusing memory and must stop growing. */
 const TOLERANCE = 0.02;
+/**
+ * A tree below this share of the memory for data may grow until the process reaches `memoryLimit` itself. The allocator
+ * keeps much of what a burst of buffers has freed, and that must not make a nearly empty server refuse writes.
+ */
+const SMALL_TREE_SHARE = 1 / 4;
 
 export class MemoryLimit {
   readonly #options: MemoryLimitOptions;
   #sinceLookBytes = LOOK_BYTES;
   /** The size that the tree may not outgrow; infinite while there is memory. */
   #maxTreeSize = Number.POSITIVE_INFINITY;
-  /** What the process held when that was settled; 0 while there is memory. */
+  /** What the process held besides its buffers when that size was fixed; 0 while there is memory. */
   #residentBytes = 0;
   /** The size of the tree at the last look. */
   #treeBytes = 0;
@@ -57,21 +62,24 @@ export class MemoryLimit {
   }
 
   #look(): void {
-    const { gauge, tree, limit } = this.#options;
-    const limitBytes = limitInBytes(limit, gauge.totalBytes);
+    const { gauge, tree, settings, budget } = this.#options;
+    const { processBytes, dataBytes } = splitMemory(settings, gauge.totalBytes);
+    const isSmall = tree.sizeBytes < SMALL_TREE_SHARE * dataBytes;
+    const limitBytes = isSmall ? processBytes : Math.min(dataBytes + budget.usedBytes, processBytes);
     this.#sinceLookBytes = 0;
     const residentBytes = gauge.residentBytes();
     const hasShrunk = tree.sizeBytes < this.#treeBytes;
     this.#treeBytes = tree.sizeBytes;
+    const unchargedBytes = Math.max(residentBytes - budget.usedBytes, 1);
     const isAbove = residentBytes > limitBytes;
     if (!isAbove && gauge.addressSpaceLeftBytes() >= SPARE_ADDRESS_BYTES) {
       this.#maxTreeSize = Number.POSITIVE_INFINITY;
       this.#residentBytes = 0;
-    } else if (residentBytes > this.#residentBytes * (1 + TOLERANCE)) {
+    } else if (unchargedBytes > this.#residentBytes * (1 + TOLERANCE)) {
       // Deletes make garbage of their own: growth of the process while the tree shrank says nothing about reuse.
       const mayReuse = this.#maxTreeSize === Number.POSITIVE_INFINITY || hasShrunk;
       this.#maxTreeSize = Math.min(this.#maxTreeSize, mayReuse ? tree.peakSizeBytes : tree.sizeBytes);
-      this.#residentBytes = residentBytes;
+      this.#residentBytes = unchargedBytes;
       this.#shortage = isAbove
         ? {
             residentMb: megabytes(residentBytes),

@@ -11,6 +11,7 @@
  */
 import { ProtocolError, Reader } from "@vivarium/jute";
 import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/protocol";
+import type { Clock } from "@vivarium/runtime";
 import type { DataTree } from "@vivarium/tree";
 import type { ClientConnection } from "../clients/client-connection.ts";
 import { newRequest, type PendingRequest, type RequestFrame } from "../clients/intake.ts";
@@ -18,6 +19,7 @@ import { Reason } from "../clients/reading.ts";
 import type { ServerStats } from "../figures/server-stats.ts";
 import type { RequestLimits } from "../server-limits.ts";
 import type { Session } from "../sessions/session.ts";
+import { AuthMeter } from "./auth-meter.ts";
 import { Backlog } from "./backlog.ts";
 import { HeavyWrites, LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 import type { Identification } from "./identification.ts";
@@ -37,6 +39,7 @@ const REQUESTS_SLICE = 8;
 /** What the dispatcher needs of the rest of the server. */
 export interface Dispatch {
   readonly tree: DataTree;
+  readonly clock: Clock;
   readonly limits: RequestLimits;
   readonly stats: ServerStats;
   readonly identification: Identification;
@@ -69,6 +72,7 @@ export class RequestDispatcher {
   readonly #records = new RecordMemory();
   readonly #read: Read;
   readonly #backlog: Backlog;
+  readonly #authMeter: AuthMeter;
   readonly heavyWrites: HeavyWrites;
   readonly throttle: RequestThrottle;
   readonly traffic: TrafficWatch | undefined;
@@ -80,6 +84,12 @@ export class RequestDispatcher {
     const { tree, limits, stats } = dispatch;
     this.throttle = new RequestThrottle(limits, stats);
     this.#backlog = new Backlog(tree, limits);
+    this.#authMeter = new AuthMeter({
+      bytesPerSecond: limits.authBytesPerSecond,
+      clock: dispatch.clock,
+      wake: (connection) => this.#wake(connection),
+      onDelayed: () => stats.authDelayed++,
+    });
     this.heavyWrites = new HeavyWrites({ tree, limits, wake: (connection) => this.#wake(connection) });
   }
 
@@ -144,6 +154,7 @@ export class RequestDispatcher {
     }
     this.throttle.forget(connection);
     this.heavyWrites.forget(connection);
+    this.#authMeter.forget(connection);
   }
 
   /**
@@ -195,7 +206,8 @@ export class RequestDispatcher {
     // A write that is held is made by who its client was when he asked for it.
     intake.load.isAwaited =
       route === "read" ? !this.#backlog.takesRead(connection, request, this.#reader) : intake.heldWrites > 0;
-    return !intake.load.isAwaited;
+    if (intake.load.isAwaited) return false;
+    return (route !== "auth" && route !== "sasl") || this.#authMeter.admits(connection, request.size);
   }
 
   #wake(connection: ClientConnection): void {
@@ -322,6 +334,7 @@ export class RequestDispatcher {
   drainPending(connection: ClientConnection): void {
     const { pending } = connection.intake;
     for (let next = pending.peek(); next?.frame && !isWaiting(next); next = pending.peek()) {
+      if (connection.isShed) return;
       this.#reader.reset(next.frame.bytes, next.frame.start, next.frame.end);
       if (this.#backlog.isOverrun(connection, next, this.#reader)) return this.#cutOff(connection);
       pending.shift();

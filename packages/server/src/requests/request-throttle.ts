@@ -16,6 +16,9 @@ import { type Reading, Reason } from "../clients/reading.ts";
 import type { ServerStats } from "../figures/server-stats.ts";
 import type { RequestLimits } from "../server-limits.ts";
 
+/** The objects of a request that is not answered, besides its record. */
+const REQUEST_BYTES = 256;
+
 export class RequestThrottle {
   readonly #limits: RequestLimits;
   readonly #stats: ServerStats;
@@ -47,6 +50,7 @@ export class RequestThrottle {
   admit(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeAbove) this.#admitLarge(request.size);
     this.#inProcess++;
+    connection.intake.pendingBytes += request.size + REQUEST_BYTES;
     if (request.xid > 0) {
       connection.intake.outstanding++;
       this.outstanding++;
@@ -69,6 +73,7 @@ export class RequestThrottle {
   release(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeAbove) this.#largeBytes -= request.size;
     this.#inProcess--;
+    connection.intake.pendingBytes -= request.size + REQUEST_BYTES;
     invariant(this.#inProcess >= 0, "a request is answered once");
     if (request.xid > 0) {
       connection.intake.outstanding--;

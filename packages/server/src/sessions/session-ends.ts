@@ -4,7 +4,7 @@
  */
 import type { ServerConfig } from "@vivarium/config";
 import { sessionHex } from "@vivarium/protocol";
-import type { Logger } from "@vivarium/runtime";
+import type { Logger, LogThrottle } from "@vivarium/runtime";
 import type { DataTree } from "@vivarium/tree";
 import type { ClientListener } from "../clients/client-listener.ts";
 import type { ServerStats } from "../figures/server-stats.ts";
@@ -23,6 +23,7 @@ export interface SessionEndsHost {
   readonly listener: ClientListener;
   readonly stats: ServerStats;
   readonly logger: Logger;
+  readonly log: LogThrottle;
   readonly nowMs: number;
 }
 
@@ -66,9 +67,9 @@ export class SessionEnds {
   }
 
   #expire({ id, timeoutMs, isLocal }: Session): void {
-    const { stats, logger } = this.#host;
+    const { stats, log } = this.#host;
     stats.sessionsExpired++;
-    logger.info(isLocal ? "local session expired" : "session expired", { session: `0x${sessionHex(id)}`, timeoutMs });
+    log.info(isLocal ? "local session expired" : "session expired", { session: `0x${sessionHex(id)}`, timeoutMs });
     this.close(id);
   }
 

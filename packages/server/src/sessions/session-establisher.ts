@@ -14,6 +14,7 @@ import { ConnectRequest, ConnectResponse, PASSWORD_BYTES, sessionHex, TRACES_BYT
 import type { ClientConnection } from "../clients/client-connection.ts";
 import type { ConnectionKind } from "../clients/connection-throttle.ts";
 import type { Session } from "./session.ts";
+import type { SessionFlood } from "./session-flood.ts";
 import type { Resumed, Resumption } from "./session-policy.ts";
 import type { Sessions } from "./sessions.ts";
 
@@ -24,6 +25,7 @@ export interface Establishing {
   /** Whether clients that ask may tell their spans. */
   readonly takesTraces: boolean;
   readonly passwords: SessionPasswords;
+  readonly flood: SessionFlood;
   readonly limits: { minSessionTimeoutMs: number; maxSessionTimeoutMs: number };
   lastProcessedZxid(): number;
   admit(kind: ConnectionKind, nowMs: number): boolean;
@@ -75,6 +77,11 @@ export class SessionEstablisher {
         ...request,
         lastProcessedZxid: ours,
       });
+    }
+    if (isNew && !this.#host.flood.admits(connection.socket.remoteAddress, nowMs)) {
+      const reason =
+        "sessions take too much memory, and this address opens many: close them, or raise bufferMemoryLimit";
+      return this.#refuse(connection, reason, request);
     }
     const { minSessionTimeoutMs, maxSessionTimeoutMs } = this.#host.limits;
     const timeoutMs = Math.min(Math.max(request.timeOut, minSessionTimeoutMs), maxSessionTimeoutMs);

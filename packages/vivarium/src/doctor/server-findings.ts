@@ -137,7 +137,7 @@ const files: Check = each(({ name, figures }) => {
 
 /** Ours tells what it may hold. Of a Java heap a part is garbage at any time, so only a full one says something. */
 const memory: Check = each(({ name, figures, environment }) => {
-  const ours = figures.get("memory_limit_bytes");
+  const ours = figures.get("memory_data_limit_bytes") ?? figures.get("memory_limit_bytes");
   const [free, most, total] = ["free", "max", "total"].map(
     (key) => 1024 ** 2 * Number.parseInt(environment.get(`os.memory.${key}`) ?? "", 10),
   ) as [number, number, number];

@@ -1,0 +1,149 @@
+// Everything that a connection can grow is charged to the memory budget, and the largest consumer is shed.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  addWatch,
+  auth,
+  create,
+  exists,
+  getChildren,
+  getData,
+  type RawClient,
+  setData,
+  watchAll,
+} from "@vivarium/probe";
+import { TestBed } from "../testing/test-bed.ts";
+
+const BUDGET_BYTES = 8 << 20;
+const ATTACKERS = 100;
+const LONG_PATH = `/${"p".repeat(100_000)}`;
+const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
+
+function partialFrame(): Uint8Array {
+  const frame = Buffer.alloc(900_000);
+  frame.writeInt32BE(1_000_000);
+  return frame;
+}
+
+interface Attack {
+  /** What each attacker does; alone it stays within every limit of a single connection. */
+  each(attacker: RawClient, index: number): unknown;
+  before?(bed: TestBed): void;
+  after?(good: RawClient): Promise<void>;
+}
+
+const ATTACKS: Record<string, Attack> = {
+  "partial frames": { each: (attacker) => attacker.sendBytes(partialFrame()) },
+  "unread replies": {
+    each(attacker) {
+      attacker.connection.pause();
+      attacker.sendTogether(...times(4, () => getData("/big")));
+    },
+  },
+  "unread watch events": {
+    async each(attacker) {
+      await attacker.call(addWatch(LONG_PATH.slice(0, 1), 1));
+      attacker.connection.pause();
+    },
+    async after(good) {
+      await good.call(create(LONG_PATH));
+      for (let i = 0; i < 10; i++) assert.equal(await good.outcome(setData(LONG_PATH, "")), "OK");
+    },
+  },
+  watches: { each: (attacker, index) => attacker.send(watchAll(times(1000, (i) => `/w${index}-${i}`))) },
+  identities: { each: (attacker) => attacker.send(auth("digest", `${"u".repeat(100_000)}:x`)) },
+  "requests queued behind a write": {
+    before(bed) {
+      bed.disk.syncDelayMs = 100;
+    },
+    each: (attacker) => attacker.sendTogether(setData("/small", ""), ...times(2, () => exists(LONG_PATH))),
+  },
+};
+
+for (const [name, attack] of Object.entries(ATTACKS)) {
+  test(`${name} of many connections stay within the memory budget, and a well-behaved client is not shed`, async () => {
+    const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES, maxClientCnxns: 0, "auth.bytesPerSecond": 0 });
+    const { budget } = bed.running.facts();
+    const good = await bed.client();
+    await good.call(create("/big", { data: new Uint8Array(500_000) }));
+    await good.call(create("/small"));
+    const attackers: RawClient[] = [];
+    for (let i = 0; i < ATTACKERS; i++) attackers.push(await bed.client());
+    attack.before?.(bed);
+    for (const [index, attacker] of attackers.entries()) {
+      await attack.each(attacker, index);
+      await bed.settle();
+    }
+    await attack.after?.(good);
+
+    const shed = budget.shedCountOf("clients");
+    assert.ok(shed > 0 && shed < ATTACKERS, `${shed} were shed`);
+    assert.ok(budget.usedBytes <= BUDGET_BYTES);
+    assert.equal(bed.server.listener.size, 1 + ATTACKERS - shed);
+    assert.match(await bed.word("mntr"), new RegExp(`zk_memory_budget_clients_shed_count\t${shed}\n`));
+    assert.match(bed.said("warn")[0] ?? "", /memory budget is exhausted/);
+    bed.disk.syncDelayMs = 0;
+    await bed.clock.run(500);
+    assert.equal(await good.outcome(getData("/small")), "OK");
+
+    for (const client of [good, ...attackers]) client.connection.destroy();
+    await bed.settle();
+    assert.equal(budget.usedBytes, 0);
+    await bed.stop();
+  });
+}
+
+test("a client in the middle of the largest request outlives smaller ones that have stalled at other addresses", async () => {
+  const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES });
+  const good = await bed.client();
+  for (let i = 0; i < 40; i++) {
+    (await bed.client({ address: `10.0.1.${i}` })).sendBytes(partialFrame().subarray(0, 100_000));
+  }
+  await bed.clock.run(1000);
+  good.send(watchAll(times(15_000, (i) => `/w${i}`)));
+  good.sendBytes(partialFrame());
+  await bed.settle();
+  assert.deepEqual([good.isClosed, bed.running.facts().budget.shedCountOf("clients") > 0], [false, true]);
+  await bed.stop();
+});
+
+test("watches that have fired are no longer charged", async () => {
+  const bed = await TestBed.start();
+  const { budget } = bed.running.facts();
+  const [watcher, writer] = [await bed.client(), await bed.client()];
+  const before = budget.usedBytes;
+  await watcher.call(exists(LONG_PATH, true));
+  assert.ok(budget.usedBytes > before + LONG_PATH.length);
+  await writer.call(create(LONG_PATH));
+  assert.ok(budget.usedBytes < before + LONG_PATH.length);
+  await bed.stop();
+});
+
+test("a reply that would not fit into the budget is refused, and the connection stays", async () => {
+  const bed = await TestBed.start({ bufferMemoryLimit: 1_000_000 });
+  const client = await bed.client();
+  for (let i = 0; i < 3; i++) await client.call(create(`${LONG_PATH}${i}`));
+  assert.equal(await client.outcome(getChildren("/")), "MARSHALLINGERROR");
+  await bed.stop();
+});
+
+test("the tree stops growing early enough to leave the budget and the slack free", async () => {
+  const bed = await TestBed.start({ memoryLimit: 200e6 });
+  const client = await bed.client();
+  const data = new Uint8Array(1_000_000);
+  bed.memory.resident = 150e6;
+  let created = 0;
+  while (created < 60 && (await client.outcome(create(`/n${created}`, { data }))) === "OK") created++;
+  assert.ok(created > 30 && created < 40, `only a small tree may use the reserve, but ${created} MB were accepted`);
+  await bed.stop();
+});
+
+test("the budget follows a container that is resized", async () => {
+  const bed = await TestBed.start();
+  const { budget } = bed.running.facts();
+  const before = budget.limitBytes;
+  bed.memory.totalBytes = 2e9;
+  await bed.clock.run(1000);
+  assert.deepEqual([before, budget.limitBytes], [135e6, 270e6]);
+  await bed.stop();
+});

@@ -1,0 +1,107 @@
+import type { MemoryAccount, MemoryBudget, MemoryConsumer } from "@vivarium/foundation";
+import type { Clock } from "@vivarium/runtime";
+import type { ClientConnection } from "./client-connection.ts";
+
+/** The objects of an idle connection and its socket. */
+const CONNECTION_BYTES = 4 << 10;
+/** OpenSSL's state and record buffers, and the stream between it and the socket. */
+const TLS_BYTES = 48 << 10;
+/** The objects of one identity, without its text. */
+const IDENTITY_BYTES = 128;
+/** Output that the client does not read, or a request that it does not finish, counts as stalled after this time. */
+const STALLED_MS = 250;
+/** What a connection needs for one request of the default maximum size, its reply, and output up to the high-water mark. */
+const WORKING_BYTES = 4 << 20;
+const NOT_WAITING = -1;
+
+export interface ConnectionMemoryHost {
+  readonly memoryBudget: MemoryBudget;
+  readonly clock: Pick<Clock, "monotonicMs">;
+  /** What the watches of this connection take, in bytes. */
+  watchBytesOf(connection: ClientConnection): number;
+}
+
+/**
+ * Charges everything that one client connection holds to the memory budget. The account stays open until the socket is
+ * gone, because a closed connection keeps its unsent output until then.
+ *
+ * The parts keep their own sizes; `update` adds them up, so a missed call delays a charge but cannot leak one.
+ */
+export class ConnectionMemory implements MemoryConsumer {
+  readonly kind = "clients";
+  readonly owner: string;
+  /** What an unfinished SASL exchange holds. */
+  saslBytes = 0;
+  readonly #connection: ClientConnection;
+  readonly #host: ConnectionMemoryHost;
+  readonly #account: MemoryAccount;
+  readonly #isTls: boolean;
+  #watchBytes = 0;
+  #inputSinceMs = NOT_WAITING;
+  #outputSinceMs = NOT_WAITING;
+  /** The connection's count of requests when `#inputSinceMs` was set. */
+  #received = 0;
+
+  constructor(connection: ClientConnection, host: ConnectionMemoryHost) {
+    const { remoteAddress, remotePort, isInside, security } = connection.socket;
+    this.#connection = connection;
+    this.#host = host;
+    // The gateway's connections belong to different callers.
+    this.owner = isInside === true ? `gateway connection ${remotePort}` : remoteAddress;
+    this.#isTls = security !== undefined && isInside !== true;
+    this.#account = host.memoryBudget.open(this);
+  }
+
+  get protectedBytes(): number {
+    return this.isProgressing() ? WORKING_BYTES : 0;
+  }
+
+  /** Whether any watches are charged. */
+  get hasWatches(): boolean {
+    return this.#watchBytes > 0;
+  }
+
+  isProgressing(): boolean {
+    const { intake, socket } = this.#connection;
+    const stalledIfBeforeMs = this.#host.clock.monotonicMs() - STALLED_MS;
+    const isOld = (sinceMs: number) => sinceMs !== NOT_WAITING && sinceMs < stalledIfBeforeMs;
+    if (isOld(this.#outputSinceMs) && socket.bufferedBytes > 0) return false;
+    // Input that the server is holding back is not the client's fault.
+    return !isOld(this.#inputSinceMs) || intake.isLate || intake.reading.isThrottled;
+  }
+
+  shed(): void {
+    this.#connection.shed();
+  }
+
+  /** Charges what the connection holds now. This or another connection may be shed as a result. */
+  update(): void {
+    const { intake, outlet, authInfo, provenBytes, figures } = this.#connection;
+    const inputBytes = intake.frames.heldBytes;
+    const { socketBytes } = outlet;
+    if (inputBytes === 0) this.#inputSinceMs = NOT_WAITING;
+    else if (this.#inputSinceMs === NOT_WAITING || this.#received !== figures.received) {
+      this.#inputSinceMs = this.#host.clock.monotonicMs();
+      this.#received = figures.received;
+    }
+    if (socketBytes === 0) this.#outputSinceMs = NOT_WAITING;
+    else if (this.#outputSinceMs === NOT_WAITING) this.#outputSinceMs = this.#host.clock.monotonicMs();
+
+    // TLS holds a second copy of what the socket has not sent.
+    const tlsBytes = this.#isTls ? TLS_BYTES + socketBytes : 0;
+    const identityBytes = IDENTITY_BYTES * authInfo.length + 2 * provenBytes + this.saslBytes;
+    const bufferBytes = inputBytes + intake.pendingBytes + outlet.out.bytes.length + socketBytes;
+    this.#account.set(CONNECTION_BYTES + tlsBytes + identityBytes + bufferBytes + this.#watchBytes);
+  }
+
+  /** As `update`, after the connection's watches may have changed. */
+  updateWatches(): void {
+    this.#watchBytes = this.#host.watchBytesOf(this.#connection);
+    this.update();
+  }
+
+  /** The socket is gone. */
+  close(): void {
+    this.#account.close();
+  }
+}

@@ -1,0 +1,83 @@
+import type { ServerConfig } from "@vivarium/config";
+import { type MemoryBudget, splitMemory } from "@vivarium/foundation";
+import type { Clock, LogThrottle, MemoryGauge, Timer } from "@vivarium/runtime";
+
+/** How fast the process is assumed to grow at worst. The next check comes before it could have reached its threshold. */
+const GROWTH_BYTES_PER_MS = 1 << 20;
+const MIN_INTERVAL_MS = 20;
+const MAX_INTERVAL_MS = 1000;
+/** Garbage is collected when the allocated memory has grown by this share of the limit, or by the minimum below. */
+const GARBAGE_SHARE = 0.04;
+/** More than V8's young generation, which needs no help. */
+const MIN_GARBAGE_BYTES = 20 << 20;
+/** After a collection the next one waits this many times as long as it took. */
+const REST_FACTOR = 3;
+
+export interface MemoryKeeperOptions {
+  readonly config: Pick<ServerConfig, "memoryLimit" | "bufferMemoryLimit">;
+  readonly budget: MemoryBudget;
+  readonly gauge: MemoryGauge;
+  readonly clock: Clock;
+  readonly log: Pick<LogThrottle, "warn">;
+}
+
+/**
+ * Keeps the limit of the memory budget in line with the configuration and the container, and logs what is shed.
+ *
+ * It also collects garbage while the process is close to its limit. V8 does not know `memoryLimit`, and lets dropped
+ * buffers and watches pile up to several times the live data.
+ */
+export class MemoryKeeper {
+  readonly #options: MemoryKeeperOptions;
+  #timer: Timer | null = null;
+  /** The least that was allocated since the last collection. */
+  #liveBytes = 0;
+  #restUntilMs = 0;
+
+  constructor(options: MemoryKeeperOptions) {
+    const { config, budget, gauge, log } = options;
+    this.#options = options;
+    budget.limitBytes = splitMemory(config, gauge.totalBytes).bufferBytes;
+    budget.onShed = ({ kind, owner }, bytes) =>
+      log.warn(`the memory budget is exhausted; disconnected its largest consumer (${kind})`, {
+        owner,
+        bytes,
+        limitBytes: budget.limitBytes,
+        advice: "check why it holds so much, or raise bufferMemoryLimit",
+      });
+  }
+
+  start(): void {
+    // Servers that share a process, as in the simulator, have no memory of their own to keep.
+    if (this.#timer === null && Number.isFinite(this.#options.gauge.totalBytes)) this.#check();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #check(): void {
+    const { config, budget, gauge, clock } = this.#options;
+    const { processBytes, bufferBytes, dataBytes } = splitMemory(config, gauge.totalBytes);
+    budget.limitBytes = bufferBytes;
+    const garbageBytes = Math.max(GARBAGE_SHARE * Math.min(processBytes, gauge.totalBytes), MIN_GARBAGE_BYTES);
+    // Starts below the point at which the tree stops growing, so that garbage does not take the tree's memory.
+    const headroomBytes = dataBytes - garbageBytes - gauge.residentBytes();
+    if (headroomBytes < 0) this.#collectAbove(garbageBytes);
+    const delayMs = Math.min(Math.max(headroomBytes / GROWTH_BYTES_PER_MS, MIN_INTERVAL_MS), MAX_INTERVAL_MS);
+    this.#timer = clock.setTimer(Math.floor(delayMs), () => this.#check(), { background: true });
+  }
+
+  #collectAbove(garbageBytes: number): void {
+    const { gauge, clock } = this.#options;
+    if (gauge.collector === undefined) return;
+    const allocatedBytes = gauge.collector.allocatedBytes();
+    this.#liveBytes = Math.min(this.#liveBytes, allocatedBytes);
+    const startMs = clock.monotonicMs();
+    if (allocatedBytes - this.#liveBytes < garbageBytes || startMs < this.#restUntilMs) return;
+    gauge.collector.collect();
+    const endMs = clock.monotonicMs();
+    this.#restUntilMs = endMs + REST_FACTOR * (endMs - startMs);
+    this.#liveBytes = gauge.collector.allocatedBytes();
+  }
+}

@@ -1,0 +1,105 @@
+import type { Clock, Timer } from "@vivarium/runtime";
+import type { ClientConnection } from "../clients/client-connection.ts";
+
+/** What any packet counts for besides its size. */
+const PACKET_BYTES = 1 << 10;
+/** A new identity is compared with those that the connection has; that is this much cheaper than hashing. */
+const IDENTITY_DISCOUNT = 8;
+/** Each connection may use this much per period without waiting: enough for a login by any mechanism. */
+const ALLOWANCE_BYTES = 24 << 10;
+const ALLOWANCE_PERIOD_MS = 60_000;
+/** How many seconds of the rate may be used at once. */
+const BURST_SECONDS = 4;
+
+export interface AuthMeterOptions {
+  /** 0: no limit. */
+  readonly bytesPerSecond: number;
+  readonly clock: Clock;
+  /** It is this connection's turn: it calls `admits` again. */
+  wake(connection: ClientConnection): void;
+  /** A packet has to wait. */
+  onDelayed(): void;
+}
+
+/**
+ * Limits the work that `auth` and SASL packets cause, for all connections together. Packets beyond a connection's own
+ * allowance share one token bucket, and wait for it in FIFO order. None is refused, and an ordinary login never waits.
+ */
+export class AuthMeter {
+  readonly #options: AuthMeterOptions;
+  readonly #allowances = new WeakMap<ClientConnection, { leftBytes: number; untilMs: number }>();
+  /** With the cost of their next packets. */
+  readonly #waiting = new Map<ClientConnection, number>();
+  /** Their next packets are paid for. */
+  readonly #woken = new WeakSet<ClientConnection>();
+  /** Negative while the last packet is not paid off. */
+  #tokens: number;
+  #filledMs: number;
+  #timer: Timer | null = null;
+
+  constructor(options: AuthMeterOptions) {
+    this.#options = options;
+    this.#tokens = BURST_SECONDS * options.bytesPerSecond;
+    this.#filledMs = options.clock.monotonicMs();
+  }
+
+  /** Whether a packet of this size may be processed now. If not, `wake` follows. */
+  admits(connection: ClientConnection, sizeBytes: number): boolean {
+    if (this.#options.bytesPerSecond === 0 || this.#woken.delete(connection)) return true;
+    const cost = PACKET_BYTES + sizeBytes + connection.provenBytes / IDENTITY_DISCOUNT;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.#takeAllowance(connection, cost, nowMs)) return true;
+    this.#fill(nowMs);
+    if (this.#tokens > 0 && this.#waiting.size === 0) {
+      this.#tokens -= cost;
+      return true;
+    }
+    this.#waiting.set(connection, cost);
+    this.#options.onDelayed();
+    this.#wakeLater();
+    return false;
+  }
+
+  /** The connection is closed. */
+  forget(connection: ClientConnection): void {
+    if (!this.#waiting.delete(connection) || this.#waiting.size > 0) return;
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  #takeAllowance(connection: ClientConnection, cost: number, nowMs: number): boolean {
+    let allowance = this.#allowances.get(connection);
+    if (allowance === undefined || nowMs >= allowance.untilMs) {
+      allowance = { leftBytes: ALLOWANCE_BYTES, untilMs: nowMs + ALLOWANCE_PERIOD_MS };
+      this.#allowances.set(connection, allowance);
+    }
+    if (cost > allowance.leftBytes) return false;
+    allowance.leftBytes -= cost;
+    return true;
+  }
+
+  #fill(nowMs: number): void {
+    const { bytesPerSecond } = this.#options;
+    const earned = ((nowMs - this.#filledMs) * bytesPerSecond) / 1000;
+    this.#tokens = Math.min(this.#tokens + earned, BURST_SECONDS * bytesPerSecond);
+    this.#filledMs = nowMs;
+  }
+
+  #wakeLater(): void {
+    if (this.#timer !== null || this.#waiting.size === 0) return;
+    const { clock, bytesPerSecond } = this.#options;
+    const delayMs = Math.floor((Math.max(-this.#tokens, 0) * 1000) / bytesPerSecond) + 1;
+    this.#timer = clock.setTimer(delayMs, () => {
+      this.#timer = null;
+      this.#fill(clock.monotonicMs());
+      for (const [connection, cost] of this.#waiting) {
+        if (this.#tokens <= 0) break;
+        this.#tokens -= cost;
+        this.#waiting.delete(connection);
+        this.#woken.add(connection);
+        this.#options.wake(connection);
+      }
+      this.#wakeLater();
+    });
+  }
+}

@@ -1,0 +1,45 @@
+import type { MemoryBudget } from "@vivarium/foundation";
+
+/** What a session takes in the tree, the tracker and the expiry queue. */
+const SESSION_BYTES = 512;
+/** Sessions are scarce while they take more than this share of the memory budget's limit. */
+const SCARCE_SHARE = 1 / 4;
+/** While they are scarce, an address may open this many per period. */
+const SESSIONS_PER_ADDRESS = 100;
+
+export interface SessionFloodOptions {
+  readonly budget: Pick<MemoryBudget, "limitBytes">;
+  /** The longest that a session outlives its connection. */
+  readonly periodMs: number;
+  /** Sessions that this server knows, with or without a connection. */
+  sessionCount(): number;
+}
+
+/**
+ * Bounds the sessions that clients open and abandon. A session cannot be shed, because its client may be connected to
+ * another member. So when there are too many, addresses that open many are refused further ones.
+ */
+export class SessionFlood {
+  readonly #options: SessionFloodOptions;
+  /** Sessions opened in the current period, by address. Counted only while sessions are scarce. */
+  readonly #opened = new Map<string, number>();
+  #periodEndMs = 0;
+
+  constructor(options: SessionFloodOptions) {
+    this.#options = options;
+  }
+
+  /** Whether a client at this address may open a new session. */
+  admits(address: string, nowMs: number): boolean {
+    const { budget, periodMs, sessionCount } = this.#options;
+    if (nowMs >= this.#periodEndMs) {
+      this.#opened.clear();
+      this.#periodEndMs = nowMs + periodMs;
+    }
+    if (sessionCount() * SESSION_BYTES <= SCARCE_SHARE * budget.limitBytes) return true;
+    const opened = this.#opened.get(address) ?? 0;
+    if (opened >= SESSIONS_PER_ADDRESS) return false;
+    this.#opened.set(address, opened + 1);
+    return true;
+  }
+}
