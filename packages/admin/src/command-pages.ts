@@ -6,11 +6,11 @@ import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { HttpBindings } from "@hono/node-server";
 import type { ServerConfig } from "@vivarium/config";
-import type { PeerCertificate } from "@vivarium/runtime";
+import { hasUnknownHost, type PeerCertificate } from "@vivarium/runtime";
 import { type Context, Hono } from "hono";
 import type { Caller } from "./authorize.ts";
 import type { CommandRunner } from "./command-runner.ts";
-import { allCommands } from "./commands/all-commands.ts";
+import { allCommands, commandsByName } from "./commands/all-commands.ts";
 import { jsonPage } from "./json-page.ts";
 
 type Env = { Bindings: HttpBindings };
@@ -40,6 +40,17 @@ export function commandPages(commands: CommandRunner, config: ServerConfig): Hon
   return pages;
 }
 
+/**
+ * Whether a request may change something. Apache's commands that reset counters are called by GET. Only a plainly
+ * written address is known to be harmless: dot segments and escapes could spell any command.
+ */
+export function changesState(url: string, commandsPath: string): boolean {
+  const [path = ""] = url.split("?", 1);
+  if (!/^[\w/-]*$/.test(path.startsWith(commandsPath) ? path.slice(commandsPath.length) : path)) return true;
+  const command = commandsByName.get(path.slice(commandsPath.length + 1));
+  return command !== undefined && command.access.changes !== "nothing";
+}
+
 function decoded(part: string): string | undefined {
   try {
     return decodeURIComponent(part);
@@ -63,6 +74,7 @@ async function callerOf(config: ServerConfig, c: Context<Env>): Promise<Caller> 
     address: address.replace(/^::ffff:(?=\d+\.)/, ""),
     certificate: await certificateOf(socket),
     credentials: credentialsOf(c.req.header("authorization")),
+    unknownHost: hasUnknownHost(c.env.incoming) ? c.req.header("host") : undefined,
   };
 }
 

@@ -1,38 +1,44 @@
-/** One port that speaks HTTP. What it costs the server is bounded: connections, the size of a question, and silence. */
-import { createServer } from "node:http";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
-import { type HttpListener, type Logger, listenForHttp } from "@vivarium/runtime";
+import { type ServerConfig, serverNamesOf } from "@vivarium/config";
+import { type HttpListener, type HttpListenOptions, listenForHttp } from "@vivarium/runtime";
 import type { Https } from "@vivarium/tls";
 import type { Hono } from "hono";
 
-/** Clients at a time, of each port; more are closed at once. */
-const MAX_CONNECTIONS = 100;
-/** Within which a question must be there. */
-const QUESTION_MS = 10_000;
-/** Clients of ZooKeeper leave more, so that whoever fills up their part keeps nobody from asking how the server is. */
+/** Long enough to upload a snapshot. */
+const REQUEST_TIMEOUT_MS = 300_000;
+/** ZooKeeper's client port leaves more, so health checks still get a file descriptor when clients have used up theirs. */
 const SPARE_DESCRIPTORS = 32;
 
-export interface HttpPortOptions {
+export interface HttpPortOptions extends Pick<HttpListenOptions, "changesState" | "healthCheckPaths" | "logger"> {
   readonly host: string;
   /** 0: any free one. */
   readonly port: number;
-  readonly idleTimeoutMs: number;
+  readonly config: ServerConfig;
   readonly pages: Hono<{ Bindings: HttpBindings }>;
-  readonly logger: Logger;
-  /** What makes it HTTPS; ends with the port. */
+  /** Makes the port speak HTTPS. Closed with the port. */
   readonly https?: Https | undefined;
 }
 
-/** @throws the error of listening, such as EADDRINUSE */
-export async function openHttpPort(options: HttpPortOptions): Promise<HttpListener> {
-  const { host, port, idleTimeoutMs, pages, logger, https } = options;
-  const server = createServer(getRequestListener(pages.fetch, { overrideGlobalObjects: false }));
-  server.headersTimeout = QUESTION_MS;
-  server.keepAliveTimeout = idleTimeoutMs;
-  https?.layUnder(server);
-  const limits = { maxConnections: MAX_CONNECTIONS, spareDescriptors: SPARE_DESCRIPTORS };
+/**
+ * Opens the admin port or the metrics port.
+ *
+ * @throws the error of listening, such as EADDRINUSE
+ */
+export async function openHttpPort({ config, pages, https, ...options }: HttpPortOptions): Promise<HttpListener> {
   try {
-    const listener = await listenForHttp(server, { host, port, logger, ...limits });
+    const listener = await listenForHttp({
+      ...options,
+      // `hostname` stands in for a missing Host header, as in the HTTP/1.0 checks of load balancers.
+      handle: getRequestListener(pages.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),
+      tls: https,
+      maxConnections: config.adminMaxConnections,
+      maxConnectionsOf: () => config.adminMaxConnectionsPerClient,
+      alwaysAdmits: true,
+      spareDescriptors: SPARE_DESCRIPTORS,
+      idleTimeoutMs: config.adminIdleTimeoutMs,
+      requestTimeoutMs: REQUEST_TIMEOUT_MS,
+      allowedHosts: serverNamesOf(config),
+    });
     const close = () => {
       https?.close();
       return listener.close();

@@ -9,7 +9,7 @@ import type { RunningServer } from "@vivarium/server";
 import type { Https } from "@vivarium/tls";
 import type { Traffic } from "@vivarium/traffic";
 import { Hono } from "hono";
-import { commandPages } from "./command-pages.ts";
+import { changesState, commandPages } from "./command-pages.ts";
 import { CommandRunner } from "./command-runner.ts";
 import { DiskCheck } from "./disk-check.ts";
 import { type HttpPortOptions, openHttpPort } from "./http-port.ts";
@@ -38,19 +38,24 @@ export async function openAdmin(server: RunningServer, logger: Logger, traffic?:
   const page = pageOnDemand(server);
   // Where somebody is sure to ask, no client shall wait for the library to be loaded.
   if (config.metricsProvider === "prometheus") await page();
-  const idleTimeoutMs = config.adminIdleTimeoutMs;
   const commands = new CommandRunner(server, traffic);
   const admin =
     config.adminEnabled &&
     (await opened("admin server", "admin.serverPort", logger, {
-      ...{ host: config.adminHost, port: config.adminPort, idleTimeoutMs },
+      host: config.adminHost,
+      port: config.adminPort,
+      config,
+      healthCheckPaths: ["/livez", "/readyz"],
+      changesState: ({ url = "" }) => changesState(url, config.adminCommandUrl),
       pages: withMetrics(adminPages(server, commands), page),
       https: () => httpsOf(server, logger),
     }));
   const metrics =
     config.metricsProvider === "prometheus" &&
     (await opened("metrics for Prometheus", "metricsProvider.httpPort", logger, {
-      ...{ host: config.metricsHost, port: config.metricsPort, idleTimeoutMs },
+      host: config.metricsHost,
+      port: config.metricsPort,
+      config,
       pages: withMetrics(new Hono<{ Bindings: HttpBindings }>().use(paced()), page),
     }));
   const { otlpEndpoint: endpoint, otlpIntervalMs: intervalMs } = config;

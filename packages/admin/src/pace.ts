@@ -1,33 +1,55 @@
-/**
- * Keeps a storm of questions from the server's clients, who share its one thread. Questions begin one at a time, and after each the
- * thread is left alone for a multiple of what it took. Nobody waits for the end of another's answer, which may wait for a disk.
- */
+import type { HttpBindings } from "@hono/node-server";
+import { clientKeyOf } from "@vivarium/runtime";
 import type { MiddlewareHandler } from "hono";
 
-/** So questions have a fifth of the time at most. */
+/** Requests get at most a fifth of the time. */
 const REST_PER_WORK = 4;
-/** The process may have stood still meanwhile. */
+/** The process may have been paused meanwhile. */
 const MAX_REST_MS = 200;
-/** One for each connection that a port takes. */
+/** Requests of one client that wait. */
 const MAX_WAITING = 100;
 
-export function paced(): MiddlewareHandler {
-  const waiting: (() => void)[] = [];
+/**
+ * Throttles HTTP requests so that they cannot starve the ZooKeeper clients, which share the event loop. Requests start
+ * one at a time, with clients taking turns, and each is followed by a pause proportional to its synchronous work.
+ * No request waits for another's response, which may wait for a disk.
+ *
+ * A request leaves the queue when its connection closes, so the port's connection limit bounds the queue.
+ */
+export function paced(): MiddlewareHandler<{ Bindings: HttpBindings }> {
+  /** By client, in the order of their turns. No set is empty. */
+  const waiting = new Map<string, Set<() => void>>();
   let isBusy = false;
-  const letNext = () => {
-    isBusy = waiting.length > 0;
-    waiting.shift()?.();
+  const startNext = () => {
+    const [next] = waiting;
+    isBusy = next !== undefined;
+    if (next === undefined) return;
+    const [client, queue] = next;
+    const [start] = queue;
+    waiting.delete(client);
+    if (queue.size > 1) waiting.set(client, queue);
+    start?.();
   };
   return async (c, next) => {
-    if (waiting.length >= MAX_WAITING)
-      return c.text("too many questions at once; ask less often\n", 429, { connection: "close" });
-    await new Promise<void>((resolve) => {
-      waiting.push(resolve);
-      if (!isBusy) letNext();
+    // `env` is missing for a request that did not come from a socket.
+    const { incoming, outgoing }: Partial<HttpBindings> = c.env ?? {};
+    const client = clientKeyOf(incoming?.socket.remoteAddress ?? "");
+    const queue = waiting.get(client) ?? new Set();
+    if (queue.size >= MAX_WAITING)
+      return c.text("too many requests at once; send fewer\n", 429, { connection: "close" });
+    const hasTurn = await new Promise<boolean>((resolve) => {
+      const start = () => resolve(queue.delete(start));
+      outgoing?.once("close", () => {
+        if (queue.delete(start) && queue.size === 0) waiting.delete(client);
+        resolve(false);
+      });
+      waiting.set(client, queue.add(start));
+      if (!isBusy) startNext();
     });
+    if (!hasTurn) return c.body(null, 408);
     const startMs = performance.now();
     // From within a continuation this comes after all that follow from it.
-    process.nextTick(() => setTimeout(letNext, Math.min(MAX_REST_MS, REST_PER_WORK * (performance.now() - startMs))));
+    process.nextTick(() => setTimeout(startNext, Math.min(MAX_REST_MS, REST_PER_WORK * (performance.now() - startMs))));
     return next();
   };
 }

@@ -79,7 +79,7 @@ export const gatewaySettings = {
     form: "property",
     kind: limit,
     default: "10000",
-    doc: "HTTP connections at a time; more are closed at once.",
+    doc: "Open HTTP connections. Beyond it, the client with the most connections loses one, an idle one first.",
   }),
   gatewayMaxConnectionsPerClient: optional("gateway.maxConnectionsPerClient", {
     form: "property",

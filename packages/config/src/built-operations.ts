@@ -1,6 +1,6 @@
 // Settings of what tells how a server is. Facts: reference/zookeeper-features.md 4.2, 4.3, 4.5.
 
-import { decimal, flag, host, integer, type Kind, port, strictFlag, word } from "./kinds.ts";
+import { decimal, flag, host, integer, type Kind, list, port, strictFlag, word } from "./kinds.ts";
 import { built, optional } from "./setting.ts";
 
 const milliseconds = integer({ min: 0, unit: "ms" });
@@ -136,6 +136,24 @@ export const adminSettings = {
     kind: milliseconds,
     default: "30000",
     doc: "Idle time after which its connections close.",
+  }),
+  adminMaxConnections: built("admin.maxConnections", {
+    form: "property",
+    kind: integer({ min: 1 }),
+    default: "100",
+    doc: "Open connections of the admin port, and of the metrics port. Beyond it, the client with the most connections loses one. Vivarium's own.",
+  }),
+  adminMaxConnectionsPerClient: built("admin.maxConnectionsPerClient", {
+    form: "property",
+    kind: integer({ min: 1 }),
+    default: "50",
+    doc: "The same for one IPv4 address or IPv6 /64 network. Beyond it, a new connection replaces an older one of that client. Vivarium's own.",
+  }),
+  httpAllowedHosts: built("http.allowedHosts", {
+    form: "property",
+    kind: list,
+    default: "",
+    doc: "Further host names of the admin, metrics and gateway ports, separated by commas, such as zk.example.com or *.example.com. Unknown names are refused to prevent DNS rebinding; * accepts all. Vivarium's own.",
   }),
   adminForceHttps: built("admin.forceHttps", {
     form: "property",

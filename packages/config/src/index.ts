@@ -17,6 +17,7 @@ export { type Naming, readPrincipal, saslId } from "./principal.ts";
 export { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./properties.ts";
 export { configurationPage, settingsHelp } from "./reference-page.ts";
 export type { ServerConfig } from "./server-config.ts";
+export { serverNamesOf } from "./server-names.ts";
 export type { Setting, Status } from "./setting.ts";
 export { allSettings, findSetting, shownValue } from "./settings.ts";
 export { CUT_SHORT, isAlone } from "./settle-membership.ts";

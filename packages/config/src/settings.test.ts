@@ -132,6 +132,9 @@ const ours = [
   ...[
     "enforce.auth.commands",
     "admin.maxLag",
+    "admin.maxConnections",
+    "admin.maxConnectionsPerClient",
+    "http.allowedHosts",
     "otlp.endpoint",
     "otlp.interval",
     "otlp.traces",

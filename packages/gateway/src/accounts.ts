@@ -5,11 +5,10 @@
 
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
-import type { Guest, InsideNetwork } from "@vivarium/runtime";
+import { clientKeyOf, type Guest, type InsideNetwork } from "@vivarium/runtime";
 import { type FeedPool, Feeds } from "./events/feeds.ts";
 import { type EvictionPolicy, FairPool } from "./fair-pool.ts";
 import { type Caller, guestOf, UNKNOWN_ADDRESS } from "./port/callers.ts";
-import { clientOf } from "./port/shares.ts";
 import { Problem } from "./problem.ts";
 
 export interface AccountsOptions {
@@ -96,7 +95,7 @@ export class Accounts {
       this.#pool.touch(known);
       return known.account;
     }
-    const client = clientOf(caller.address);
+    const client = clientKeyOf(caller.address);
     if (known !== undefined) this.#pool.delete(known);
     if (this.#pool.isFull) this.#evictFor(client);
     const added = { key, account: this.#connect(identity, guest) };

@@ -1,6 +1,7 @@
 /** The gateway's port, and its sessions with the servers behind it. What strangers can cost is bounded by name. */
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
+import { getRequestListener } from "@hono/node-server";
 import type { ClientOptions } from "@vivarium/client";
 import { type Logger, listenForHttp, MemoryBudget, type Security } from "@vivarium/runtime";
 import { Accounts, type Inside } from "./accounts.ts";
@@ -9,10 +10,10 @@ import type { ConsoleOptions } from "./console.ts";
 import { FeedPool } from "./events/feeds.ts";
 import { pagesOf } from "./pages.ts";
 import { BufferPool } from "./port/buffer-pool.ts";
-import { Callers, isLoopback } from "./port/callers.ts";
-import { httpServerOf, shareConnections } from "./port/http-server.ts";
+import { Callers, plainAddress } from "./port/callers.ts";
 import { Reception } from "./port/reception.ts";
 import { type ShareLimits, Shares } from "./port/shares.ts";
+import { Problem } from "./problem.ts";
 import { Servers } from "./servers.ts";
 import { Sessions } from "./sessions.ts";
 import { SignIns } from "./sign-ins.ts";
@@ -49,9 +50,11 @@ export interface GatewayOptions extends ShareLimits {
   readonly logger: Logger;
   /** Sites whose pages may use the gateway from a browser, such as "https://console.example.com". Default none. */
   readonly allowedOrigins?: readonly string[];
+  /** Further host names that clients may use, such as "zk.example.com" or "*.example.com". Default none. */
+  readonly allowedHosts?: readonly string[];
   /** A page at /console/ on which people look at the tree, and perhaps change it. Default none. */
   readonly console?: ConsoleOptions | undefined;
-  /** HTTP connections at a time; more are closed at once. Default 10 000. */
+  /** Open HTTP connections. Beyond it, the client with the most loses one. Default 10 000. */
   readonly maxConnections?: number;
   /** Readers of live events at a time. Default 8 000. */
   readonly maxStreams?: number;
@@ -91,6 +94,14 @@ const SESSIONS_OVER_TCP = 16;
 const SHARED_IDENTITY =
   "gateway: it authenticates to the servers, so every HTTP caller has the permissions of that identity. Grant it only what anonymous callers may do, or run the gateway in the server's process";
 
+/** Longer than that of common proxies, which would otherwise send a request into a connection that is closing. */
+const IDLE_TIMEOUT_MS = 75_000;
+const REQUEST_TIMEOUT_MS = 60_000;
+
+function refuseInvalidUrl(error: unknown): Response {
+  return new Problem(400, `The address or the Host header is invalid: ${(error as Error).message}.`).toResponse();
+}
+
 /** @throws the error of listening, such as EADDRINUSE; ClientOptionError */
 export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   const { connectString, client = {}, host = "127.0.0.1", logger, inside, https } = options;
@@ -113,31 +124,41 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   const servers = new Servers({ connectString, tls: client.tls, now: Date.now });
   const admin = new AdminServer(options.admin);
   const signIns = new SignIns(10 * maxIdentities, Date.now, budget);
-  // By HTTPS no browser takes the gateway for a site whose name is not in its certificate.
-  const isLocal = https === undefined && (host === "localhost" || isLoopback(host));
   const reception = new Reception({
-    ...{ callers, shares, origins: { allowedOrigins: new Set(options.allowedOrigins), isLocal } },
+    ...{ callers, shares, origins: { allowedOrigins: new Set(options.allowedOrigins) } },
     limits: { maxBodyBytes, buffers: new BufferPool(options.maxBufferedBytes ?? 128 << 20, budget) },
     onFault: (error, page) => logger.error("a fault of the gateway; please report it", { page, error }),
   });
-  const server = httpServerOf(
-    pagesOf({
-      accounts,
-      sessions,
-      servers,
-      admin,
-      signIns,
-      reception,
-      console: options.console,
-      walks: new WalkLimiter(options.maxWalks ?? 8),
-      logReads: new WalkLimiter(1),
-      allowsJsonp: options.allowsJsonp ?? false,
-    }),
-  );
-  https?.layUnder(server);
-  shareConnections(server, callers, shares);
-  const listener = await listenForHttp(server, {
-    ...{ host, port: options.port, maxConnections, spareDescriptors: HALF_OF_ALL, logger },
+  const pages = pagesOf({
+    accounts,
+    sessions,
+    servers,
+    admin,
+    signIns,
+    reception,
+    console: options.console,
+    walks: new WalkLimiter(options.maxWalks ?? 8),
+    logReads: new WalkLimiter(1),
+    allowsJsonp: options.allowsJsonp ?? false,
+  });
+  const listener = await listenForHttp({
+    host,
+    port: options.port,
+    logger,
+    handle: getRequestListener(pages.fetch, { overrideGlobalObjects: false, errorHandler: refuseInvalidUrl }),
+    tls: https,
+    maxConnections,
+    // A proxy's connections belong to all its clients.
+    maxConnectionsOf: (peer) =>
+      callers.isProxy(plainAddress(peer)) ? Number.POSITIVE_INFINITY : shares.maxConnectionsOf(plainAddress(peer)),
+    alwaysAdmits: false,
+    spareDescriptors: HALF_OF_ALL,
+    idleTimeoutMs: IDLE_TIMEOUT_MS,
+    requestTimeoutMs: REQUEST_TIMEOUT_MS,
+    allowedHosts: options.allowedHosts ?? [],
+    allowedOrigins: options.allowedOrigins,
+    isForwardedHttps: ({ socket, headers }) =>
+      headers["x-forwarded-proto"] === "https" && callers.isProxy(plainAddress(socket.remoteAddress ?? "")),
   }).catch(async (error) => {
     https?.close();
     await accounts.close();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { request } from "node:http";
+import { type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { openBed } from "./testing/bed.ts";
@@ -91,4 +91,25 @@ test("while no server answers, requests are told so", async (t) => {
   await server.kill();
   assert.ok([503, 504].includes((await ask("GET", "/v1/nodes/")).status));
   await server.restart();
+});
+
+test("a browser may use an unknown name only over HTTPS through a trusted proxy", async (t) => {
+  const cases = [
+    [["127.0.0.1"], "https", 200],
+    [["127.0.0.1"], "http", 421],
+    [[], "https", 421],
+  ] as const;
+  for (const [trustedProxies, protocol, status] of cases) {
+    const { gateway } = await openBed(t, { host: "0.0.0.0", trustedProxies });
+    const headers = { host: "zk.example.com", "user-agent": "Mozilla/5.0", "x-forwarded-proto": protocol };
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      request({ port: gateway.port, host: "127.0.0.1", path: "/v1/nodes/", headers }, resolve)
+        .on("error", reject)
+        .end();
+    });
+    assert.deepEqual(
+      [response.resume().statusCode, response.headers["cross-origin-resource-policy"]],
+      [status, "same-origin"],
+    );
+  }
 });

@@ -1,37 +1,119 @@
 /**
- * A port for HTTP, whoever makes the pages. What NodeNetwork promises of its ports holds here too: connections leave file
- * descriptors to the rest of the process, and one that cannot be accepted ends nothing.
+ * The listener of every HTTP port: admin, metrics and gateway.
+ *
+ *   connection ─► file descriptors ─► connection pool ─► TLS ─► one request at a time ─► Host ─► CSRF ─► handler
  */
-import type { Server } from "node:http";
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
+import { hostname } from "node:os";
+import type { Duplex } from "node:stream";
 import { descriptorOf, lastDescriptorFor } from "./file-descriptors.ts";
+import {
+  type BrowserPolicy,
+  DEFENSIVE_HEADERS,
+  type HttpRefusal,
+  isKnownHost,
+  refuseCrossSite,
+  refuseUnknownHost,
+} from "./http-browser-defences.ts";
+import { clientKeyOf } from "./http-client-key.ts";
+import { ConnectionPool, type ConnectionPoolOptions } from "./http-connection-pool.ts";
 import { type Logger, LogThrottle } from "./log/index.ts";
 import type { ListenOptions } from "./network.ts";
 import { listeningAddress, refused } from "./node-network.ts";
 
-export interface HttpListenOptions extends Required<Pick<ListenOptions, "host" | "port" | "spareDescriptors">> {
-  /** At a time; more are closed at once. */
-  readonly maxConnections: number;
+export interface HttpListenOptions
+  extends Required<Pick<ListenOptions, "host" | "port" | "spareDescriptors">>,
+    ConnectionPoolOptions {
+  /** Gets the requests that passed all checks. */
+  readonly handle: RequestListener;
+  /** Puts TLS under the server before it listens. */
+  readonly tls?: { layUnder(server: Server): void } | undefined;
+  /** The most connections that the client at an address may hold; Infinity for no limit. */
+  readonly maxConnectionsOf: (address: string) => number;
+  /** How long a connection stays open between requests; 0 for no limit. */
+  readonly idleTimeoutMs: number;
+  /** How long a whole request may take to arrive. */
+  readonly requestTimeoutMs: number;
+  /** Names of this server besides `host` and the machine's host name; see {@link BrowserPolicy}. */
+  readonly allowedHosts: readonly string[];
+  readonly allowedOrigins?: readonly string[] | undefined;
+  /** Paths that are served under any `Host`. They must expose nothing worth stealing. */
+  readonly healthCheckPaths?: readonly string[] | undefined;
+  /** Whether a GET or HEAD request changes something, so that the CSRF check applies to it as to other methods. */
+  readonly changesState?: ((request: IncomingMessage) => boolean) | undefined;
+  /** Whether the client spoke HTTPS to a trusted proxy. Default: it did not. */
+  readonly isForwardedHttps?: ((request: IncomingMessage) => boolean) | undefined;
   readonly logger: Logger;
 }
 
 export interface HttpListener {
   readonly port: number;
-  /** Ends the connections too, whatever is under way on them. */
+  /** Also closes the connections, with any requests in flight. */
   close(): Promise<void>;
 }
 
+/** How long the headers of a request may take to arrive. */
+const HEADERS_TIMEOUT_MS = 10_000;
+const TIMEOUT_CHECK_INTERVAL_MS = 2000;
+/** Requests of one connection that wait for the responses to earlier ones. */
+const MAX_PIPELINED = 128;
+const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
+
+const underUnknownHost = new WeakSet<IncomingMessage>();
+
+/**
+ * Whether a request was let through under a `Host` that is not a known name of this server, because it did not seem to
+ * come from a browser. Its address alone should then not authorize anything valuable.
+ */
+export const hasUnknownHost = (request: IncomingMessage): boolean => underUnknownHost.has(request);
+
 /** @throws the error of listening, such as EADDRINUSE */
-export async function listenForHttp(server: Server, options: HttpListenOptions): Promise<HttpListener> {
-  const { port, maxConnections, spareDescriptors, logger } = options;
+export async function listenForHttp(options: HttpListenOptions): Promise<HttpListener> {
+  // Loaded on demand: clients and servers without an HTTP port import this package too.
+  const { createServer, STATUS_CODES } = await import("node:http");
+  const { port, logger } = options;
   const log = new LogThrottle({ logger, now: () => performance.now() });
   const onError = (error: Error) => log.warn("could not accept a connection for HTTP", { port, error });
   const host = await listeningAddress(options.host);
-  const lastDescriptor = lastDescriptorFor(spareDescriptors);
-  server.maxConnections = maxConnections;
-  server.on("connection", (socket: Socket) => {
-    if (descriptorOf(socket) > lastDescriptor) onError(refused(socket));
+  const policy: BrowserPolicy = {
+    isLoopback: host !== undefined && /^(?:::ffff:)?127\.|^[0:]+:0*1$/i.test(host),
+    allowedHosts: [options.host, hostname(), ...options.allowedHosts],
+    allowedOrigins: new Set(options.allowedOrigins),
+  };
+  const connections = new Connections(options, log, onError);
+  const problemOf = ({ status, detail }: HttpRefusal) =>
+    JSON.stringify({ title: STATUS_CODES[status], status, detail });
+
+  const serve: RequestListener = (request, response) => {
+    connections.track(request, response);
+    for (const [name, value] of DEFENSIVE_HEADERS) response.setHeader(name, value);
+    const refusal = refusalOf(request, policy, options);
+    if (refusal === undefined) return options.handle(request, response);
+    response.writeHead(refusal.status, { "content-type": "application/problem+json", "cache-control": "no-store" });
+    response.end(problemOf(refusal));
+  };
+  const server = createServer(
+    {
+      headersTimeout: HEADERS_TIMEOUT_MS,
+      requestTimeout: options.requestTimeoutMs,
+      keepAliveTimeout: options.idleTimeoutMs,
+      connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS,
+      requireHostHeader: false,
+    },
+    oneAtATime(serve),
+  );
+  server.on("clientError", ({ code = "", message }: NodeJS.ErrnoException, socket: Duplex) => {
+    const refusal = PARSE_ERRORS[code] ?? { status: 400, detail: `This is not HTTP/1.1. ${message}.` };
+    const body = problemOf(refusal);
+    const head = `HTTP/1.1 ${refusal.status} ${STATUS_CODES[refusal.status]}\r\ncontent-type: application/problem+json\r\n`;
+    if (socket.writable)
+      socket.write(`${head}content-length: ${Buffer.byteLength(body)}\r\nconnection: close\r\n\r\n${body}`);
+    socket.destroy();
   });
+  options.tls?.layUnder(server);
+  server.on("connection", (socket: Socket) => connections.accept(socket));
+
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
     server.listen({ host, port }, () => {
@@ -49,3 +131,122 @@ export async function listenForHttp(server: Server, options: HttpListenOptions):
       }),
   };
 }
+
+const PARSE_ERRORS: Readonly<Record<string, HttpRefusal>> = {
+  HPE_HEADER_OVERFLOW: { status: 431, detail: "The address and the headers are too long together." },
+  ERR_HTTP_REQUEST_TIMEOUT: { status: 408, detail: "The request did not arrive in time. Send it at once." },
+};
+
+function refusalOf(
+  request: IncomingMessage,
+  policy: BrowserPolicy,
+  options: HttpListenOptions,
+): HttpRefusal | undefined {
+  const { headers, socket, method = "", url = "" } = request;
+  // Over HTTPS the browser has checked the name against the certificate.
+  const isHostSafe = "encrypted" in socket || isKnownHost(headers.host, policy) || options.isForwardedHttps?.(request);
+  if (!isHostSafe && !options.healthCheckPaths?.includes(url.split("?", 1)[0] ?? "")) {
+    const refusal = refuseUnknownHost(headers, policy);
+    if (refusal !== undefined) return refusal;
+    underUnknownHost.add(request);
+  }
+  return SAFE_METHODS.has(method) && !options.changesState?.(request) ? undefined : refuseCrossSite(headers, policy);
+}
+
+/** Node starts all pipelined requests at once: a thousand reads of a large node would be a thousand copies of it. */
+function oneAtATime(listener: RequestListener): RequestListener {
+  const waiting = new WeakMap<Socket, number>();
+  return (request, response) => {
+    if (response.socket !== null) return listener(request, response);
+    const { socket } = request;
+    const before = waiting.get(socket) ?? 0;
+    if (before === MAX_PIPELINED) return void socket.destroy();
+    waiting.set(socket, before + 1);
+    response.once("socket", () => {
+      waiting.set(socket, (waiting.get(socket) ?? 1) - 1);
+      // Node has not finished handing the socket over.
+      queueMicrotask(() => listener(request, response));
+    });
+  };
+}
+
+interface PooledConnection {
+  /** The TCP socket, and from the first request on the TLS socket above it, if there is one. */
+  socket: Socket;
+  /** The response in progress. */
+  response: ServerResponse | undefined;
+}
+
+/** Reports the sockets of one port to its pool, and closes those that the pool gives up. */
+class Connections {
+  readonly #options: HttpListenOptions;
+  readonly #log: LogThrottle;
+  readonly #onError: (error: Error) => void;
+  readonly #lastDescriptor: number;
+  readonly #pool: ConnectionPool<PooledConnection>;
+  /** A TLS socket has no public reference to its TCP socket, but it has the same endpoints. */
+  readonly #byEndpoints = new Map<string, PooledConnection>();
+  readonly #bySocket = new WeakMap<Socket, PooledConnection>();
+
+  constructor(options: HttpListenOptions, log: LogThrottle, onError: (error: Error) => void) {
+    this.#options = options;
+    this.#log = log;
+    this.#onError = onError;
+    this.#lastDescriptor = lastDescriptorFor(options.spareDescriptors);
+    this.#pool = new ConnectionPool(options);
+  }
+
+  accept(socket: Socket): void {
+    const address = socket.remoteAddress;
+    if (address === undefined) return void socket.destroy();
+    const key = clientKeyOf(address);
+    if (descriptorOf(socket) > this.#lastDescriptor) {
+      this.#onError(refused(socket));
+      // Frees a descriptor for the client's next attempt.
+      this.#pool.evictFor(key)?.socket.destroy();
+      return;
+    }
+    const connection: PooledConnection = { socket, response: undefined };
+    const endpoints = endpointsOf(socket);
+    this.#byEndpoints.set(endpoints, connection);
+    socket.once("close", () => {
+      this.#pool.remove(connection);
+      if (this.#byEndpoints.get(endpoints) === connection) this.#byEndpoints.delete(endpoints);
+    });
+    const victim = this.#pool.add(connection, key, this.#options.maxConnectionsOf(address));
+    if (victim === undefined) return;
+    const fields = { port: socket.localPort, client: victim.socket.remoteAddress };
+    this.#log.warn("closed an HTTP connection to stay within maxConnections and maxConnectionsPerClient", fields);
+    victim.socket.destroy();
+  }
+
+  /** Marks the connection as busy from the end of the request to the end of the response. */
+  track(request: IncomingMessage, response: ServerResponse): void {
+    const connection = this.#connectionOf(request.socket);
+    if (connection === undefined) return;
+    const mark = (state: "idle" | "busy") => {
+      // The events of a pipelined request can follow the start of the next one.
+      if (connection.response !== response) return;
+      this.#pool.mark(connection, state);
+      if (state === "idle") connection.response = undefined;
+    };
+    const { "content-length": length = "0", "transfer-encoding": encoding } = request.headers;
+    const hasBody = length !== "0" || encoding !== undefined;
+    this.#pool.mark(connection, hasBody ? "idle" : "busy");
+    connection.response = response;
+    if (hasBody) request.on("end", () => mark("busy"));
+    response.on("close", () => mark("idle"));
+  }
+
+  #connectionOf(socket: Socket): PooledConnection | undefined {
+    const known = this.#bySocket.get(socket);
+    if (known !== undefined) return known;
+    const connection = this.#byEndpoints.get(endpointsOf(socket));
+    if (connection === undefined) return undefined;
+    connection.socket = socket;
+    this.#bySocket.set(socket, connection);
+    return connection;
+  }
+}
+
+const endpointsOf = (socket: Socket): string => `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;

@@ -31,7 +31,9 @@ export {
   HandshakeStage,
   type HandshakeStageOptions,
 } from "./handshake-stage.ts";
-export { type HttpListener, listenForHttp } from "./http-listener.ts";
+export { isSameOrigin } from "./http-browser-defences.ts";
+export { clientKeyOf } from "./http-client-key.ts";
+export { type HttpListener, type HttpListenOptions, hasUnknownHost, listenForHttp } from "./http-listener.ts";
 export { type Guest, InsideNetwork } from "./inside-network.ts";
 export { LifeClock } from "./life-clock.ts";
 export * from "./log/index.ts";

@@ -1,6 +1,6 @@
 // What the settings gateway.* ask of a gateway, in a server's process or alone.
 
-import type { ServerConfig } from "@vivarium/config";
+import { type ServerConfig, serverNamesOf } from "@vivarium/config";
 import type { GatewayOptions, TlsLayer } from "@vivarium/gateway";
 import { type Logger, NodeClock } from "@vivarium/runtime";
 import { consoleWith } from "./console-files.ts";
@@ -15,6 +15,7 @@ export async function gatewayOptionsOf(
     host: config.gatewayHost,
     https: config.gatewayHttps ? await openHttps(config, logger) : undefined,
     console: consoleWith(config.gatewayConsole, config.gatewayEnsembles),
+    allowedHosts: serverNamesOf(config),
     allowedOrigins: config.gatewayOrigins,
     trustedProxies: config.gatewayProxies,
     maxBodyBytes: config.maxBufferBytes,

@@ -51,9 +51,11 @@ test("who asks too often is told to wait, and others behind the same proxy are n
   assert.equal((await from("192.0.2.2", "/v1/nodes/")).status, 200);
 });
 
-test("a connection beyond a client's share is closed", async (t) => {
+test("a connection beyond a client's share replaces an idle one, and is closed if all are busy", async (t) => {
   const bed = await openBed(t, { maxConnectionsPerClient: 1 });
-  await once(sent(bed, head("GET /v1/nodes/")), "data");
+  const idle = sent(bed, head("GET /v1/nodes/"));
+  await once(idle, "data");
+  await Promise.all([once(sent(bed, head("GET /v1/events/")), "data"), once(idle, "close")]);
   await assert.rejects(bed.ask("GET", "/v1/nodes/"));
 });
 

@@ -1,18 +1,20 @@
 /**
  * What every request passes, whichever page it is for.
  *
- *   who is it? ─► within its share? ─► not forged? ─► page ─► reply, or the refusal as one
+ *   who is it? ─► within its share? ─► page ─► reply, or the refusal as one
  */
+
 import type { IncomingMessage } from "node:http";
 import type { HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
+import { clientKeyOf } from "@vivarium/runtime";
 import type { Context } from "hono";
 import { Problem, problemOf } from "../problem.ts";
 import type { Reply } from "../reply.ts";
 import type { Caller, Callers } from "./callers.ts";
+import { corsHeaders, type Origins } from "./cors.ts";
 import { type BodyLimits, Exchange } from "./exchange.ts";
-import { clientOf, type Shares } from "./shares.ts";
-import { corsHeaders, type Origins, refuseStrangers } from "./strangers.ts";
+import type { Shares } from "./shares.ts";
 
 export type Env = { Bindings: HttpBindings };
 export type Page = (c: Context<Env>, exchange: Exchange, caller: Caller) => Reply | Promise<Reply>;
@@ -42,7 +44,7 @@ export class Reception {
       let reply: Reply;
       try {
         const caller = this.#admit(incoming);
-        exchange.client = clientOf(caller.address);
+        exchange.client = clientKeyOf(caller.address);
         reply = await page(c, exchange, caller);
       } catch (error) {
         reply = refusal(this.problemOf(error, c), c);
@@ -52,15 +54,14 @@ export class Reception {
     };
   }
 
-  /** @throws Problem 400, 403, 421 or 429 */
-  #admit({ socket, method = "", headers }: IncomingMessage): Caller {
-    const { callers, shares, origins } = this.#options;
+  /** @throws Problem 400 or 429 */
+  #admit({ socket, headers }: IncomingMessage): Caller {
+    const { callers, shares } = this.#options;
     const caller = callers.of(socket, headers);
     if (!shares.takeRequest(caller.address, performance.now())) {
       const detail = `${caller.address} asks more often than gateway.maxRequestsPerSecond allows. Wait a second.`;
       throw new Problem(429, detail, { headers: { "retry-after": "1" } });
     }
-    refuseStrangers(method, headers, origins);
     return caller;
   }
 

@@ -1,0 +1,144 @@
+// The shared HTTP listener, through the admin and metrics ports and over real sockets.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type IncomingMessage, request } from "node:http";
+import { connect, type Socket } from "node:net";
+import { type TestContext, test } from "node:test";
+import { startBed } from "./testing/bed.ts";
+
+const METRICS_PORT = {
+  "metricsProvider.className": "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
+  "metricsProvider.httpHost": "127.0.0.1",
+  "metricsProvider.httpPort": "0",
+};
+const SUPERUSER = { "DigestAuthenticationProvider.superDigest": "super:D/InIHSb7yEEbrWz8b9l71RjZJU=" };
+const SNAPSHOT = "/commands/snapshot?streaming=false";
+
+type Headers = Record<string, string>;
+type Case = readonly [path: string, headers: Headers, status: number];
+
+function send(port: number | undefined, line: string, headers: Headers = {}): Promise<IncomingMessage> {
+  const [path, method = "GET"] = line.split(" ").reverse();
+  return new Promise((resolve, reject) => {
+    request({ host: "127.0.0.1", port, path, method, headers, agent: false }, (response) => resolve(response.resume()))
+      .on("error", reject)
+      .end();
+  });
+}
+
+async function assertStatuses(port: number | undefined, cases: readonly Case[]): Promise<void> {
+  for (const [path, headers, status] of cases) {
+    assert.equal((await send(port, path, headers)).statusCode, status, `${path} ${JSON.stringify(headers)}`);
+  }
+}
+
+test("a loopback port refuses every unknown Host, except for health checks", async (t) => {
+  const { admin } = await startBed(t, { ...METRICS_PORT, "http.allowedHosts": "zk.example.com,*.zk.example.org" });
+  const hosts: readonly [host: string, status: number][] = [
+    ["evil.example:8080", 421],
+    ["evil", 421],
+    ["localhost.evil.example", 421],
+    ["127.0.0.1.evil.example", 421],
+    ["evilzk.example.org", 421],
+    ["localhost:8080", 200],
+    ["[::1]:8080", 200],
+    ["zk.example.com.:8080", 200],
+    ["a.zk.example.org", 200],
+  ];
+  for (const port of [admin.adminPort, admin.metricsPort]) {
+    await assertStatuses(
+      port,
+      hosts.map(([host, status]) => ["/metrics", { host }, status]),
+    );
+  }
+  await assertStatuses(admin.adminPort, [
+    [SNAPSHOT, { host: "evil.example", authorization: "ip" }, 421],
+    ["/livez", { host: "evil.example" }, 200],
+  ]);
+});
+
+test("any other port serves an unknown Host to programs, but not to browsers, and not on their address alone", async (t) => {
+  const settings = { ...SUPERUSER, "admin.serverAddress": "0.0.0.0", "admin.rateLimiterIntervalInMS": "0" };
+  const { admin } = await startBed(t, settings);
+  const host = "zk1.example.com:8080";
+  const browser = { "user-agent": "Mozilla/5.0" };
+  await assertStatuses(admin.adminPort, [
+    ["/metrics", { host, "user-agent": "Prometheus/3.0" }, 200],
+    ["/commands/dump", { host, "accept-language": "*", "sec-fetch-mode": "cors", "user-agent": "node" }, 200],
+    ["/commands/dump", { host, ...browser }, 421],
+    ["/commands/dump", { host, "accept-language": "*", "user-agent": "curl" }, 421],
+    ["/commands/dump", { host, referer: `http://${host}/` }, 421],
+    ["/commands/dump", { host: "zk1:8080", ...browser }, 200],
+    ["/commands/dump", { host: "zk-0.zk-members.default.svc.cluster.local:8080", ...browser }, 200],
+    [SNAPSHOT, { host, authorization: "ip" }, 403],
+    [SNAPSHOT, { host, authorization: "digest made:up" }, 403],
+    [SNAPSHOT, { host, authorization: "digest super:test" }, 200],
+    [SNAPSHOT, { host: "10.0.0.1:8080", authorization: "ip" }, 200],
+  ]);
+});
+
+test("a page of another site can run no command that changes something, not even by GET", async (t) => {
+  const { admin } = await startBed(t);
+  const crossSite = { "sec-fetch-site": "cross-site" };
+  await assertStatuses(admin.adminPort, [
+    ["POST /commands/shed", { origin: "http://evil.example", authorization: "ip" }, 403],
+    ["/commands/srst", crossSite, 403],
+    ["/commands/srst", { "sec-fetch-site": "same-site" }, 403],
+    ["/commands/%73rst", crossSite, 403],
+    ["/x/../commands/srst", crossSite, 403],
+    ["/commands/stmk?traceMask=306", { referer: "http://evil.example/" }, 403],
+    ["/commands/srst", { "sec-fetch-site": "none" }, 200],
+    ["/commands/srst", { "sec-fetch-site": "same-origin" }, 200],
+    ["/commands/srst", { host: "localhost", referer: "http://localhost/commands" }, 200],
+    ["/commands/ruok", crossSite, 200],
+  ]);
+});
+
+test("every response forbids embedding by other sites", async (t) => {
+  const { admin } = await startBed(t, METRICS_PORT);
+  for (const port of [admin.adminPort, admin.metricsPort]) {
+    for (const path of ["/metrics", "/commands/ruok", "/missing"]) {
+      const { headers } = await send(port, path);
+      assert.deepEqual(
+        [headers["cross-origin-resource-policy"], headers["x-content-type-options"], headers["x-frame-options"]],
+        ["same-origin", "nosniff", "DENY"],
+      );
+    }
+  }
+});
+
+async function hold(t: TestContext, port: number | undefined, text: string): Promise<Socket> {
+  const socket = connect(port ?? 0, "127.0.0.1").on("error", () => {});
+  t.after(() => socket.destroy());
+  await once(socket, "connect");
+  socket.write(text);
+  return socket.resume();
+}
+
+const head = (line: string) => `${line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: digest super:test\r\n`;
+const attacks: Readonly<Record<string, string>> = {
+  "send nothing": "",
+  "stay open after a request": `${head("GET /livez")}\r\n`,
+  "never finish their headers": head("GET /livez"),
+  "never finish their body": `${head("POST /commands/shed")}Content-Length: 100\r\n\r\n{`,
+  "wait for a slow response": `${head("GET /commands/top?seconds=60")}\r\n`,
+};
+
+for (const [attack, text] of Object.entries(attacks)) {
+  test(`connections that ${attack} do not keep out a health check from the same address`, async (t) => {
+    const { admin } = await startBed(t, { ...SUPERUSER, "admin.maxConnectionsPerClient": "3" });
+    const closings: Promise<unknown>[] = [];
+    for (let i = 0; i < 3; i++) {
+      const socket = await hold(t, admin.adminPort, text);
+      closings.push(new Promise((resolve) => socket.once("close", resolve)));
+    }
+    assert.equal((await send(admin.adminPort, "/livez")).statusCode, 200);
+    await Promise.race(closings);
+  });
+}
+
+test("with the default limits a health check is answered beside 150 idle connections", async (t) => {
+  const { admin } = await startBed(t);
+  for (let i = 0; i < 150; i++) await hold(t, admin.adminPort, "");
+  assert.equal((await send(admin.adminPort, "/livez")).statusCode, 200);
+});

@@ -1,0 +1,86 @@
+/** Defences against requests that a page of another site makes a browser send: CSRF, DNS rebinding and embedding. */
+import type { IncomingHttpHeaders } from "node:http";
+
+/** Sent with every response: other sites may not embed it as a script, an image or a frame. */
+export const DEFENSIVE_HEADERS: ReadonlyMap<string, string> = new Map([
+  ["cross-origin-resource-policy", "same-origin"],
+  ["x-content-type-options", "nosniff"],
+  ["x-frame-options", "DENY"],
+]);
+
+export interface BrowserPolicy {
+  /** Whether the port listens on a loopback address only. */
+  readonly isLoopback: boolean;
+  /** Names of this server. "*.example.com" matches all subdomains, and "*" every name. */
+  readonly allowedHosts: readonly string[];
+  /** Sites whose pages may send state-changing requests, such as "https://console.example.com". */
+  readonly allowedOrigins: ReadonlySet<string>;
+}
+
+export interface HttpRefusal {
+  readonly status: number;
+  /** One or more sentences. */
+  readonly detail: string;
+}
+
+/** No attacker can make an IP address or `localhost` resolve elsewhere. */
+const FIXED_HOST = /^(?:[\d.]+|\[[\da-f:.]+\]|(?:.*\.)?localhost)$/;
+/** Names that public DNS does not delegate: a single label, and the suffixes of Kubernetes and private networks. */
+const PRIVATE_HOST = /^[^.]+$|\.(?:svc|local|internal|home\.arpa)$/;
+
+/** Whether a `Host` header names this server. A browser always sends one, so a request without it passes. */
+export function isKnownHost(
+  host: string | undefined,
+  { isLoopback, allowedHosts, allowedOrigins }: BrowserPolicy,
+): boolean {
+  if (host === undefined || host === "") return true;
+  const name = host.toLowerCase().replace(/\.?(?::\d*)?$/, "");
+  if (FIXED_HOST.test(name) || (!isLoopback && PRIVATE_HOST.test(name))) return true;
+  if (allowedOrigins.has(`https://${host}`) || allowedOrigins.has(`http://${host}`)) return true;
+  return allowedHosts.some((allowed) => {
+    const pattern = allowed.toLowerCase().replace(/\.$/, "");
+    return pattern === "*" || (pattern.startsWith("*.") ? name.endsWith(pattern.slice(1)) : name === pattern);
+  });
+}
+
+/**
+ * DNS rebinding: an attacker points the name of a page at this server, so the browser treats both as one origin.
+ * A loopback port refuses every unknown name. Any other port has legitimate names that the server cannot know, which
+ * Prometheus and scripts use, so it refuses them only from browsers.
+ */
+export function refuseUnknownHost(headers: IncomingHttpHeaders, policy: BrowserPolicy): HttpRefusal | undefined {
+  if (!policy.isLoopback && !isFromBrowser(headers)) return undefined;
+  const advice = "Use its IP address, or add the name to http.allowedHosts.";
+  return { status: 421, detail: `${headers.host} is not a known name of this server. ${advice}` };
+}
+
+/** CSRF: only this site and the allowed ones may send a request that changes something. */
+export function refuseCrossSite(headers: IncomingHttpHeaders, policy: BrowserPolicy): HttpRefusal | undefined {
+  const { origin, referer, host, "sec-fetch-site": site } = headers;
+  if (policy.allowedOrigins.has(origin ?? "") || isSameOrigin(headers)) return undefined;
+  // "none": the user typed the address. Over plain HTTP, only Referer reveals that another page sent a GET.
+  const isFromPage = origin !== undefined || (site === undefined ? isForeign(referer, host) : site !== "none");
+  return isFromPage
+    ? { status: 403, detail: `Pages of ${origin ?? "other sites"} may not change anything here.` }
+    : undefined;
+}
+
+/** Whether a page of this very site sent the request. `Sec-Fetch-Site` decides, because a proxy may have changed `Host`. */
+export function isSameOrigin({ "sec-fetch-site": site, origin, host }: IncomingHttpHeaders): boolean {
+  return site === undefined ? origin !== undefined && !isForeign(origin, host) : site === "same-origin";
+}
+
+function isForeign(url: string | undefined, host: string | undefined): boolean {
+  return url !== undefined && (host === undefined || /^https?:\/\/([^/]+)/.exec(url)?.[1] !== host);
+}
+
+/**
+ * A page can suppress `Origin` and `Referer`, and in some browsers replace `User-Agent`, but it cannot remove
+ * `Accept-Language`. Node's `fetch` sends that header too, with `Sec-Fetch-Mode` but without `Sec-Fetch-Site`: a
+ * combination that no page can produce.
+ */
+function isFromBrowser(headers: IncomingHttpHeaders): boolean {
+  if ("origin" in headers || "referer" in headers || "sec-fetch-site" in headers) return true;
+  if (/^Mozilla\/(?!.*PowerShell)/.test(headers["user-agent"] ?? "")) return true;
+  return "accept-language" in headers && !("sec-fetch-mode" in headers);
+}
