@@ -93,7 +93,10 @@ test("a secret that has missed an epoch is not imposed on the ensemble when its 
   const ensemble = await Ensemble.start({ settings: LONG_SESSIONS });
   const session = await roll(ensemble, {}, (await ensemble.client(ensemble.leader)).session);
   for (const member of ensemble.members) await member.write(SECRET_FILE, stale);
-  await roll(ensemble, {}, session);
+  await ensemble.end();
+  for (const member of ensemble.members) await member.start();
+  await ensemble.serving();
+  assert.ok(await resume(ensemble, ensemble.leader, session));
   await assertPasswords(ensemble, { isPredictable: true });
   await ensemble.end();
 });

@@ -4,6 +4,9 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
+import { loadConfig } from "@vivarium/ensemble";
+import { DataDirectories } from "@vivarium/storage";
+import { hasSessionSecret } from "../doctor/session-passwords.ts";
 import { FakeTerminal } from "../testing/fake-terminal.ts";
 import { MemberProcesses } from "../testing/member-processes.ts";
 import { recoverCommand } from "./recover-command.ts";
@@ -15,7 +18,7 @@ async function recover(...words: string[]): Promise<{ code: number; out: string;
 }
 
 test("the one server that is left of three begins a new ensemble with its data", { timeout: 240_000 }, async (t) => {
-  const servers = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true"]);
+  const servers = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true", "session.generateSecret=true"]);
   const members = { 1: "participant", 2: "participant", 3: "participant" };
   for (const id of [1, 2, 3]) await servers.configure(id, members);
   await Promise.all([1, 2, 3].map((id) => servers.start(id)));
@@ -38,8 +41,10 @@ test("the one server that is left of three begins a new ensemble with its data",
   assert.match(asked.out, /The last transaction there is 0x\d+, made at 20.*Nothing was changed\./s);
   assert.equal(await readFile(file, "utf8"), text);
 
+  const { snapshots } = new DataDirectories((await loadConfig({ file })).config);
   const done = await recover(file, "--yes");
   assert.equal(done.code, 0, done.err);
+  assert.equal(await hasSessionSecret(snapshots), true, "the session secret stays in use");
   assert.equal(await readFile(`${file}.before-recovery`, "utf8"), text);
   assert.equal(await servers.start(3), "leader");
   const after = await connect(servers.hosts(3));
