@@ -45,6 +45,12 @@ export const tlsPortSettings = {
     default: "false",
     doc: "The same for the files of ssl.quorum.",
   }),
+  allowUnlistedServers: built("ssl.quorum.allowUnlistedServers", {
+    form: "property",
+    kind: strictFlag,
+    default: "true",
+    doc: "Accepts a server whose ID is not in the membership, such as a joining one, if its certificate is for the address it connects from. Set it to false if clients have certificates from the same CA. Needs host name verification. Vivarium's own.",
+  }),
   maxHandshakes: built("netty.server.outstandingHandshake.limit", {
     form: "property",
     kind: integer({ min: -1 }),
@@ -55,7 +61,7 @@ export const tlsPortSettings = {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "As in Apache ZooKeeper, servers check each other's host names only with false, or where ssl.quorum.hostnameVerification=true is written.",
+    doc: "Has no effect on TLS: servers verify each other's host names in both modes.",
   }),
 };
 
@@ -165,7 +171,7 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients
     cipherSuites: optional(`${prefix}ciphersuites`, {
       form: "property",
       kind: list,
-      doc: "The cipher suites accepted, by the names of Java or of OpenSSL, best first. Left out, those of Apache ZooKeeper.",
+      doc: "The cipher suites accepted, by the names of Java or of OpenSSL, best first. Left out, those of TLS 1.3 and ECDHE with AES-GCM; no CBC suites.",
     }),
     contextSupplier: optional(`${prefix}context.supplier.class`, {
       form: "property",
@@ -211,19 +217,19 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients
       form: "property",
       kind: flag,
       default: "true",
-      doc: "Whom this server dials must have a certificate for that name or address.",
+      doc: "A server that this one dials must have a certificate for that name or address. false also switches off clientHostnameVerification.",
     }),
     clientHostnameVerification: built(`${prefix}clientHostnameVerification`, {
       form: "property",
       kind: flag,
       default: hostCheckOfClients,
-      doc: "Who connects must have a certificate for the address it comes from.",
+      doc: "A client must have a certificate for the address it connects from, and a member for its host in the membership.",
     }),
     allowReverseDnsLookup: built(`${prefix}allowReverseDnsLookup`, {
       form: "property",
       kind: flag,
       default: reverseDns,
-      doc: "Or for a name that the DNS has for that address.",
+      doc: "A DNS name of an address counts too, if a forward lookup of that name returns the address.",
     }),
   };
 }

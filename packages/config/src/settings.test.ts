@@ -175,6 +175,7 @@ const ours = [
     "maxWalks",
     "jsonp",
   ].map((part) => `gateway.${part}`),
+  "ssl.quorum.allowUnlistedServers",
   ...["ssl.crl.location", "ssl.quorum.crl.location", "ssl.ocsp.responderUrl", "ssl.quorum.ocsp.responderUrl"],
   ...["jwks", "issuer", "audience", "algorithms", "claims", "superUser", "clockTolerance", "ignoreExpired"].map(
     (part) => `token.${part}`,

@@ -6,7 +6,7 @@ import { ConfigError, type ServerConfig } from "@vivarium/config";
 import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, type LogThrottle } from "@vivarium/runtime";
 import { KerberosMissingError, SaslError } from "@vivarium/sasl";
 import type { ServerPorts } from "@vivarium/server";
-import { callerStage, inTurn, PeerLogin } from "@vivarium/wire";
+import { callerStage, inTurn, PeerLogin, serverIdCheck } from "@vivarium/wire";
 import type { Membership } from "@vivarium/zab";
 
 export interface PeerHandshakesOptions {
@@ -34,10 +34,18 @@ export class PeerHandshakes {
     const { handshakeTimeoutMs: timeoutMs } = config.peerTls;
     this.#config = config;
     this.#login = makeLogin(options);
-    this.election = this.#stage(callerStage({ ...given, handshake: peers, timeoutMs }));
-    this.quorum = this.election;
+    const stage = (handshake: Handshake) => this.#stage(callerStage({ ...given, handshake, timeoutMs }));
+    const speaksTls = config.sslQuorum || config.portUnification;
+    const ids = { members: options.membership.members, allowsUnlisted: config.allowUnlistedServers, log: options.log };
+    const authenticated = this.#login === undefined ? peers : inTurn(peers, this.#login);
+    if (speaksTls) {
+      this.election = stage(inTurn(peers, serverIdCheck({ ...ids, port: "election" })));
+      this.quorum = stage(inTurn(authenticated, serverIdCheck({ ...ids, port: "quorum" })));
+    } else {
+      this.election = stage(peers);
+      this.quorum = this.#login === undefined ? this.election : stage(authenticated);
+    }
     if (this.#login === undefined) return;
-    this.quorum = this.#stage(callerStage({ ...given, handshake: inTurn(peers, this.#login), timeoutMs }));
     const limits = DEFAULT_HANDSHAKE_LIMITS;
     this.electionLogin = this.#stage(new HandshakeStage({ ...given, handshake: this.#login, limits }));
   }

@@ -13,6 +13,14 @@ export interface Security {
   readonly protocol: string;
   /** The certificate that the other end has proven to hold; null when it has shown none. */
   readonly certificate: PeerCertificate | null;
+  /**
+   * Present on an accepted quorum or election connection whose certificate still has to be matched with the server that
+   * it claims to be.
+   *
+   * @param hosts the configured hosts of that server; empty for an unlisted server, which is verified by its address
+   * @returns why the connection must be refused, or null
+   */
+  readonly verifyServer?: (hosts: readonly string[]) => Promise<string | null>;
 }
 
 export interface PeerCertificate {

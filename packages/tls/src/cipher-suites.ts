@@ -2,7 +2,7 @@
 import { createSecureContext, getCiphers } from "node:tls";
 import { StoreError } from "./store-error.ts";
 
-/** Those of Apache ZooKeeper, best first: all of them keep old traffic secret when a key is stolen. */
+/** Best first. All have forward secrecy and authenticated encryption; CBC suites have to be named in `ciphersuites`. */
 export const DEFAULT_CIPHER_SUITES = [
   "TLS_AES_256_GCM_SHA384",
   "TLS_AES_128_GCM_SHA256",
@@ -10,12 +10,6 @@ export const DEFAULT_CIPHER_SUITES = [
   ...["ECDSA", "RSA"].flatMap((key) => [
     `TLS_ECDHE_${key}_WITH_AES_128_GCM_SHA256`,
     `TLS_ECDHE_${key}_WITH_AES_256_GCM_SHA384`,
-  ]),
-  ...["ECDSA", "RSA"].flatMap((key) => [
-    `TLS_ECDHE_${key}_WITH_AES_128_CBC_SHA256`,
-    `TLS_ECDHE_${key}_WITH_AES_128_CBC_SHA`,
-    `TLS_ECDHE_${key}_WITH_AES_256_CBC_SHA384`,
-    `TLS_ECDHE_${key}_WITH_AES_256_CBC_SHA`,
   ]),
 ];
 

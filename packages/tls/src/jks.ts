@@ -9,7 +9,7 @@
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { octetsOf, part, readDer } from "./der.ts";
 import { StoreError, WRONG_PASSWORD } from "./store-error.ts";
-import type { StoredEntries } from "./stored-entries.ts";
+import type { StoredEntries, StoredKey } from "./stored-entries.ts";
 
 export const JKS_MAGIC = 0xfeedfeed;
 const KEY = 1;
@@ -49,21 +49,23 @@ function readEntries(content: Buffer, secret: Buffer): StoredEntries {
     if (version === 2) skipText();
     return new X509Certificate(take(int()));
   };
-  const keys: KeyObject[] = [];
-  const certificates: X509Certificate[] = [];
+  const keys: StoredKey[] = [];
+  const trusted: X509Certificate[] = [];
   for (let left = int(); left > 0; left--) {
     const kind = int();
     skipText();
     take(8);
     if (kind === CERTIFICATE) {
-      certificates.push(certificate());
+      trusted.push(certificate());
       continue;
     }
     if (kind !== KEY) throw new StoreError(`it has an entry of the unknown kind ${kind}`);
-    keys.push(reveal(octetsOf(part(readDer(take(int())), 1)), secret));
+    const key = reveal(octetsOf(part(readDer(take(int())), 1)), secret);
+    const certificates: X509Certificate[] = [];
     for (let chain = int(); chain > 0; chain--) certificates.push(certificate());
+    keys.push({ key, certificates });
   }
-  return { keys, certificates };
+  return { keys, trusted };
 }
 
 function reveal(hidden: Uint8Array, secret: Buffer): KeyObject {

@@ -23,6 +23,38 @@ for (const name of ["ca.pem", "trust.p12", "trust.jks"]) {
   });
 }
 
+const SERVER = "O=Example\nCN=server";
+const anchors: Readonly<Record<string, readonly string[]>> = {
+  "server.p12": [SERVER],
+  "server-java8.p12": [SERVER],
+  "server.jks": [SERVER],
+  "roles/combined.p12": ["CN=stranger", SERVER],
+  "roles/combined.jks": ["CN=stranger", SERVER],
+  "roles/with-ca.p12": ["O=Example\nCN=Test CA", SERVER],
+  "roles/unmarked.p12": ["O=Example\nCN=Test CA"],
+};
+
+for (const [name, subjects] of Object.entries(anchors)) {
+  test(`as a trust store, ${name} trusts its trusted entries and its key's certificate, but not that key's chain`, async () => {
+    const trusted = await readTrusted(file(name), "changeit");
+    assert.deepEqual(
+      trusted.map(({ subject }) => subject),
+      subjects,
+    );
+  });
+}
+
+test("every certificate of a PEM trust store is trusted, also next to a key", async () => {
+  assert.equal((await readTrusted(Buffer.concat([file("server.pem"), file("ca.pem")]), "")).length, 2);
+});
+
+for (const name of ["roles/renewed.p12", "roles/renewed.jks"]) {
+  test(`${name}: a key keeps its certificate when a trusted entry has the same public key`, async () => {
+    const [identity] = await readIdentities(file(name), "changeit");
+    assert.equal(identity?.chain[0].subject, SERVER);
+  });
+}
+
 const damaged = (name: string) => Buffer.from(file(name)).fill(0, 300, 310);
 const refusals: readonly (readonly [what: string, bytes: Buffer, password: string, message: RegExp])[] = [
   ["a PKCS12 file with another password", file("server.p12"), "secret", /^its password is wrong/],

@@ -3,7 +3,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { JKS_MAGIC, readJks } from "./jks.ts";
 import { isPkcs12, readPkcs12 } from "./pkcs12.ts";
 import { StoreError } from "./store-error.ts";
-import type { StoredEntries } from "./stored-entries.ts";
+import type { StoredEntries, StoredKey } from "./stored-entries.ts";
 
 /** A key, and the certificates that lead from its own to the authority. */
 export interface Identity {
@@ -18,20 +18,30 @@ const CONVERT =
 
 /** The keys of a store, each with its certificates; at least one. @throws StoreError */
 export async function readIdentities(bytes: Buffer, password: string): Promise<Identity[]> {
-  const { keys, certificates } = await readEntries(bytes, password);
+  const { keys, trusted } = await readEntries(bytes, password);
   if (keys.length === 0) throw new StoreError("it holds no private key", "Is it the trust store?");
-  return keys.map((key) => {
-    const own = certificates.find((certificate) => certificate.checkPrivateKey(key));
+  return keys.map((entry) => {
+    const own = ownCertificate(entry);
     if (own === undefined) throw new StoreError("it has a key without its certificate", "Add the certificate to it.");
-    return { key, chain: chainOf(own, certificates) };
+    return { key: entry.key, chain: chainOf(own, [...entry.certificates, ...trusted]) };
   });
 }
 
-/** The certificates of a store; at least one. @throws StoreError */
+/**
+ * The trust anchors of a store; at least one. As in Java, these are its trusted-certificate entries and the certificate of
+ * each key, but not the CA chain of a key.
+ *
+ * @throws StoreError
+ */
 export async function readTrusted(bytes: Buffer, password: string): Promise<readonly X509Certificate[]> {
-  const { certificates } = await readEntries(bytes, password);
-  if (certificates.length === 0) throw new StoreError("it holds no certificate", "Add the authority's to it.");
-  return certificates;
+  const { keys, trusted } = await readEntries(bytes, password);
+  const anchors = new Set([...trusted, ...keys.flatMap((entry) => ownCertificate(entry) ?? [])]);
+  if (anchors.size === 0) throw new StoreError("it holds no certificate", "Add the CA's certificate to it.");
+  return [...anchors];
+}
+
+function ownCertificate({ key, certificates }: StoredKey): X509Certificate | undefined {
+  return certificates.find((certificate) => certificate.checkPrivateKey(key));
 }
 
 async function readEntries(bytes: Buffer, password: string): Promise<StoredEntries> {
@@ -45,14 +55,14 @@ async function readEntries(bytes: Buffer, password: string): Promise<StoredEntri
   throw new StoreError("it is no key store", "Name a PEM, PKCS12 or JKS file.");
 }
 
+/** PEM has no roles. Apache ZooKeeper trusts every certificate in a PEM trust store, also next to a key. */
 function readPem(text: string, passphrase: string): StoredEntries {
   const blocks = (kind: string) =>
     text.match(new RegExp(`-----BEGIN ${kind}-----.*?-----END ${kind}-----`, "gs")) ?? [];
   try {
-    return {
-      keys: blocks("[A-Z ]*PRIVATE KEY").map((key) => createPrivateKey({ key, passphrase })),
-      certificates: blocks("(?:TRUSTED |X509 )?CERTIFICATE").map((block) => new X509Certificate(block)),
-    };
+    const certificates = blocks("(?:TRUSTED |X509 )?CERTIFICATE").map((block) => new X509Certificate(block));
+    const keys = blocks("[A-Z ]*PRIVATE KEY").map((key) => createPrivateKey({ key, passphrase }));
+    return { keys: keys.map((key) => ({ key, certificates })), trusted: certificates };
   } catch (error) {
     const problem = error instanceof Error ? error.message : String(error);
     throw new StoreError(`a key or certificate in it cannot be read: ${problem}`, "Is its password right?", error);

@@ -2,6 +2,7 @@
 import type { ServerConfig, TlsSettings } from "@vivarium/config";
 import { type Clock, type Handshakes, type Logger, plainHandshakes } from "@vivarium/runtime";
 import { CurrentContext } from "./current-context.ts";
+import { type HostResolver, systemResolver } from "./host-resolver.ts";
 import { TlsHandshake } from "./tls-handshake.ts";
 import { TurnQueue } from "./turn-queue.ts";
 
@@ -9,10 +10,13 @@ export interface OpenHandshakesOptions {
   readonly config: ServerConfig;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** For host name verification. Default: the operating system. */
+  readonly resolver?: HostResolver;
 }
 
 /** @throws ConfigError when a store, a password or a certificate cannot be used */
-export async function openHandshakes({ config, clock, logger }: OpenHandshakesOptions): Promise<Handshakes> {
+export async function openHandshakes(options: OpenHandshakesOptions): Promise<Handshakes> {
+  const { config, clock, logger, resolver = systemResolver } = options;
   const { file, clientTls, peerTls, clientPortUnification, sslQuorum, portUnification } = config;
   const opened: CurrentContext[] = [];
   const open = async (settings: TlsSettings, prefix: string, reload: boolean): Promise<CurrentContext> => {
@@ -28,21 +32,18 @@ export async function openHandshakes({ config, clock, logger }: OpenHandshakesOp
   try {
     if (config.secureClientPort !== undefined || clientPortUnification) {
       const current = await open(clientTls, "ssl.", config.clientCertReload);
-      const accepted = clientTls.hostnameVerification && clientTls.clientHostnameVerification;
-      const common = {
-        current,
-        turns,
-        settings: clientTls,
-        dialsTls: false,
-        checksHosts: { dialled: false, accepted },
-      };
+      const hostRules = { dialled: "none", accepted: verifiesCallers(clientTls) ? "address" : "none" } as const;
+      const common = { current, turns, resolver, settings: clientTls, dialsTls: false, hostRules };
       handshakes.secureClients = new TlsHandshake({ ...common, allowsPlain: false });
       if (clientPortUnification) handshakes.clients = new TlsHandshake({ ...common, allowsPlain: true });
     }
     if (sslQuorum || portUnification) {
       const current = await open(peerTls, "ssl.quorum.", config.sslQuorumReloadCertFiles);
-      const checksHosts = hostChecksBetweenServers(config);
-      const common = { current, turns, settings: peerTls, checksHosts };
+      const hostRules = {
+        dialled: peerTls.hostnameVerification ? "dialledHost" : "none",
+        accepted: verifiesCallers(peerTls) ? "claimedServer" : "none",
+      } as const;
+      const common = { current, turns, resolver, settings: peerTls, hostRules };
       handshakes.peers = new TlsHandshake({ ...common, allowsPlain: portUnification, dialsTls: sslQuorum });
     }
     return handshakes;
@@ -52,11 +53,7 @@ export async function openHandshakes({ config, clock, logger }: OpenHandshakesOp
   }
 }
 
-/**
- * In FIPS mode, which is the default, Apache's servers do not look at each other's host names, and ensembles run with
- * certificates that would not pass. Who writes the setting means it.
- */
-function hostChecksBetweenServers({ peerTls, fipsMode, given }: ServerConfig): { dialled: boolean; accepted: boolean } {
-  const dialled = peerTls.hostnameVerification && (!fipsMode || given.has("ssl.quorum.hostnameVerification"));
-  return { dialled, accepted: dialled && peerTls.clientHostnameVerification };
+/** As in Apache ZooKeeper, `hostnameVerification=false` also switches off the verification of callers. */
+function verifiesCallers({ hostnameVerification, clientHostnameVerification }: TlsSettings): boolean {
+  return hostnameVerification && clientHostnameVerification;
 }

@@ -1,7 +1,14 @@
-/** What a key store holds, whatever its format: keys that stand alone, and certificates in no order. */
 import type { KeyObject, X509Certificate } from "node:crypto";
 
+/** The contents of a key store or trust store in any format, with the role of each certificate. */
 export interface StoredEntries {
-  readonly keys: readonly KeyObject[];
+  readonly keys: readonly StoredKey[];
+  /** The certificates that are stored as trust anchors. The CA chain of a key is not among them. */
+  readonly trusted: readonly X509Certificate[];
+}
+
+export interface StoredKey {
+  readonly key: KeyObject;
+  /** The certificates that were stored with the key: its own and its CA chain. The first that fits the key is its own. */
   readonly certificates: readonly X509Certificate[];
 }

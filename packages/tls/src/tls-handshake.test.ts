@@ -18,6 +18,10 @@ interface Case {
   readonly problem?: RegExp;
 }
 
+function storeSettings(store: string, file: string): Settings {
+  return { [`${store}.location`]: testdata(file), [`${store}.password`]: "changeit" };
+}
+
 const cases: Readonly<Record<string, Case>> = {
   "with a certificate that is trusted": { certificate: "bob.pem", answer: "hello" },
   "without one": { certificate: null, answer: "closed", problem: /showed no certificate/ },
@@ -52,6 +56,26 @@ const cases: Readonly<Record<string, Case>> = {
     answer: "closed",
     problem: /certificate is not for 127\.0\.0\.1/,
   },
+  "with one for another host, where hostnameVerification is off": {
+    settings: { "ssl.clientHostnameVerification": true, "ssl.hostnameVerification": false },
+    certificate: "elsewhere.pem",
+    answer: "hello",
+  },
+  ...Object.fromEntries(
+    ["server.p12", "server-java8.p12", "server.jks"].flatMap((store): [string, Case][] => {
+      const settings = {
+        ...storeSettings("ssl.keyStore", store),
+        ...storeSettings("ssl.trustStore", store),
+      };
+      return [
+        [
+          `with one from the CA of the key in ${store}, which is also the trust store`,
+          { settings, certificate: "bob.pem", answer: "closed", problem: /not trusted/ },
+        ],
+        [`with the certificate of the key in ${store}`, { settings, certificate: "server.pem", answer: "hello" }],
+      ];
+    }),
+  ),
   "with one for its own address": {
     settings: { "ssl.clientHostnameVerification": true },
     certificate: "server.pem",
@@ -224,16 +248,33 @@ test("servers talk over TLS, and to those that are not there yet while ports are
   await unified.close();
 });
 
-test("a server's host name counts where it is asked for, which Apache's default does not", async () => {
+test("a dialled server must have a trusted certificate for the dialled host, unless that is switched off", async (t) => {
   const elsewhere = { ...peerSettings, "ssl.quorum.keyStore.location": testdata("elsewhere.pem") };
   const port = await SecurePort.open(elsewhere, "peers");
-  const strict = { ...peerSettings, "fips-mode": false, "ssl.quorum.allowReverseDnsLookup": false };
-  assert.equal(await dial(port, "server-2", peerSettings), "hello");
-  assert.equal(await dial(port, "server-2", strict), "its certificate is not for server-2 or 127.0.0.1");
-  assert.equal(await dial(port, "elsewhere.example", strict), "hello");
-  const stranger = { ...strict, "ssl.quorum.trustStore.location": testdata("stranger.pem") };
-  assert.match(await dial(port, "elsewhere.example", stranger), /self.signed certificate|issuer/);
-  await port.close();
+  t.after(() => port.close());
+  const refused = /^its certificate is not for server-2 or 127\.0\.0\.1 \(it is .*for elsewhere\.example\)/;
+  const cases: readonly (readonly [host: string, settings: Settings, outcome: RegExp])[] = [
+    ["server-2", {}, refused],
+    ["server-2", { "fips-mode": false }, refused],
+    ["server-2", { "ssl.quorum.clientHostnameVerification": false }, refused],
+    ["server-2", { "ssl.quorum.hostnameVerification": false }, /^hello$/],
+    ["elsewhere.example", {}, /^hello$/],
+    ["elsewhere.example", { "ssl.quorum.trustStore.location": testdata("stranger.pem") }, /self.signed|issuer/],
+  ];
+  for (const [host, settings, outcome] of cases) {
+    assert.match(await dial(port, host, { ...peerSettings, ...settings }), outcome, JSON.stringify(settings));
+  }
+});
+
+test("CBC cipher suites are offered only if they are configured", async (t) => {
+  const client = { maxVersion: "TLSv1.2", ciphers: "ECDHE-ECDSA-AES128-SHA256:ECDHE-ECDSA-AES256-SHA" };
+  const byDefault = await SecurePort.open(clientSettings);
+  const named = await SecurePort.open({
+    ...clientSettings,
+    "ssl.ciphersuites": "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
+  });
+  t.after(() => Promise.all([byDefault.close(), named.close()]));
+  assert.deepEqual([await byDefault.ask("bob.pem", client), await named.ask("bob.pem", client)], ["closed", "hello"]);
 });
 
 const broken: readonly (readonly [settings: Settings, message: RegExp])[] = [

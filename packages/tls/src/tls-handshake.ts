@@ -9,14 +9,23 @@ import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { TlsSettings } from "@vivarium/config";
 import { type Connection, type Handshake, plainHandshake, startTls } from "@vivarium/runtime";
-import { type Chain, certificateOf, chainOf, distrust } from "./client-certificate.ts";
+import { certificateOf, chainOf, distrust } from "./client-certificate.ts";
 import type { CurrentContext } from "./current-context.ts";
-import { isHostProven } from "./host-check.ts";
+import { HostCheck } from "./host-check.ts";
+import type { HostResolver } from "./host-resolver.ts";
 import { serverSocket } from "./server-socket.ts";
 import type { TurnQueue } from "./turn-queue.ts";
 
 /** A TLS record that belongs to a handshake. No request, HTTP, election greeting or four-letter word begins like this. */
 export const HANDSHAKE_RECORD = 0x16;
+
+/**
+ * - `dialledHost`: the name or the address that this server dialled.
+ * - `address`: the address that the client connects from.
+ * - `claimedServer`: the server that the caller claims to be. The protocol tells that later, so the check is left to
+ *   `Security.verifyServer`.
+ */
+type HostRule = "dialledHost" | "address" | "claimedServer" | "none";
 
 export interface TlsHandshakeOptions {
   readonly current: CurrentContext;
@@ -26,8 +35,9 @@ export interface TlsHandshakeOptions {
   readonly allowsPlain: boolean;
   /** Whether connections that this server dials speak TLS. */
   readonly dialsTls: boolean;
-  /** Whether a host must have a certificate for its name: whom we dial, and who comes. */
-  readonly checksHosts: { readonly dialled: boolean; readonly accepted: boolean };
+  /** What the other end's certificate must match, on dialled and on accepted connections. */
+  readonly hostRules: { readonly dialled: "dialledHost" | "none"; readonly accepted: Exclude<HostRule, "dialledHost"> };
+  readonly resolver: HostResolver;
 }
 
 export class TlsHandshake implements Handshake {
@@ -47,17 +57,14 @@ export class TlsHandshake implements Handshake {
   }
 
   dial(connection: Connection, host: string, onReady: () => void): void {
-    const { current, dialsTls, checksHosts } = this.#options;
+    const { current, dialsTls, hostRules } = this.#options;
     if (!dialsTls) return plainHandshake.dial(connection, host, onReady);
-    // The name is checked when all is known, by the rules that Apache's servers have.
-    const options = { secureContext: current.context, checkServerIdentity: () => undefined, requestOCSP: false };
+    // `#identify` verifies the host. NODE_TLS_REJECT_UNAUTHORIZED must not switch off the verification of the chain.
+    const options = { secureContext: current.context, rejectUnauthorized: true, checkServerIdentity: () => undefined };
     this.#secure(connection, {
       wrap: (socket) => connect({ ...options, socket }),
       event: "secureConnect",
-      onSecure: (secured) => {
-        const names = checksHosts.dialled ? [host, connection.remoteAddress] : null;
-        this.#identify(connection, { secured, names, onReady });
-      },
+      onSecure: (secured) => this.#identify(connection, { secured, rule: hostRules.dialled, host, onReady }),
     });
   }
 
@@ -71,7 +78,7 @@ export class TlsHandshake implements Handshake {
   }
 
   #acceptTls(connection: Connection, received: Uint8Array, onReady: () => void): void {
-    const { current, settings, checksHosts } = this.#options;
+    const { current, settings, hostRules } = this.#options;
     const requestCert = settings.clientAuth !== "none";
     this.#secure(connection, {
       received,
@@ -81,8 +88,7 @@ export class TlsHandshake implements Handshake {
         const neededBy = settings.clientAuth === "want" ? null : "clientAuth=need";
         const problem = requestCert ? distrust(secured, neededBy) : null;
         if (problem !== null) return connection.destroy(new Error(problem));
-        const names = checksHosts.accepted ? [connection.remoteAddress] : null;
-        this.#identify(connection, { secured, names, onReady });
+        this.#identify(connection, { secured, rule: hostRules.accepted, host: connection.remoteAddress, onReady });
       },
     });
   }
@@ -112,25 +118,37 @@ export class TlsHandshake implements Handshake {
     });
   }
 
-  /** Notes who the other end is, and lets the protocol begin if that is the right one. */
+  /** Records the other end's certificate, verifies its host and revocation status, and then starts the protocol. */
   #identify(
     connection: Connection,
-    who: {
+    peer: {
       readonly secured: TLSSocket;
-      readonly names: readonly string[] | null;
+      readonly rule: HostRule;
+      readonly host: string;
       readonly onReady: () => void;
     },
   ): void {
-    const { secured, names, onReady } = who;
-    connection.security = {
-      protocol: secured.getProtocol() ?? "",
-      certificate: certificateOf(secured),
-    };
-    const { revocations } = this.#options.current;
-    const chain = names === null && revocations === null ? null : chainOf(secured);
+    const { secured, rule, host, onReady } = peer;
+    const { current, settings, resolver } = this.#options;
+    const { revocations } = current;
+    const { remoteAddress: address } = connection;
+    const security = { protocol: secured.getProtocol() ?? "", certificate: certificateOf(secured) };
+    connection.security = security;
+    const chain = rule === "none" && revocations === null ? null : chainOf(secured);
     if (chain === null) return onReady();
+    const check = new HostCheck(chain[0], { resolver, allowReverseDnsLookup: settings.allowReverseDnsLookup });
+    if (rule === "claimedServer") {
+      connection.security = { ...security, verifyServer: (hosts) => verifyServer({ secured, check, hosts, address }) };
+    }
+    const findProblem = async (): Promise<string | null> => {
+      const checksNow = rule === "dialledHost" || rule === "address";
+      if (checksNow && !check.lists(host) && !(await check.matchesAddress(address))) {
+        return mismatch(check, [host, address]);
+      }
+      return (await revocations?.problemOf(chain)) ?? null;
+    };
     connection.pause();
-    void this.#doubt({ chain, names, address: connection.remoteAddress }).then((problem) => {
+    void findProblem().then((problem) => {
       // The protocol would never hear of an end that came meanwhile, and count the connection for ever.
       if (secured.destroyed) return;
       if (problem !== null) return connection.destroy(new Error(problem));
@@ -138,21 +156,24 @@ export class TlsHandshake implements Handshake {
       connection.resume();
     });
   }
+}
 
-  /** What speaks against a certificate that is trusted; null: nothing. */
-  async #doubt(shown: {
-    readonly chain: Chain;
-    readonly names: readonly string[] | null;
-    readonly address: string;
-  }): Promise<string | null> {
-    const { chain, names, address } = shown;
-    const { current, settings } = this.#options;
-    const lookUp = settings.allowReverseDnsLookup ? address : null;
-    if (names !== null && !(await isHostProven({ certificate: chain[0], names, lookUp }))) {
-      return `its certificate is not for ${names.join(" or ")}`;
-    }
-    return (await current.revocations?.problemOf(chain)) ?? null;
-  }
+async function verifyServer(caller: {
+  readonly secured: TLSSocket;
+  readonly check: HostCheck;
+  readonly hosts: readonly string[];
+  readonly address: string;
+}): Promise<string | null> {
+  const { secured, check, hosts, address } = caller;
+  const isListed = hosts.length > 0;
+  const matches = await (isListed ? check.matchesMember(hosts) : check.matchesJoiner(address));
+  if (secured.destroyed) return "it closed the connection";
+  return matches ? null : mismatch(check, isListed ? hosts : [address]);
+}
+
+function mismatch(check: HostCheck, hosts: readonly string[]): string {
+  const expected = [...new Set(hosts)].join(" or ");
+  return `its certificate is not for ${expected} (it is ${check.description}): issue one with that host as a subject alternative name`;
 }
 
 const PLAIN_REFUSED =

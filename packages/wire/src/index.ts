@@ -7,3 +7,4 @@ export { PacketReader } from "./packet-reader.ts";
 export type { PacketStream } from "./packet-stream.ts";
 export { inTurn, PeerLogin, type PeerLoginOptions } from "./peer-login.ts";
 export { QuorumListener } from "./quorum-listener.ts";
+export { serverIdCheck } from "./server-id-check.ts";

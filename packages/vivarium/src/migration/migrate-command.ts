@@ -140,6 +140,7 @@ async function migrate(
   const startsOwnProcess = !isBack && plan.vivarium === undefined;
   const doubts = [...before.doubts, ...(startsOwnProcess ? await doubtsAboutOwner(program, owner) : [])];
   if (isBack) doubts.push(...(await doubtsAboutSessions(config)));
+  else doubts.push(...(await doubtsAboutCertificates(config, plan.timeoutMs)));
   for (const doubt of doubts) complain(doubt);
   if (doubts.length > 0 && !plan.mayRisk) complain("Nothing was changed; add --yes if it is to be done all the same.");
   if (doubts.length > 0 && !plan.mayRisk) return ExitCode.unexpected;
@@ -191,6 +192,13 @@ async function survivingSignals<T>(terminal: Terminal, work: (isInterrupted: () 
     forget();
     process.off("SIGQUIT", interrupt).off("SIGHUP", ignore);
   }
+}
+
+/** Apache ZooKeeper 3.9.5 does not verify host names by default, so its ensembles may run with certificates that fail here. */
+async function doubtsAboutCertificates(config: ServerConfig, timeoutMs: number): Promise<string[]> {
+  if (!config.sslQuorum) return [];
+  const { checkMemberCertificates } = await import("@vivarium/tls");
+  return checkMemberCertificates({ config, timeoutMs });
 }
 
 /** An installation in root's home directory is out of reach of other users. That must show before a server is stopped. */

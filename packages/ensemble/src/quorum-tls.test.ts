@@ -1,0 +1,136 @@
+// Which callers get past the handshakes of the election and quorum ports. TLS needs the real network.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { connect } from "node:tls";
+import { fileURLToPath } from "node:url";
+import { parseConfig } from "@vivarium/config";
+import { encodeElectionGreeting, QuorumPacketType } from "@vivarium/protocol";
+import { collectLogs, LogThrottle } from "@vivarium/runtime";
+import { portsOf } from "@vivarium/server";
+import { openHandshakes } from "@vivarium/tls";
+import { configuredMembership } from "./configured-membership.ts";
+import { PeerHandshakes } from "./peer-handshakes.ts";
+
+const testdata = (name: string) => fileURLToPath(new URL(`../../tls/src/testdata/${name}`, import.meta.url));
+
+/** No name resolves. server.pem is for 127.0.0.1, elsewhere.pem for elsewhere.example, and bob.pem for bob.example. */
+const SETTINGS = {
+  dataDir: "/data",
+  clientPort: "2181",
+  initLimit: "10",
+  syncLimit: "5",
+  sslQuorum: "true",
+  reconfigEnabled: "true",
+  "multiAddress.enabled": "true",
+  "ssl.quorum.keyStore.location": testdata("server.pem"),
+  "ssl.quorum.trustStore.location": testdata("ca.pem"),
+  "server.1": "localhost:2888:3888",
+  "server.2": "elsewhere.example:2888:3888",
+  "server.3": "zk3.example:2888:3888|bob.example:2888:3888",
+};
+
+function introduction(serverId: number, type: number = QuorumPacketType.FOLLOWERINFO, dataLength = 8): Uint8Array {
+  const packet = Buffer.alloc(28, 0);
+  packet.writeInt32BE(type);
+  packet.writeInt32BE(dataLength, 12);
+  packet.writeBigInt64BE(BigInt(serverId), 16);
+  return packet;
+}
+
+const firstBytes = {
+  election: (serverId: number) => encodeElectionGreeting({ serverId, addresses: [{ host: "any.example", port: 1 }] }),
+  quorum: introduction,
+};
+
+async function openPort(t: TestContext, port: keyof typeof firstBytes, settings: Record<string, string> = {}) {
+  const lines = Object.entries({ ...SETTINGS, ...settings }).map(([name, value]) => `${name}=${value}`);
+  const { config } = parseConfig({ file: "/conf/zoo.cfg", text: lines.join("\n"), myid: { file: "myid", text: "1" } });
+  const { logger } = collectLogs();
+  const ports = portsOf();
+  const resolver = { addressesOf: async () => [], namesOf: async () => [] };
+  const tls = await openHandshakes({ config, clock: ports.clock, logger, resolver });
+  const membership = configuredMembership(config);
+  const log = new LogThrottle({ logger, now: () => 0 });
+  const handshakes = new PeerHandshakes({ config, ports: { ...ports, handshakes: tls }, membership, log });
+  let report: (outcome: string) => void = () => {};
+  const listener = await ports.network.listen({ host: "127.0.0.1", port: 0, lendsInput: true }, (connection) => {
+    const destroy = connection.destroy.bind(connection);
+    const tell = report;
+    connection.destroy = (reason) => {
+      tell(`refused: ${reason?.message}`);
+      destroy(reason);
+    };
+    handshakes[port].accept(connection, () => {
+      const received: number[] = [];
+      connection.onData = (chunk) => void received.push(...chunk);
+      connection.onEnd = () => {
+        tell(`accepted ${Buffer.from(received).toString("hex")}`);
+        connection.end();
+      };
+    });
+  });
+  t.after(async () => {
+    handshakes.close();
+    tls.close();
+    await listener.close();
+  });
+
+  /** Sends the bytes in two parts and ends. Resolves to "accepted" if the protocol got them all, or to the refusal. */
+  const call = async (certificate: string, bytes: Uint8Array): Promise<string> => {
+    const outcome = new Promise<string>((resolve) => (report = resolve));
+    const pem = readFileSync(testdata(certificate));
+    const socket = connect({ host: "127.0.0.1", port: listener.port, key: pem, cert: pem, rejectUnauthorized: false });
+    socket.on("error", () => {}).write(bytes.subarray(0, 10), () => socket.end(bytes.subarray(10)));
+    const text = await outcome;
+    socket.destroy();
+    return text.replace(`accepted ${Buffer.from(bytes).toString("hex")}`, "accepted");
+  };
+  return { call, membership };
+}
+
+const ACCEPTED = /^accepted$/;
+const cases: readonly (readonly [title: string, certificate: string, id: number, RegExp, Record<string, string>?])[] = [
+  ["a member with a DNS-only certificate", "elsewhere.pem", 2, ACCEPTED],
+  ["a member with a certificate for its second address", "bob.pem", 3, ACCEPTED],
+  ["a member that claims another member's ID", "elsewhere.pem", 3, /server 3, but .* not for zk3\.example or bob/],
+  ["a certificate for the caller's address, with a member's ID", "server.pem", 2, /not for elsewhere\.example/],
+  ["a joining server with a certificate for its address", "server.pem", 4, ACCEPTED],
+  ["a joining server with a certificate for another host", "bob.pem", 4, /not for 127\.0\.0\.1/],
+  [
+    "allowUnlistedServers=false",
+    "server.pem",
+    4,
+    /not in the membership/,
+    { "ssl.quorum.allowUnlistedServers": "false" },
+  ],
+  ["hostnameVerification=false", "bob.pem", 2, ACCEPTED, { "ssl.quorum.hostnameVerification": "false" }],
+  ["clientHostnameVerification=false", "bob.pem", 2, ACCEPTED, { "ssl.quorum.clientHostnameVerification": "false" }],
+  ["portUnification", "bob.pem", 2, /not for elsewhere\.example/, { sslQuorum: "false", portUnification: "true" }],
+];
+
+for (const port of ["election", "quorum"] as const) {
+  for (const [title, certificate, id, outcome, settings] of cases) {
+    test(`${port} port: ${title}: ${outcome === ACCEPTED ? "accepted" : "refused"}`, async (t) => {
+      const { call } = await openPort(t, port, settings);
+      assert.match(await call(certificate, firstBytes[port](id)), outcome);
+    });
+  }
+
+  test(`${port} port: a server is verified as a member as soon as a reconfiguration proposes it`, async (t) => {
+    const { call, membership } = await openPort(t, port);
+    membership.propose(
+      "server.1=localhost:2888:3888:participant\nserver.4=bob.example:2889:3889:participant\nversion=100000001",
+    );
+    assert.match(await call("bob.pem", firstBytes[port](4)), ACCEPTED);
+    assert.match(await call("server.pem", firstBytes[port](4)), /not for bob\.example/);
+  });
+}
+
+test("observers are verified too, and no other packet may come before the server ID", async (t) => {
+  const { call } = await openPort(t, "quorum");
+  assert.match(await call("elsewhere.pem", introduction(2, QuorumPacketType.OBSERVERINFO)), ACCEPTED);
+  assert.match(await call("bob.pem", introduction(2, QuorumPacketType.OBSERVERINFO)), /not for elsewhere/);
+  assert.match(await call("elsewhere.pem", introduction(2, QuorumPacketType.PING)), /expected FOLLOWERINFO/);
+  assert.match(await call("elsewhere.pem", introduction(2, QuorumPacketType.FOLLOWERINFO, 0)), /expected FOLLOWERINFO/);
+});

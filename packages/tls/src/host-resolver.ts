@@ -1,0 +1,28 @@
+import { lookup, lookupService, reverse } from "node:dns/promises";
+
+/** The DNS lookups of host name verification. A lookup that fails returns an empty list. */
+export interface HostResolver {
+  addressesOf(name: string): Promise<readonly string[]>;
+  /** The reverse DNS names of an address. They are unconfirmed claims of the address's owner. */
+  namesOf(address: string): Promise<readonly string[]>;
+}
+
+/** Asks the operating system. */
+export const systemResolver: HostResolver = {
+  async addressesOf(name) {
+    const found = await lookup(name, { all: true }).catch(() => []);
+    return found.map(({ address }) => address);
+  },
+
+  /**
+   * Neither call is enough alone. `lookupService` returns one name, the canonical one. `reverse` returns every PTR
+   * record, but omits the canonical name of a line in /etc/hosts that has aliases.
+   */
+  async namesOf(address) {
+    const results = await Promise.allSettled([
+      lookupService(address, 0).then(({ hostname }) => [hostname]),
+      reverse(address),
+    ]);
+    return results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
+  },
+};

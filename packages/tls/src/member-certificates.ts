@@ -1,0 +1,79 @@
+/** Predicts whether the certificates of a running ensemble pass this server's host name verification. */
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { networkInterfaces } from "node:os";
+import { connect } from "node:tls";
+import type { ServerConfig } from "@vivarium/config";
+import { isEveryAddress } from "@vivarium/runtime";
+import { HostCheck } from "./host-check.ts";
+import { type HostResolver, systemResolver } from "./host-resolver.ts";
+import { loadContext, type TlsContext } from "./tls-context.ts";
+
+export interface MemberCertificatesOptions {
+  readonly config: ServerConfig;
+  /** For each TLS handshake with another member. */
+  readonly timeoutMs: number;
+  readonly resolver?: HostResolver;
+}
+
+const REMEDY =
+  "Issue a certificate with that host as a subject alternative name, or set ssl.quorum.hostnameVerification=false, which lets every certificate from the trusted CA act as a member.";
+
+/**
+ * Reads this server's certificate from its key store, and those of the other members from their election ports.
+ *
+ * @returns a message for each certificate that would be refused or could not be checked
+ * @throws ConfigError if the key store or trust store cannot be used
+ */
+export async function checkMemberCertificates(options: MemberCertificatesOptions): Promise<string[]> {
+  const { config, timeoutMs, resolver = systemResolver } = options;
+  const { peerTls: settings, file } = config;
+  if (!config.isDistributed || !config.sslQuorum) return [];
+  const own = await loadContext({ settings, prefix: "ssl.quorum.", file });
+  const mismatch = async (id: number, certificate: X509Certificate, hosts: readonly string[]): Promise<string[]> => {
+    const check = new HostCheck(certificate, { ...settings, resolver });
+    if (!settings.hostnameVerification || (await check.matchesMember(hosts))) return [];
+    const problem = `The certificate of server ${id} (${check.description}) is not for ${hosts.join(" or ")}`;
+    return [`${problem}, so it fails host name verification. ${REMEDY}`];
+  };
+  const checks = config.membership.members.flatMap(({ id, addresses }) =>
+    addresses.map(async ({ host, electionPort: port }) => {
+      // With 0.0.0.0 in its own line, the name by which the others know this server is not available here.
+      if (id === config.id) return mismatch(id, own.certificate, isEveryAddress(host) ? localAddresses() : [host]);
+      return fetchCertificate({ host, port, own, timeoutMs }).then(
+        (certificate) => mismatch(id, certificate, [host]),
+        (error: Error) => [
+          `The certificate of server ${id} could not be verified: TLS to ${host} port ${port} failed (${error.message.trim()}). Check that the server runs, and compare the ssl.quorum settings of both.`,
+        ],
+      );
+    }),
+  );
+  return (await Promise.all(checks)).flat();
+}
+
+/** The addresses at which other machines can reach this one, or its loopback addresses if it has no others. */
+function localAddresses(): string[] {
+  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+  const external = all.filter(({ internal }) => !internal);
+  return (external.length > 0 ? external : all).map(({ address }) => address);
+}
+
+/** @throws Error if the handshake fails, or the certificate is not trusted */
+async function fetchCertificate(to: {
+  readonly host: string;
+  readonly port: number;
+  readonly own: TlsContext;
+  readonly timeoutMs: number;
+}): Promise<X509Certificate> {
+  const { host, port, own, timeoutMs } = to;
+  const trust = { secureContext: own.context, rejectUnauthorized: true, checkServerIdentity: () => undefined };
+  const socket = connect({ ...trust, host, port });
+  const timer = setTimeout(() => socket.destroy(new Error(`no handshake within ${timeoutMs} ms`)), timeoutMs);
+  try {
+    await once(socket, "secureConnect");
+    return new X509Certificate(socket.getPeerCertificate().raw);
+  } finally {
+    clearTimeout(timer);
+    socket.destroy();
+  }
+}

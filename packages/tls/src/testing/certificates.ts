@@ -1,0 +1,52 @@
+/** Issues certificates for tests, including defective ones that a real CA would refuse to issue. */
+import { generateKeyPairSync, type KeyObject, randomBytes, sign, X509Certificate } from "node:crypto";
+import { Tag, writeDer } from "../der.ts";
+
+export interface Issued {
+  readonly name: string;
+  readonly key: KeyObject;
+  readonly certificate: X509Certificate;
+}
+
+export interface IssueOptions {
+  /** Its name becomes the issuer name, and its key signs. Default: self-signed. */
+  readonly issuer?: Pick<Issued, "name" | "key">;
+  /** DNS names, and addresses as bytes. */
+  readonly hosts?: readonly (string | Uint8Array)[];
+  readonly isCa?: boolean;
+  readonly signsOcsp?: boolean;
+  /** The first year of validity, and the year at whose start it expires. */
+  readonly years?: readonly [number, number];
+}
+
+const sequence = (...parts: Uint8Array[]) => writeDer(Tag.sequence, ...parts);
+const hex = (tag: number, bytes: string) => writeDer(tag, Buffer.from(bytes, "hex"));
+const nameOf = (name: string) =>
+  sequence(writeDer(0x31, sequence(hex(Tag.oid, "550403"), writeDer(0x0c, Buffer.from(name)))));
+const startOf = (year: number) => writeDer(0x18, Buffer.from(`${year}0101000000Z`));
+const extension = (oid: string, ...values: Uint8Array[]) =>
+  sequence(hex(Tag.oid, oid), writeDer(Tag.octets, sequence(...values)));
+const ECDSA_SHA256 = sequence(hex(Tag.oid, "2a8648ce3d040302"));
+
+export function issue(name: string, options: IssueOptions = {}): Issued {
+  const { publicKey, privateKey: key } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const { issuer = { name, key }, hosts = [], isCa = false, signsOcsp = false, years = [2020, 2120] } = options;
+  const names = hosts.map((host) => writeDer(typeof host === "string" ? 0x82 : 0x87, Buffer.from(host)));
+  const extensions = [
+    extension("551d13", ...(isCa ? [hex(0x01, "ff")] : [])),
+    ...(names.length > 0 ? [extension("551d11", ...names)] : []),
+    ...(signsOcsp ? [extension("551d25", hex(Tag.oid, "2b06010505070309"))] : []),
+  ];
+  const content = sequence(
+    writeDer(Tag.context0, hex(Tag.integer, "02")),
+    hex(Tag.integer, `01${randomBytes(8).toString("hex")}`),
+    ECDSA_SHA256,
+    nameOf(issuer.name),
+    sequence(...years.map(startOf)),
+    nameOf(name),
+    publicKey.export({ format: "der", type: "spki" }),
+    writeDer(Tag.context3, sequence(...extensions)),
+  );
+  const signature = writeDer(0x03, Uint8Array.of(0), sign("sha256", content, issuer.key));
+  return { name, key, certificate: new X509Certificate(sequence(content, ECDSA_SHA256, signature)) };
+}

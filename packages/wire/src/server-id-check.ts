@@ -1,0 +1,105 @@
+/**
+ * Binds the server ID that a caller claims to its TLS certificate. The ID comes after the TLS handshake, in the election
+ * greeting or in the learner's first packet. This step reads it and holds those bytes back until the certificate is verified.
+ */
+import { ProtocolError, type Reader } from "@vivarium/jute";
+import { type Member, QuorumPacketType, readElectionGreeting } from "@vivarium/protocol";
+import { type Connection, type Handshake, isEveryAddress, type LogThrottle, plainHandshake } from "@vivarium/runtime";
+import { LoginTalk } from "./login-talk.ts";
+
+export interface ServerIdCheckOptions {
+  readonly port: keyof typeof ID_READERS;
+  /** The active and the proposed members. Read for each connection, because they can change. */
+  readonly members: ReadonlyMap<number, Member>;
+  /** `ssl.quorum.allowUnlistedServers` */
+  readonly allowsUnlisted: boolean;
+  readonly log: LogThrottle;
+}
+
+/** A packet's type, zxid and data length, and the server ID with which its LearnerInfo begins. */
+const LEARNER_ID_END = 4 + 8 + 4 + 8;
+
+/** Each returns the claimed ID, or undefined if more bytes have to arrive. */
+const ID_READERS = {
+  election: (reader: Reader): number | undefined => readElectionGreeting(reader)?.serverId,
+  quorum: (reader: Reader): number | undefined => {
+    if (reader.remaining < LEARNER_ID_END) return undefined;
+    const type = reader.int();
+    reader.skip(8);
+    const isIntroduction = type === QuorumPacketType.FOLLOWERINFO || type === QuorumPacketType.OBSERVERINFO;
+    if (!isIntroduction || reader.int() < 8) {
+      throw new ProtocolError(`expected FOLLOWERINFO or OBSERVERINFO with a server ID, got a packet of type ${type}`);
+    }
+    return reader.number();
+  },
+};
+
+/** The handshake step. It does nothing on dialled connections, and on those whose host is not to be verified. */
+export function serverIdCheck(options: ServerIdCheckOptions): Handshake {
+  return {
+    ...plainHandshake,
+    accept: (connection, onReady) => {
+      const verifyServer = connection.security?.verifyServer;
+      if (verifyServer === undefined) onReady();
+      else new ClaimedId(connection, onReady, { ...options, verifyServer });
+    },
+  };
+}
+
+interface ClaimedIdOptions extends ServerIdCheckOptions {
+  verifyServer(hosts: readonly string[]): Promise<string | null>;
+}
+
+class ClaimedId extends LoginTalk {
+  readonly #options: ClaimedIdOptions;
+  #isVerifying = false;
+  #hasEnded = false;
+
+  constructor(connection: Connection, onReady: () => void, options: ClaimedIdOptions) {
+    super(connection, onReady);
+    this.#options = options;
+  }
+
+  /** Consumes nothing: the protocol reads the same bytes afterwards. */
+  protected take(reader: Reader): boolean {
+    if (this.#isVerifying) return false;
+    const { offset } = reader;
+    const serverId = ID_READERS[this.#options.port](reader);
+    reader.offset = offset;
+    if (serverId !== undefined) void this.#verify(serverId);
+    return false;
+  }
+
+  async #verify(serverId: number): Promise<void> {
+    const { connection } = this;
+    const { members, allowsUnlisted, verifyServer, log } = this.#options;
+    this.#isVerifying = true;
+    connection.pause();
+    const member = members.get(serverId);
+    if (member === undefined && !allowsUnlisted) {
+      const problem = `server ${serverId} is not in the membership, and ssl.quorum.allowUnlistedServers is false`;
+      return this.fail(new Error(problem));
+    }
+    const hosts = (member?.addresses ?? []).map(({ host }) => host).filter((host) => !isEveryAddress(host));
+    const problem = await verifyServer(hosts);
+    if (problem !== null) return this.fail(new Error(`it claims to be server ${serverId}, but ${problem}`));
+    if (member === undefined) {
+      const fields = { serverId, peer: connection.remoteAddress, subject: connection.security?.certificate?.subject };
+      log.warn(
+        "accepted a server that is not in the membership; ssl.quorum.allowUnlistedServers=false refuses it",
+        fields,
+      );
+    }
+    connection.resume();
+    this.handOver();
+    if (this.#hasEnded) connection.onEnd();
+  }
+
+  /** A server with a smaller ID ends the connection right after its greeting, which must still be delivered. */
+  protected ended(): void {
+    if (this.#isVerifying) this.#hasEnded = true;
+    else this.connection.end();
+  }
+
+  protected dispose(): void {}
+}
