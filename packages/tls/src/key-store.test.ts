@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { createPrivateKey } from "node:crypto";
 import { test } from "node:test";
+import { part, readDer, Tag, writeDer } from "./der.ts";
 import { readIdentities, readTrusted } from "./key-store.ts";
 import { readTestdata as file } from "./testing/testdata.ts";
 
@@ -55,6 +57,24 @@ for (const name of ["roles/renewed.p12", "roles/renewed.jks"]) {
   });
 }
 
+function flipped(name: string, fromEnd: number): Buffer {
+  const bytes = file(name);
+  return Buffer.from(bytes.map((byte, at) => (at === bytes.length + fromEnd ? byte ^ 1 : byte)));
+}
+
+function withIterations(count: number): Buffer {
+  const store = readDer(file("server.p12"));
+  const mac = part(store, 2);
+  const iterations = writeDer(Tag.integer, Uint8Array.of(count >> 16, count >> 8, count));
+  const changed = writeDer(Tag.sequence, part(mac, 0).whole, part(mac, 1).whole, iterations);
+  return Buffer.from(writeDer(Tag.sequence, part(store, 0).whole, part(store, 1).whole, changed));
+}
+
+function withForeignCertificate(): Buffer {
+  const key = createPrivateKey(file("server.pem")).export({ format: "pem", type: "pkcs8" });
+  return Buffer.from(`${key}${file("ca.pem")}`);
+}
+
 const damaged = (name: string) => Buffer.from(file(name)).fill(0, 300, 310);
 const refusals: readonly (readonly [what: string, bytes: Buffer, password: string, message: RegExp])[] = [
   ["a PKCS12 file with another password", file("server.p12"), "secret", /^its password is wrong/],
@@ -63,6 +83,11 @@ const refusals: readonly (readonly [what: string, bytes: Buffer, password: strin
   ["an encrypted PEM file with another password", file("server-encrypted.pem"), "secret", /cannot be read/],
   ["a damaged PKCS12 file", damaged("server.p12"), "changeit", /damaged/],
   ["a damaged JKS file", damaged("server.jks"), "changeit", /damaged/],
+  ["a PKCS12 file with a wrong MAC", flipped("server.p12", -20), "changeit", /^its password is wrong/],
+  ["a JKS file with a wrong digest", flipped("server.jks", -1), "changeit", /^its password is wrong/],
+  ["a JKS key without its password", file("server.jks"), "", /another password/],
+  ["a PKCS12 file with too many iterations", withIterations(5_000_001), "changeit", /asks for 5000001 digests/],
+  ["a key with another key's certificate", withForeignCertificate(), "", /key without its certificate/],
   ["half a PKCS12 file", file("server.p12").subarray(0, 500), "changeit", /BCFKS store, or none/],
   ["a trust store", file("trust.jks"), "changeit", /^it holds no private key$/],
   ["a BCFKS store", Buffer.from("3006300402010104", "hex"), "changeit", /BCFKS/],

@@ -266,6 +266,29 @@ test("a dialled server must have a trusted certificate for the dialled host, unl
   }
 });
 
+test("NODE_TLS_REJECT_UNAUTHORIZED=0 does not make a server trust the one it dials", async (t) => {
+  const port = await SecurePort.open(peerSettings, "peers");
+  process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0";
+  t.after(() => {
+    delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
+    return port.close();
+  });
+  const settings = { ...peerSettings, "ssl.quorum.trustStore.location": testdata("stranger.pem") };
+  assert.match(await dial(port, "localhost", settings), /self.signed|issuer|unable to verify/);
+});
+
+test("TLS sessions are never resumed, so every connection has its certificate verified", async (t) => {
+  const port = await SecurePort.open(clientSettings);
+  t.after(() => port.close());
+  for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+    const first = port.connect("bob.pem", { maxVersion });
+    let session: Buffer | undefined;
+    first.on("session", (given) => (session = given));
+    await answerTo(first);
+    assert.equal(await port.ask(null, { maxVersion, session }), "closed");
+  }
+});
+
 test("CBC cipher suites are offered only if they are configured", async (t) => {
   const client = { maxVersion: "TLSv1.2", ciphers: "ECDHE-ECDSA-AES128-SHA256:ECDHE-ECDSA-AES256-SHA" };
   const byDefault = await SecurePort.open(clientSettings);

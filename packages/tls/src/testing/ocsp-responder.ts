@@ -1,7 +1,7 @@
 /** An authority that answers questions by OCSP, with the key of `testdata/ocsp/ca.pem`: good, or revoked for `bad.pem`. */
-import { createPrivateKey, sign, X509Certificate } from "node:crypto";
+import { createPrivateKey, type KeyObject, sign, X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { createServer, type Server } from "node:http";
+import { createServer, type Server, type ServerResponse } from "node:http";
 import { part, partsOf, readDer, Tag, writeDer } from "../der.ts";
 import { readTestdata } from "./testdata.ts";
 
@@ -10,21 +10,36 @@ const DAY_MS = 86_400_000;
 const key = createPrivateKey(readTestdata("ocsp/ca.pem"));
 const badSerial = Buffer.from(new X509Certificate(readTestdata("ocsp/bad.pem")).serialNumber, "hex");
 const ECDSA_SHA256 = Uint8Array.of(0x30, 10, 6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3, 2);
+const ECDSA_SHA1 = Uint8Array.of(0x30, 9, 6, 7, 0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 1);
 const BASIC = Uint8Array.of(6, 9, 0x2b, 6, 1, 5, 5, 7, 0x30, 1, 1);
 
 const timeAt = (ms: number) =>
   writeDer(TIME, Buffer.from(new Date(ms).toISOString().replace(/\.\d+|[-:T]/g, ""), "latin1"));
 
-export function answerOf(question: Uint8Array, { nowMs: now = Date.now(), namesEnd = true } = {}): Uint8Array {
+export interface AnswerOptions {
+  readonly nowMs?: number;
+  readonly namesEnd?: boolean;
+  /** Default: the key of the CA, and no certificate. */
+  readonly signer?: { readonly key: KeyObject; readonly certificate?: X509Certificate };
+  readonly isUnknown?: boolean;
+  readonly signsWithSha1?: boolean;
+}
+
+export function answerOf(question: Uint8Array, options: AnswerOptions = {}): Uint8Array {
+  const { nowMs: now = Date.now(), namesEnd = true, signer, isUnknown = false, signsWithSha1 = false } = options;
   const id = part(part(part(part(readDer(question), 0), 0), 0), 0);
   const isBad = badSerial.equals(partsOf(id)[3]?.content ?? badSerial.subarray(1));
   const end = namesEnd ? [writeDer(Tag.context0, timeAt(now + DAY_MS))] : [];
-  const state = isBad ? writeDer(0xa1, timeAt(now - DAY_MS)) : writeDer(0x80);
+  const state = isBad ? writeDer(0xa1, timeAt(now - DAY_MS)) : writeDer(isUnknown ? 0x82 : 0x80);
   const about = writeDer(Tag.sequence, id.whole, state, timeAt(now), ...end);
   const by = writeDer(0xa2, writeDer(Tag.octets));
   const data = writeDer(Tag.sequence, by, timeAt(now), writeDer(Tag.sequence, about));
-  const signature = writeDer(3, Uint8Array.of(0), sign("sha256", data, key));
-  const basic = writeDer(Tag.octets, writeDer(Tag.sequence, data, ECDSA_SHA256, signature));
+  const [hash, algorithm] = signsWithSha1 ? ["sha1", ECDSA_SHA1] : ["sha256", ECDSA_SHA256];
+  const signature = writeDer(3, Uint8Array.of(0), sign(hash, data, signer?.key ?? key));
+  const certificates = signer?.certificate
+    ? [writeDer(Tag.context0, writeDer(Tag.sequence, signer.certificate.raw))]
+    : [];
+  const basic = writeDer(Tag.octets, writeDer(Tag.sequence, data, algorithm, signature, ...certificates));
   return writeDer(
     Tag.sequence,
     writeDer(0x0a, Uint8Array.of(0)),
@@ -35,13 +50,15 @@ export function answerOf(question: Uint8Array, { nowMs: now = Date.now(), namesE
 export class OcspResponder {
   questions = 0;
   onQuestion: () => void = () => {};
+  respond: (question: Uint8Array, response: ServerResponse) => void = (question, response) =>
+    void response.end(answerOf(question));
   readonly #server: Server;
 
   private constructor() {
     this.#server = createServer(async (request, response) => {
       this.questions++;
       this.onQuestion();
-      response.end(answerOf(Buffer.concat(await request.toArray())));
+      this.respond(Buffer.concat(await request.toArray()), response);
     });
   }
 

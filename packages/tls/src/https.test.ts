@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { type AddressInfo, connect as connectPlainly, type Socket } from "node:net";
+import { type TestContext, test } from "node:test";
+import { connect } from "node:tls";
+import { collectLogs, NodeClock } from "@vivarium/runtime";
+import { Https, type HttpsOptions } from "./https.ts";
+import { OcspResponder } from "./testing/ocsp-responder.ts";
+import { answerTo, clientSettings, configOf, type Settings } from "./testing/secure-port.ts";
+import { readTestdata, testdata } from "./testing/testdata.ts";
+
+/** A port that echoes what would reach HTTP. */
+async function openPort(t: TestContext, settings: Settings, options: Partial<HttpsOptions> = {}) {
+  const https = await Https.open({
+    config: configOf({ ...clientSettings, ...settings }),
+    clock: new NodeClock(),
+    logger: collectLogs().logger,
+    prefix: "ssl.",
+    allowsPlain: false,
+    certificateNeededBy: "ssl.clientAuth",
+    onPlain: () => {},
+    ...options,
+  });
+  const server = createServer().removeAllListeners("connection");
+  server.on("connection", (socket: Socket) => socket.pipe(socket));
+  https.layUnder(server);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => {
+    https.close();
+    server.close();
+  });
+  const to = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+  const ask = (file: string | null) => {
+    const own = file === null ? {} : { key: readTestdata(file), cert: readTestdata(file) };
+    return answerTo(connect({ ...to, ...own, ca: readTestdata("ca.pem") }));
+  };
+  return { to, ask };
+}
+
+test("HTTPS refuses plain connections, and missing or untrusted certificates", async (t) => {
+  const { to, ask } = await openPort(t, {});
+  const answers = [ask("bob.pem"), ask(null), ask("stranger.pem"), answerTo(connectPlainly(to))];
+  assert.deepEqual(await Promise.all(answers), ["hello", "closed", "closed", "closed"]);
+});
+
+test("HTTPS verifies an optional certificate, and asks for a required one whatever clientAuth says", async (t) => {
+  const optional = await openPort(t, { "ssl.clientAuth": "want" }, { certificateNeededBy: null });
+  assert.deepEqual([await optional.ask(null), await optional.ask("stranger.pem")], ["hello", "closed"]);
+  const required = await openPort(t, { "ssl.clientAuth": "none" });
+  assert.equal(await required.ask(null), "closed");
+});
+
+test("HTTPS refuses a certificate that OCSP reports as revoked", async (t) => {
+  const responder = await OcspResponder.start();
+  t.after(() => responder.stop());
+  const { ask } = await openPort(t, {
+    "ssl.trustStore.location": testdata("ocsp/ca.pem"),
+    "ssl.ocsp": true,
+    "ssl.ocsp.responderUrl": responder.url,
+  });
+  assert.deepEqual([await ask("ocsp/good.pem"), await ask("ocsp/bad.pem")], ["hello", "closed"]);
+});
+
+test("HTTPS closes a connection that never starts its handshake", { timeout: 20_000 }, async (t) => {
+  const { to } = await openPort(t, { "ssl.handshakeDetectionTimeoutMillis": 10 });
+  await once(connectPlainly(to).resume(), "close");
+});
