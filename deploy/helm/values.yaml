@@ -23,9 +23,20 @@ settings:
   syncLimit: "5"
   autopurge.purgeInterval: "1"
   4lw.commands.whitelist: srvr,ruok,mntr,conf,cons,dump,hash,envi
-  # Every pod of the cluster reaches the admin server. Give / an ACL before you offer these, or back up over HTTP.
+  # Prometheus scrapes this port, which serves nothing but /metrics.
+  metricsProvider.className: org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider
+  metricsProvider.httpPort: "7000"
+  # Restrict the ACL of / before you enable these. Backups over HTTP and node history need the first.
   admin.snapshot.enabled: "false"
   admin.restore.enabled: "false"
+
+# Closes the admin, quorum and election ports to other pods, if the cluster's network plugin enforces NetworkPolicy.
+networkPolicy:
+  enabled: true
+  # Peers that may reach the admin port, such as [{ podSelector: { matchLabels: { app: backup } } }].
+  adminFrom: []
+  # Peers that may reach the quorum and election ports, such as the servers that you migrate from.
+  quorumFrom: []
 
 # A Secret whose files are under /secrets, for key stores and a JAAS file.
 secretName: ""

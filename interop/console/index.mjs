@@ -16,7 +16,7 @@ import { startProxy } from "../lib/proxy.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
 import { makeTokens } from "../sasl/tokens.mjs";
 import { dataSteps } from "./data-steps.mjs";
-import { operatorSteps, superUser } from "./operator-steps.mjs";
+import { nameAdministrators, operatorSteps, superUser } from "./operator-steps.mjs";
 import { steps } from "./steps.mjs";
 
 /** What a step may start for itself. Each leaves in `ends` what stops it. */
@@ -77,6 +77,7 @@ async function run(start, chosen, verbose) {
   ]);
   const [ok, failures] = [[], []];
   try {
+    await nameAdministrators(gateway);
     for (const step of Object.entries(chosen).filter(([name]) => name.match(process.env.STEPS ?? ""))) {
       await runStep(step, { browser, verbose, server, gateway, axe, tokens }).then(
         () => ok.push(step[0]),

@@ -14,6 +14,15 @@ export const superUser = {
   "zookeeper.DigestAuthenticationProvider.superDigest": `root:${createHash("sha1").update("root:pass").digest("base64")}`,
 };
 
+/** Through a separate gateway, node history and closing a session need an identity that the ACL of / names. */
+export async function nameAdministrators(gateway) {
+  const acl = [
+    { scheme: "world", id: "anyone", perms: "crwda" },
+    { scheme: "auth", id: "", perms: "crwda" },
+  ];
+  assert.ok((await ask(gateway, "PUT", "/acl/", { headers: as("anna"), json: { acl } })).ok);
+}
+
 async function sessionOf(gateway) {
   const { id } = await (await ask(gateway, "POST", "/sessions", { json: { timeoutMs: 300_000 } })).json();
   return { headers: { "zookeeper-session": id } };
@@ -33,6 +42,7 @@ export const operatorSteps = {
     await open(page, gateway, "/locks/");
     await page.getByRole("alert").getByText("ben waits for /dead/a").waitFor();
     await open(page, gateway, "/clients/");
+    await signIn(page, { User: "anna", Password: "pass" });
     await page.getByRole("searchbox").fill("annas");
     await page.getByText("1 session", { exact: true }).waitFor();
     await page.getByRole("table").getByRole("button").click();
@@ -53,7 +63,7 @@ export const operatorSteps = {
     after,
   }) {
     await put(gateway, "/role", "old");
-    assert.ok((await ask(gateway, "GET", "/history/role", { headers: { authorization: `Bearer ${tokens.good}` } })).ok);
+    assert.ok((await ask(gateway, "GET", "/nodes/role", { headers: { authorization: `Bearer ${tokens.good}` } })).ok);
     const json = {
       readers: { members: ["world:anyone"], paths: { "/**": "r" } },
       writers: { members: ["token:bob"], paths: { "/role": "w" } },

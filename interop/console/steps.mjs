@@ -164,6 +164,7 @@ export const steps = {
   async "what was there is found in the history, and comes back"({ page, server, gateway }) {
     for (const data of ["first", "second", "third"]) await put(gateway, "/past", data);
     await open(page, gateway, "/nodes/past");
+    await signIn(page, { User: "anna", Password: "pass" });
     await button(page, "History").click();
     const history = page.getByRole("region", { name: "History" });
     if (server.name === "apache") return history.getByText("Unknown command: history").waitFor();

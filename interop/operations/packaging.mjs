@@ -77,7 +77,9 @@ export async function chart(dir) {
     assert.match(stdout, /^ {4}session\.generateSecret=true$/m);
     writeFileSync(join(dir, "all.yaml"), stdout);
     const validated = await must(validate, ["--strict", join(dir, "all.yaml")]);
-    assert.equal(validated.stdout.match(/passed for resource/g)?.length, 5, validated.stdout);
+    assert.equal(validated.stdout.match(/passed for resource/g)?.length, 6, validated.stdout);
+    const policy = stdout.split("\n---\n").find((resource) => /^kind: NetworkPolicy$/m.test(resource)) ?? "";
+    assert.deepEqual(policy.match(/port: \d+/g), ["port: 2181", "port: 7000"], "other pods reach only these ports");
     writeFileSync(join(dir, "zoo.cfg"), /zoo\.cfg: \|\n((?: {4}.*\n)+)/.exec(stdout)[1]);
     writeFileSync(join(dir, "myid"), String(servers));
     const checked = await must(process.execPath, [program, "server", "zoo.cfg", "--data-dir", ".", "--config-check"], {

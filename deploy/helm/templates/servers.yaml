@@ -16,7 +16,7 @@ spec:
       annotations:
         checksum/config: {{ include (print .Template.BasePath "/config.yaml") . | sha256sum | quote }}
         prometheus.io/scrape: "true"
-        prometheus.io/port: "8080"
+        prometheus.io/port: {{ get .Values.settings "metricsProvider.httpPort" | default 8080 | quote }}
     spec:
       automountServiceAccountToken: false
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
@@ -44,6 +44,9 @@ spec:
             - { name: quorum, containerPort: 2888 }
             - { name: election, containerPort: 3888 }
             - { name: admin, containerPort: 8080 }
+            {{- with get .Values.settings "metricsProvider.httpPort" }}
+            - { name: metrics, containerPort: {{ int . }} }
+            {{- end }}
           livenessProbe: { httpGet: { path: /livez, port: admin }, timeoutSeconds: 5, failureThreshold: 6 }
           readinessProbe: { httpGet: { path: /readyz, port: admin }, timeoutSeconds: 5, periodSeconds: 5 }
           resources: {{ toJson .Values.resources }}

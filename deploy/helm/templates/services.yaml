@@ -23,4 +23,6 @@ spec:
     - { name: client, port: 2181 }
     - { name: quorum, port: 2888 }
     - { name: election, port: 3888 }
+    {{- if or .Values.networkPolicy.adminFrom (not .Values.networkPolicy.enabled) }}
     - { name: admin, port: 8080 }
+    {{- end }}

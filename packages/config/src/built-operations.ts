@@ -140,13 +140,13 @@ export const adminSettings = {
   adminMaxConnections: built("admin.maxConnections", {
     form: "property",
     kind: integer({ min: 1 }),
-    default: "100",
+    default: "256",
     doc: "Open connections of the admin port, and of the metrics port. Beyond it, the client with the most connections loses one. Vivarium's own.",
   }),
   adminMaxConnectionsPerClient: built("admin.maxConnectionsPerClient", {
     form: "property",
     kind: integer({ min: 1 }),
-    default: "50",
+    default: "128",
     doc: "The same for one IPv4 address or IPv6 /64 network. Beyond it, a new connection replaces an older one of that client. Vivarium's own.",
   }),
   httpAllowedHosts: built("http.allowedHosts", {
