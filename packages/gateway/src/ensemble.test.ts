@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { acl, CreateMode } from "@vivarium/client";
 import { sessionText } from "./node-json.ts";
+import { Servers } from "./servers.ts";
 import { openBed, refusalOf } from "./testing/bed.ts";
 
 interface Clients {
@@ -51,4 +52,13 @@ test("paths from four-letter words are shown only to callers that may list their
   const anna = { authorization: `Basic ${btoa("anna:pass")}` };
   assert.deepEqual(await seenBy(anna), [1, ["/open", "/vault/secret"], ["/vault/missing/secret"]]);
   assert.deepEqual(await seenBy({}), [0, ["/open"], []]);
+});
+
+test("a caller whose session cannot be confirmed gets no answer to a four-letter word", async (t) => {
+  const { server } = await openBed(t);
+  const servers = new Servers({ connectString: server.connectString, tls: undefined, now: () => 0 });
+  const [open, closed] = [await server.connect(), await server.connect()];
+  await closed.close();
+  assert.equal((await servers.figures(open)).told.size, 1);
+  await assert.rejects(servers.figures(closed), { status: 503 });
 });

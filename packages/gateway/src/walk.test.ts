@@ -17,3 +17,16 @@ test("pages of a large directory miss nothing that is made between them, in it o
   await zk.create("/big/last");
   assert.deepEqual(await page("5998"), { names: ["5999", "last"], isAll: true });
 });
+
+test("a recursive walk counts the full name of each node, and ends when it may hold no more", async (t) => {
+  const server = await TestServer.start();
+  t.after(() => server.stop());
+  const zk = await server.connect();
+  await zk.create(`/${"x".repeat(1000)}`.repeat(20), null, { makeParents: true });
+  let heldBytes = 0;
+  const hold = (bytes: number) => {
+    heldBytes += bytes;
+    if (heldBytes > 100_000) throw new Error("no space");
+  };
+  await assert.rejects(namesBelow(zk, "/", { after: [], recursive: true, limit: 100, hold }), /no space/);
+});
