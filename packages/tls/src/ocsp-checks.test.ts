@@ -37,6 +37,12 @@ for (const [defect, options, message] of defects) {
   test(`a response with ${defect} is refused`, () => assert.throws(() => read(options), message));
 }
 
+test("a signed body under an unsuccessful response status is refused", () => {
+  const answer = Buffer.from(answerOf(writeQuestion(question), { nowMs: NOW, signer: ca }));
+  answer[answer.indexOf(Uint8Array.of(0x0a, 1, 0)) + 2] = 3;
+  assert.throws(() => readAnswer(answer, question, NOW), /status 3/);
+});
+
 for (const [field, offset] of Object.entries({
   algorithm: 16,
   "issuer name": 25,

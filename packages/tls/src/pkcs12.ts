@@ -16,8 +16,8 @@ import type { StoredEntries } from "./stored-entries.ts";
 const PKCS7_ENCRYPTED = "1.2.840.113549.1.7.6";
 const BAGS = "1.2.840.113549.1.12.10.1";
 const Bag = { key: `${BAGS}.1`, hiddenKey: `${BAGS}.2`, certificate: `${BAGS}.3` } as const;
-/** Bag attributes. Java marks its trusted-certificate entries with `trustedKeyUsage`; `localKeyId` pairs a key with its certificate. */
-const Attribute = { localKeyId: "1.2.840.113549.1.9.21", trustedKeyUsage: "2.16.840.1.113894.746875.1.1" } as const;
+/** The bag attribute with which Java marks its trusted-certificate entries. */
+const TRUSTED_KEY_USAGE = "2.16.840.1.113894.746875.1.1";
 const PBES2 = "1.2.840.113549.1.5.13";
 
 const HASHES: Readonly<Record<string, string>> = {
@@ -68,61 +68,30 @@ export async function readPkcs12(bytes: Uint8Array, password: string): Promise<S
     if (authenticated === undefined) throw new DerError("it holds nothing");
     const safes = octetsOf(part(part(authenticated, 1), 0));
     if (mac !== undefined) await checkMac(mac, safes, password);
-    const keys: KeyBag[] = [];
-    const certificates: CertificateBag[] = [];
+    const keys: KeyObject[] = [];
+    const marked: X509Certificate[] = [];
+    const unmarked: X509Certificate[] = [];
     for (const safe of partsOf(readDer(safes))) {
       for (const bag of partsOf(readDer(await openSafe(safe, password)))) {
         const kind = oidOf(part(bag, 0));
         const value = part(part(bag, 1), 0);
-        const keyId = Buffer.from(attributeOf(bag, Attribute.localKeyId)?.content ?? []).toString("hex");
         if (kind === Bag.certificate) {
-          const certificate = new X509Certificate(octetsOf(part(part(value, 1), 0)));
-          certificates.push({
-            certificate,
-            keyId,
-            isTrusted: attributeOf(bag, Attribute.trustedKeyUsage) !== undefined,
-          });
-        } else if (kind === Bag.key || kind === Bag.hiddenKey) keys.push({ key: readKey(value, password), keyId });
+          (isMarkedTrusted(bag) ? marked : unmarked).push(new X509Certificate(octetsOf(part(part(value, 1), 0))));
+        } else if (kind === Bag.key || kind === Bag.hiddenKey) keys.push(readKey(value, password));
       }
     }
-    return assignRoles(keys, certificates);
+    // `openssl pkcs12 -export -nokeys` marks nothing. Without keys and marks, the file can only be a list of trust anchors.
+    if (keys.length === 0 && marked.length === 0) return { keys: [], trusted: unmarked };
+    return { keys: keys.map((key) => ({ key, certificates: unmarked })), trusted: marked };
   } catch (error) {
     if (!(error instanceof DerError)) throw error;
     throw new StoreError(`it is damaged: ${error.message}`, "", error);
   }
 }
 
-interface KeyBag {
-  readonly key: KeyObject;
-  /** Empty if the bag has none. */
-  readonly keyId: string;
-}
-
-interface CertificateBag {
-  readonly certificate: X509Certificate;
-  readonly keyId: string;
-  readonly isTrusted: boolean;
-}
-
-function attributeOf(bag: Der, oid: string): Der | undefined {
+function isMarkedTrusted(bag: Der): boolean {
   const attributes = partsOf(bag)[2];
-  const found = attributes && partsOf(attributes).find((attribute) => oidOf(part(attribute, 0)) === oid);
-  return found && part(found, 1);
-}
-
-function assignRoles(keys: readonly KeyBag[], bags: readonly CertificateBag[]): StoredEntries {
-  const select = (test: (bag: CertificateBag) => boolean) => bags.filter(test).map(({ certificate }) => certificate);
-  const marked = select(({ isTrusted }) => isTrusted);
-  const unmarked = select(({ isTrusted }) => !isTrusted);
-  // `openssl pkcs12 -export -nokeys` marks nothing. Without keys and marks, the file can only be a list of trust anchors.
-  if (keys.length === 0 && marked.length === 0) return { keys: [], trusted: unmarked };
-  return {
-    keys: keys.map(({ key, keyId }) => ({
-      key,
-      certificates: [...select((bag) => !bag.isTrusted && bag.keyId === keyId), ...unmarked],
-    })),
-    trusted: marked,
-  };
+  return attributes !== undefined && partsOf(attributes).some((one) => oidOf(part(one, 0)) === TRUSTED_KEY_USAGE);
 }
 
 function readKey({ whole }: Der, passphrase: string): KeyObject {

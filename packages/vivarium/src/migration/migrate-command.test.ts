@@ -58,6 +58,12 @@ test("a server changes over when all is well, and runs as before when something 
     alone.err,
     /Server 3 does not serve: .*\n.*Without this server 1 of 3 voters are left, .*\n.*add --yes/s,
   );
+
+  const keyStore = fileURLToPath(new URL("../../../tls/src/testdata/elsewhere.pem", import.meta.url));
+  const tls = ["--set", "sslQuorum=true", "--set", `ssl.quorum.keyStore.location=${keyStore}`];
+  const otherHost = await vivarium("migrate", servers.configFile(3), "--check", ...tls);
+  assert.equal(otherHost.code, 1);
+  assert.match(otherHost.err, /The certificate of server 3 .* is not for 127\.0\.0\.1/);
 });
 
 test("words that make no sense are answered with what to write", async () => {
