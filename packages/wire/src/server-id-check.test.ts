@@ -1,0 +1,35 @@
+// The rules themselves are tested with real certificates in ensemble/quorum-tls.test.ts.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encodeElectionGreeting } from "@vivarium/protocol";
+import { type Connection, collectLogs, LogThrottle } from "@vivarium/runtime";
+import { serverIdCheck } from "./server-id-check.ts";
+import { hostOf, PeerBed } from "./testing/peer-bed.ts";
+
+test("a greeting and an end that arrive during a slow verification are delivered after it, in order", async () => {
+  const bed = new PeerBed();
+  const heard: (number | "end")[] = [];
+  let finish: (problem: null) => void = () => {};
+  const log = new LogThrottle({ logger: collectLogs().logger, now: () => 0 });
+  const check = serverIdCheck({ port: "election", members: new Map(), allowsUnlisted: true, log });
+  let accepted: Connection | undefined;
+  const accept = (connection: Connection) => {
+    accepted = connection;
+    const verifyServer = () => new Promise<null>((resolve) => (finish = resolve));
+    connection.security = { protocol: "TLSv1.3", certificate: null, verifyServer };
+    check.accept(connection, () => {
+      connection.onData = (chunk) => void heard.push(...chunk);
+      connection.onEnd = () => void heard.push("end");
+    });
+  };
+  await bed.clock.runUntil(bed.network.host(hostOf(2)).listen({ port: 1 }, accept));
+  const greeting = encodeElectionGreeting({ serverId: 1, addresses: [{ host: hostOf(1), port: 1 }] });
+  bed.dial(hostOf(1), 2, 1).connection.write(greeting);
+  await bed.settle();
+  // A socket of Node.js reports its end even while it is paused.
+  accepted?.onEnd();
+  assert.equal(heard.length, 0);
+  finish(null);
+  await bed.settle();
+  assert.deepEqual(heard, [...greeting, "end"]);
+});
