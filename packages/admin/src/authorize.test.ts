@@ -137,6 +137,17 @@ test("a four-letter word needs the required authentication exactly if its admin 
   }
 });
 
+test("where roles are in use, only the superuser may run privileged commands", async (t) => {
+  const bed = await start(t, {}, [entry("digest", ALICE), entry("world", "anyone")]);
+  const zk = await connect(`127.0.0.1:${bed.server.address.port}`, {
+    auth: [{ scheme: "digest", auth: "super:test" }],
+  });
+  await zk.create("/zookeeper/roles", JSON.stringify({ all: { members: ["world:anyone"], paths: { "/**": "r" } } }));
+  await zk.close();
+  assert.deepEqual(await answering(bed, [401, 403], "digest alice:secret"), PRIVILEGED.toSorted());
+  assert.deepEqual(await answering(bed, [401, 403], SUPER), []);
+});
+
 async function statusThroughGateway({ admin }: Bed, name: string, caller: Partial<Caller> = {}): Promise<number> {
   assert.ok(admin.commands);
   const { status = 200 } = await admin.commands.run({
@@ -160,4 +171,5 @@ test("through the gateway an ip ACL is matched against the caller's address", as
   const bed = await start(t, {}, [entry("ip", "127.0.0.1")]);
   assert.equal(await statusThroughGateway(bed, "close_session"), 404, "authorized, and there is no such session");
   assert.equal(await statusThroughGateway(bed, "close_session", { address: "192.0.2.1" }), 403);
+  assert.equal(await statusThroughGateway(bed, "close_session", { unknownHost: "evil.example" }), 403);
 });

@@ -121,7 +121,7 @@ const attacks: Readonly<Record<string, string>> = {
   "stay open after a request": `${head("GET /livez")}\r\n`,
   "never finish their headers": head("GET /livez"),
   "never finish their body": `${head("POST /commands/shed")}Content-Length: 100\r\n\r\n{`,
-  "wait for a slow response": `${head("GET /commands/top?seconds=60")}\r\n`,
+  "wait for a slow response": `${head("GET /livez")}\r\n${head("GET /commands/top?seconds=60")}\r\n`,
 };
 
 for (const [attack, text] of Object.entries(attacks)) {
@@ -131,6 +131,8 @@ for (const [attack, text] of Object.entries(attacks)) {
     for (let i = 0; i < 3; i++) {
       const socket = await hold(t, admin.adminPort, text);
       closings.push(new Promise((resolve) => socket.once("close", resolve)));
+      // The first response shows that the server has read what was sent.
+      if (text.endsWith("\r\n\r\n")) await once(socket, "data");
     }
     assert.equal((await send(admin.adminPort, "/livez")).statusCode, 200);
     await Promise.race(closings);

@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { test } from "node:test";
+import { AdminServer } from "./admin-server.ts";
+
+test("a separate gateway forwards its caller's credentials to the admin port, and nothing for an anonymous caller", async (t) => {
+  const received: (string | undefined)[] = [];
+  const port = createServer(({ headers }, response) => {
+    received.push(headers.authorization);
+    response.setHeader("connection", "close").end('{"error":null}');
+  }).listen(0, "127.0.0.1");
+  t.after(() => port.close());
+  await once(port, "listening");
+  const admin = new AdminServer(`http://127.0.0.1:${(port.address() as AddressInfo).port}/commands`);
+  const caller = { address: "127.0.0.1", security: undefined };
+  const ask = (authorization: string | undefined) =>
+    admin.ask({ method: "POST", command: "close_session", query: {}, authorization, caller });
+  await assert.rejects(ask(undefined), { status: 401 });
+  await ask(`Basic ${btoa("alice:secret")}`);
+  assert.deepEqual(received, ["digest alice:secret"]);
+});
