@@ -81,6 +81,8 @@ export interface GatewayOptions extends ShareLimits {
 export interface Gateway {
   readonly host: string;
   readonly port: number;
+  /** Every method and path pattern that the router serves, such as "GET /v1/acl/*". */
+  readonly endpoints: readonly string[];
   /** Ends what is under way, and the sessions with the servers. */
   close(): Promise<void>;
 }
@@ -169,6 +171,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   logger.info("gateway: listening", { host, port });
   return {
     ...{ host, port },
+    endpoints: pages.routes.map(({ method, path }) => `${method} ${path}`),
     async close() {
       https?.close();
       await Promise.all([listener.close(), accounts.close(), sessions.closeAll()]);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, encode } from "@vivarium/jute";
 import { auth, type RawClient, type Reply, raw } from "@vivarium/probe";
-import { ErrorCode, MAX_IDENTITIES, OpCode, SaslToken } from "@vivarium/protocol";
+import { ErrorCode, MAX_IDENTITIES, MAX_IDENTITIES_BYTES, OpCode, SaslToken } from "@vivarium/protocol";
 import { SeededRandom } from "@vivarium/runtime";
 import { DigestMd5Client } from "@vivarium/sasl";
 import { TestBed } from "../testing/test-bed.ts";
@@ -39,4 +39,12 @@ test("neither an auth packet nor a SASL login adds an identity beyond the limit"
     for (let n = 1; n < MAX_IDENTITIES; n++) assert.equal(await client.outcome(auth("digest", `${n}:x`)), "OK");
     assert.equal((await addOne(client)).err, ErrorCode.AUTHFAILED);
   }
+});
+
+test("the identities of a connection are limited in bytes too", async () => {
+  const client = await (await TestBed.start()).client();
+  const name = "x".repeat(1000);
+  let accepted = 0;
+  while ((await client.outcome(auth("digest", `${name}${accepted}:x`))) === "OK") accepted++;
+  assert.ok(accepted > 100 && accepted * name.length < MAX_IDENTITIES_BYTES, `${accepted} identities were accepted`);
 });

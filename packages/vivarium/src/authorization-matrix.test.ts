@@ -1,0 +1,503 @@
+// The authorization matrix of the HTTP ports: every admin command and every gateway route, for every kind of caller, with
+// and without required authentication, on the leader and on a follower. The matrix of op codes is in the package `ensemble`.
+//
+// The cases are generated from the table of admin commands and from the gateway's router, so a new entry fails until it
+// has an expectation. The expectations are written here by hand and do not use the commands' own `access` declarations.
+
+import assert from "node:assert/strict";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { allCommands } from "@vivarium/admin";
+import { acl, connect, digestId, type ZooKeeper } from "@vivarium/client";
+import { loadConfig } from "@vivarium/ensemble";
+import { openGateway } from "@vivarium/gateway";
+import { CONFIG_PATH, CreateMode, OPEN_ACL_UNSAFE, sessionHex } from "@vivarium/protocol";
+import { silentLogger } from "@vivarium/runtime";
+import { consoleWith } from "./console-files.ts";
+import { startWholeServer } from "./start-whole-server.ts";
+import { freePorts } from "./testing/member-processes.ts";
+
+const DATA = "classified-data";
+const CHILD = "classified-name";
+const digestOf = (user: string) => digestId(user, "secret");
+/** The password hash in the ACLs, which only ADMIN permission may reveal. */
+const HASH = digestOf("owner").slice("owner:".length);
+const PROTECTED_ACL = [acl("digest", digestOf("owner"), "cdrwa"), acl("digest", digestOf("reader"), "r")];
+
+/** "ip" sends `Authorization: ip`, which proves nothing. "root" is the superuser. */
+const CALLERS = ["anonymous", "ip", "wrong", "reader", "owner", "root"] as const;
+type Caller = (typeof CALLERS)[number];
+
+interface Mode {
+  readonly settings: Readonly<Record<string, string | boolean>>;
+  /** The callers that meet the authentication requirement on the client port. Undefined: there is none. */
+  readonly admits?: readonly Caller[];
+}
+
+const MODES: Record<string, Mode> = {
+  "optional authentication": { settings: {} },
+  "an enforced scheme": {
+    settings: { "enforce.auth.enabled": true, "enforce.auth.schemes": "digest" },
+    admits: ["wrong", "reader", "owner", "root"],
+  },
+  // HTTP cannot carry a SASL login.
+  "required SASL": { settings: { sessionRequireClientSASLAuth: true }, admits: [] },
+  "snapshots disabled": { settings: { "admin.snapshot.enabled": false, "admin.restore.enabled": false } },
+};
+
+interface Situation {
+  readonly caller: Caller;
+  readonly mode: Mode;
+  /** Whether / has the default ACL, world:anyone, instead of PROTECTED_ACL. */
+  readonly isRootOpen: boolean;
+}
+
+/** Who may make a request. */
+type Rule = (situation: Situation) => boolean;
+
+const everyone: Rule = () => true;
+const client: Rule = ({ caller, mode }) => mode.admits?.includes(caller) ?? true;
+const reader: Rule = (it) => client(it) && ["reader", "owner", "root"].includes(it.caller);
+const owner: Rule = (it) => client(it) && ["owner", "root"].includes(it.caller);
+const authenticated: Rule = (it) => client(it) || it.caller === "root";
+/** For Vivarium's own commands: world:anyone does not count. */
+const namedAdministrator: Rule = (it) => it.caller === "root" || (owner(it) && !it.isRootOpen);
+/** For Apache's commands, where an open root admits every caller that sends an Authorization header. */
+const administrator: Rule = (it) =>
+  namedAdministrator(it) || (it.isRootOpen && client(it) && it.caller !== "anonymous");
+const unless =
+  (setting: string, rule: Rule): Rule =>
+  (it) =>
+    it.mode.settings[setting] !== false && rule(it);
+const exporting = (rule: Rule) => unless("admin.snapshot.enabled", rule);
+
+/** The nodes of one case. */
+interface Fixture {
+  /** An open node. */
+  readonly parent: string;
+  /** Its protected child, which holds DATA. */
+  readonly node: string;
+  /** The session that watches, and owns, the ephemeral child CHILD of `node`. */
+  readonly victim: string;
+}
+
+interface Expectation {
+  readonly rule: Rule;
+  /** The path and query. For an admin command only the query. */
+  readonly url?: (fixture: Fixture, session: string) => string;
+  readonly body?: (fixture: Fixture) => unknown;
+  /** The caller first opens a gateway session, if it can, and names it in the request. */
+  readonly inSession?: true;
+  /** The response is an event stream, which is read while `node` and then `parent` change. */
+  readonly streams?: true;
+  /** The status for an allowed caller. Default 200. */
+  readonly status?: number;
+  /** The status for the others, if it is not 401, 403 or, for a disabled command, 503. */
+  readonly refusedStatus?: readonly number[];
+  /** What an allowed request shows. A refused request shows none of it. */
+  readonly reveals?: readonly string[];
+  /** Narrows `reveals` to some of the allowed callers. */
+  readonly revealsTo?: Rule;
+  readonly changesState?: true;
+}
+
+const PUBLIC: Expectation = { rule: everyone };
+const ADMIN_COMMANDS: Record<string, Expectation> = {
+  ruok: PUBLIC,
+  is_read_only: PUBLIC,
+  configuration: PUBLIC,
+  initial_configuration: PUBLIC,
+  environment: PUBLIC,
+  system_properties: PUBLIC,
+  monitor: PUBLIC,
+  server_stats: PUBLIC,
+  stats: PUBLIC,
+  dirs: PUBLIC,
+  hash: PUBLIC,
+  get_trace_mask: PUBLIC,
+  watch_summary: PUBLIC,
+  leader: PUBLIC,
+  voting_view: PUBLIC,
+  zabstate: PUBLIC,
+  observers: PUBLIC,
+  last_snapshot: PUBLIC,
+
+  connections: { rule: authenticated },
+  dump: { rule: authenticated, reveals: [CHILD] },
+  watches: { rule: authenticated, reveals: [CHILD] },
+  watches_by_path: { rule: authenticated, reveals: [CHILD] },
+  stat_reset: { rule: authenticated },
+  connection_stat_reset: { rule: authenticated },
+  observer_connection_stat_reset: { rule: authenticated },
+  set_trace_mask: { rule: authenticated, url: () => "?traceMask=306" },
+
+  snapshot: { rule: exporting(administrator), reveals: [DATA, CHILD, HASH] },
+  // After it has authorized the caller, a member of an ensemble declines to be restored.
+  restore: { rule: unless("admin.restore.enabled", administrator), body: () => "snapshot", status: 500 },
+  shed_connections: { rule: administrator, body: () => ({ percentage: 0 }) },
+
+  files: { rule: exporting(namedAdministrator) },
+  history: { rule: exporting(namedAdministrator), url: ({ node }) => `?path=${node}`, reveals: [DATA, HASH] },
+  top: { rule: namedAdministrator, url: () => "?seconds=0.001" },
+  close_session: { rule: namedAdministrator, url: ({ victim }) => `?id=${victim}`, changesState: true },
+  // Only an observer has a learner master.
+  learner_master: { rule: namedAdministrator, url: () => "?id=1", status: 409 },
+};
+
+const at =
+  (address: string, rest = "") =>
+  ({ node }: Fixture) =>
+    `${address}${node}${rest}`;
+const change = (status: number, url: NonNullable<Expectation["url"]>): Expectation => ({
+  rule: owner,
+  url,
+  status,
+  changesState: true,
+});
+/** The gateway learns of sessions by four-letter words, which are refused where authentication is required. */
+const whereWordsAreOpen: Rule = ({ mode }) => mode.admits === undefined;
+const EVENT = "an event of the protected node";
+
+const GATEWAY_ROUTES: Record<string, Expectation> = {
+  "GET /v1/nodes/*": { rule: reader, url: at("/v1/nodes"), reveals: [DATA] },
+  "PUT /v1/nodes/*": change(204, at("/v1/nodes")),
+  "POST /v1/nodes/*": change(201, at("/v1/nodes")),
+  "DELETE /v1/nodes/*": change(204, at("/v1/nodes", `/${CHILD}`)),
+  "GET /v1/children/*": { rule: reader, url: at("/v1/children"), reveals: [CHILD] },
+  "GET /v1/acl/*": { rule: reader, url: at("/v1/acl"), reveals: [HASH] },
+  "PUT /v1/acl/*": {
+    ...change(204, at("/v1/acl")),
+    body: () => ({ acl: [{ scheme: "world", id: "anyone", perms: "r" }] }),
+  },
+  "POST /v1/multi": {
+    ...change(200, () => "/v1/multi"),
+    body: ({ node }) => ({ operations: [{ op: "set", path: node, data: "new" }] }),
+  },
+  "GET /v1/events/*": {
+    rule: reader,
+    url: ({ parent }) => `/v1/events${parent}?recursive=true`,
+    streams: true,
+    reveals: [EVENT],
+    refusedStatus: [200],
+  },
+  "POST /v1/events": {
+    rule: reader,
+    body: ({ node, parent }) => ({ paths: [node, parent] }),
+    streams: true,
+    reveals: [EVENT],
+    refusedStatus: [200],
+  },
+  "GET /v1/history/*": {
+    // A caller that the ACL refuses may also get a history without entries.
+    rule: exporting((it) => reader(it) || it.caller === "root"),
+    url: at("/v1/history"),
+    reveals: [DATA, HASH],
+    refusedStatus: [200],
+  },
+
+  "POST /v1/sessions": { rule: client, body: () => ({}), status: 201 },
+  "PUT /v1/sessions/:id": {
+    rule: client,
+    inSession: true,
+    url: (_, id) => `/v1/sessions/${id}`,
+    status: 204,
+    refusedStatus: [410],
+  },
+  "DELETE /v1/sessions/:id": {
+    rule: client,
+    inSession: true,
+    url: (_, id) => `/v1/sessions/${id}`,
+    status: 204,
+    refusedStatus: [410],
+  },
+  "GET /v1/locks/*": { rule: reader, url: at("/v1/locks", "/lock") },
+  "POST /v1/locks/*": { ...change(200, at("/v1/locks", "/lock")), inSession: true, refusedStatus: [410] },
+  // No caller can release a lock that its session does not hold.
+  "DELETE /v1/locks/*": { rule: client, inSession: true, url: at("/v1/locks"), status: 409, refusedStatus: [410] },
+
+  "GET /v1/ensemble": PUBLIC,
+  "GET /v1/ensemble/figures": PUBLIC,
+  "GET /v1/ensemble/clients": { rule: whereWordsAreOpen, refusedStatus: [200] },
+  "GET /v1/ensemble/clients/:session": {
+    rule: whereWordsAreOpen,
+    url: ({ victim }) => `/v1/ensemble/clients/${victim}`,
+    reveals: [CHILD],
+    revealsTo: reader,
+    refusedStatus: [404],
+  },
+  "DELETE /v1/ensemble/clients/:session": {
+    rule: namedAdministrator,
+    url: ({ victim }) => `/v1/ensemble/clients/${victim}`,
+    status: 204,
+    changesState: true,
+  },
+  // Removing a server that is not a member writes a new version of the same configuration.
+  "POST /v1/ensemble/members": { ...change(200, () => "/v1/ensemble/members"), body: () => ({ leaving: [9] }) },
+
+  // A sign-in only stores credentials. The server checks them with each request.
+  "GET /v1/sign-in": PUBLIC,
+  "POST /v1/sign-in": { rule: everyone, body: () => ({ user: "owner", password: "guess" }), status: 204 },
+  "DELETE /v1/sign-in": { rule: everyone, status: 204 },
+  "GET /v1/openapi.json": PUBLIC,
+  "GET /": { rule: everyone, status: 302 },
+  "GET /console/*": { rule: everyone, url: () => "/console/" },
+
+  "GET /znodes/v1/*": { rule: reader, url: at("/znodes/v1", "?dataformat=utf8"), reveals: [DATA] },
+  "PUT /znodes/v1/*": change(200, at("/znodes/v1")),
+  "POST /znodes/v1/*": change(201, at("/znodes/v1", "?name=new")),
+  "DELETE /znodes/v1/*": change(204, at("/znodes/v1", `/${CHILD}`)),
+  "POST /sessions/v1/*": { rule: client, url: () => "/sessions/v1/?op=create", status: 201 },
+  "PUT /sessions/v1/:id": { rule: client, inSession: true, url: (_, id) => `/sessions/v1/${id}`, refusedStatus: [404] },
+  "DELETE /sessions/v1/:id": { rule: everyone, inSession: true, url: (_, id) => `/sessions/v1/${id}`, status: 204 },
+};
+
+interface Member {
+  readonly clientPort: number;
+  readonly adminPort: number | undefined;
+  readonly httpPort: number | undefined;
+}
+
+/** Three whole servers in this process, on the loopback interface. */
+async function startEnsemble(t: TestContext, mode: Mode): Promise<Record<string, Member>> {
+  const directory = await mkdtemp(join(tmpdir(), "vivarium-matrix-"));
+  const ports = await freePorts(9);
+  const ids = [1, 2, 3];
+  const lines = ids.map((id) => [
+    `server.${id}`,
+    `127.0.0.1:${ports[id - 1]}:${ports[id + 2]};127.0.0.1:${ports[id + 5]}`,
+  ]);
+  const text = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_root="secret"; };';
+  await writeFile(join(directory, "jaas.conf"), text);
+  const servers = await Promise.all(
+    ids.map(async (id) => {
+      const home = join(directory, String(id));
+      const settings = {
+        dataDir: home,
+        "java.security.auth.login.config": join(directory, "jaas.conf"),
+        tickTime: 2000,
+        initLimit: 30,
+        syncLimit: 30,
+        preAllocSize: 0,
+        forceSync: "no",
+        maxClientCnxns: 0,
+        reconfigEnabled: true,
+        superUser: "root",
+        "DigestAuthenticationProvider.superDigest": digestOf("root"),
+        "4lw.commands.whitelist": "*",
+        "admin.enableServer": true,
+        "admin.serverAddress": "127.0.0.1",
+        "admin.serverPort": 0,
+        "admin.rateLimiterIntervalInMS": 0,
+        "gateway.port": 0,
+        ...Object.fromEntries(lines),
+        ...mode.settings,
+      };
+      const file = join(home, "zoo.cfg");
+      await mkdir(home);
+      await writeFile(join(home, "myid"), String(id));
+      await writeFile(
+        file,
+        Object.entries(settings)
+          .map(([name, value]) => `${name}=${value}\n`)
+          .join(""),
+      );
+      const { config } = await loadConfig({ file });
+      return startWholeServer({ config, logger: silentLogger });
+    }),
+  );
+  t.after(async () => {
+    await Promise.all(servers.map((server) => server.stop()));
+    await rm(directory, { recursive: true });
+  });
+  const members: Record<string, Member> = {};
+  for (const { address, adminPort, httpPort } of servers) {
+    await (await connectAsRoot(address.port)).close();
+    const answer = await fetch(`http://127.0.0.1:${adminPort}/commands/leader`);
+    const { is_leader: isLeader } = (await answer.json()) as { is_leader: boolean };
+    members[isLeader ? "leader" : "follower"] = { clientPort: address.port, adminPort, httpPort };
+  }
+  assert.deepEqual(Object.keys(members).sort(), ["follower", "leader"]);
+  return members;
+}
+
+function connectAsRoot(port: number): Promise<ZooKeeper> {
+  const auth = [{ scheme: "digest", auth: "root:secret" }];
+  return connect(`127.0.0.1:${port}`, { auth, sasl: { user: "root", password: "secret" } });
+}
+
+/** The protected nodes on one member. They are replaced whenever a request has changed them. */
+class Target {
+  readonly #root: ZooKeeper;
+  readonly #port: number;
+  readonly #victims: ZooKeeper[] = [];
+  #fixture: Fixture | undefined;
+
+  constructor(root: ZooKeeper, port: number) {
+    this.#root = root;
+    this.#port = port;
+  }
+
+  async fixture(): Promise<Fixture> {
+    if (this.#fixture !== undefined) return this.#fixture;
+    const victim = await connectAsRoot(this.#port);
+    const parent = `/case-${this.#port}-${this.#victims.push(victim)}`;
+    const node = `${parent}/node`;
+    await Promise.all([
+      victim.create(parent),
+      victim.create(node, DATA, { acl: PROTECTED_ACL }),
+      victim.create(`${node}/lock`, "", { acl: PROTECTED_ACL }),
+      victim.create(`${node}/${CHILD}`, "", { acl: PROTECTED_ACL, mode: CreateMode.EPHEMERAL }),
+      victim.exists(`${node}/${CHILD}`, { watch: () => {} }),
+    ]);
+    this.#fixture = { parent, node, victim: `0x${sessionHex(victim.session.id ?? 0n)}` };
+    return this.#fixture;
+  }
+
+  async state({ node }: Fixture): Promise<string> {
+    const reads = [node, `${node}/lock`, CONFIG_PATH];
+    const [, ...stats] = await Promise.all([this.#root.sync("/"), ...reads.map((path) => this.#root.exists(path))]);
+    return stats.map((stat) => `${stat?.mzxid} ${stat?.pzxid} ${stat?.aversion}`).join();
+  }
+
+  /** Changes the protected node and then the open one, and reads a stream until it reports the second change. */
+  async eventsOf(response: Response, { node, parent }: Fixture): Promise<string> {
+    await Promise.all([this.#root.setData(node, DATA), this.#root.setData(parent, "")]);
+    let text = "";
+    for await (const chunk of response.body ?? []) {
+      text += Buffer.from(chunk).toString();
+      if (text.split("\n").some((line) => line.includes("dataChanged") && line.includes(`"${parent}"`))) break;
+    }
+    return text.includes(`"${node}"`) ? `${text} ${EVENT}` : text;
+  }
+
+  discard(): void {
+    this.#fixture = undefined;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#root, ...this.#victims].map((zk) => zk.close()));
+  }
+}
+
+interface Entry {
+  readonly port: "admin" | "gateway";
+  readonly method: string;
+  /** The path of an admin command, or the pattern of a route. */
+  readonly path: string;
+  readonly expectation: Expectation;
+}
+
+function headersOf({ port }: Entry, caller: Caller): Record<string, string> {
+  if (caller === "anonymous") return {};
+  if (caller === "ip") return { authorization: "ip" };
+  const credentials = `${caller}:secret`;
+  return { authorization: port === "admin" ? `digest ${credentials}` : `Basic ${btoa(credentials)}` };
+}
+
+/** Makes one request, and returns how its outcome differs from the expectation. */
+async function deviationsOf(entry: Entry, situation: Situation, member: Member, target: Target): Promise<string[]> {
+  const { port, method, path, expectation } = entry;
+  const fixture = await target.fixture();
+  const origin = `http://127.0.0.1:${port === "admin" ? member.adminPort : member.httpPort}`;
+  const headers = headersOf(entry, situation.caller);
+  let session = "";
+  if (expectation.inSession) {
+    const opened = await fetch(`${origin}/v1/sessions`, { method: "POST", headers, body: "{}" });
+    session = ((await opened.json()) as { id?: string }).id ?? "none";
+    if (path.startsWith("/v1/locks")) headers["zookeeper-session"] = session;
+  }
+  const url = expectation.url?.(fixture, session);
+  const body = expectation.body === undefined ? null : JSON.stringify(expectation.body(fixture));
+
+  const before = await target.state(fixture);
+  const address = port === "admin" ? `${origin}${path}${url ?? ""}` : `${origin}${url ?? path}`;
+  const response = await fetch(address, { method, headers, body, redirect: "manual" });
+  const hasChanged = (await target.state(fixture)) !== before;
+  const text = expectation.streams && response.ok ? await target.eventsOf(response, fixture) : await response.text();
+  if (hasChanged) target.discard();
+
+  const isAllowed = expectation.rule(situation);
+  const { status = 200, refusedStatus = [], reveals = [], revealsTo = everyone, changesState = false } = expectation;
+  const refusals = [401, 403, ...(text.includes(".enabled is false") ? [503] : []), ...refusedStatus];
+  const deviations: string[] = [];
+  if (!(isAllowed ? [status] : refusals).includes(response.status)) {
+    deviations.push(
+      `${isAllowed ? "allowed" : "refused"}, but the status is ${response.status}: ${text.slice(0, 200)}`,
+    );
+  }
+  if (hasChanged !== (isAllowed && changesState)) deviations.push(hasChanged ? "changed the state" : "changed nothing");
+  for (const secret of [DATA, CHILD, HASH, EVENT]) {
+    const isMasked = secret === HASH && port === "gateway" && situation.caller === "reader";
+    // A caller that names a node may be told that name again.
+    if (address.includes(secret)) continue;
+    const isShown = text.includes(secret);
+    if (isShown !== (isAllowed && revealsTo(situation) && reveals.includes(secret) && !isMasked))
+      deviations.push(`${isShown ? "shows" : "hides"} ${secret}`);
+  }
+  return deviations;
+}
+
+async function gatewayEndpoints(): Promise<readonly string[]> {
+  const options = { connectString: "127.0.0.1:1", port: 0, logger: silentLogger, console: consoleWith("read", []) };
+  const gateway = await openGateway(options);
+  await gateway.close();
+  return gateway.endpoints;
+}
+
+test("every admin command and every gateway route has an expectation in the authorization matrix", async () => {
+  assert.deepEqual(Object.keys(ADMIN_COMMANDS).sort(), allCommands.map(({ names }) => names[0]).sort());
+  assert.deepEqual(Object.keys(GATEWAY_ROUTES).sort(), [...(await gatewayEndpoints())].sort());
+});
+
+const ENTRIES: Entry[] = [
+  ...allCommands.flatMap(({ names, method = "GET" }) => {
+    const expectation = ADMIN_COMMANDS[names[0]];
+    if (expectation === undefined) return [];
+    // An alias of a restricted command must be restricted too.
+    const tried = expectation === PUBLIC ? [names[0]] : names;
+    return tried.map((name) => ({ port: "admin" as const, method, path: `/commands/${name}`, expectation }));
+  }),
+  ...Object.entries(GATEWAY_ROUTES).map(([endpoint, expectation]) => {
+    const [method = "", path = ""] = endpoint.split(" ");
+    return { port: "gateway" as const, method, path, expectation };
+  }),
+];
+
+/** The default mode runs everything. The other situations run the entries whose expectation they can change. */
+function isRelevant({ rule }: Expectation, mode: Mode, isRootOpen: boolean): boolean {
+  const differs = (one: Omit<Situation, "caller">, other: Omit<Situation, "caller">) =>
+    CALLERS.some((caller) => rule({ ...one, caller }) !== rule({ ...other, caller }));
+  const plain = { settings: {} };
+  if (isRootOpen && !differs({ mode: plain, isRootOpen }, { mode: plain, isRootOpen: false })) return false;
+  const isPlain = Object.keys(mode.settings).length === 0;
+  return isPlain || mode.admits !== undefined || differs({ mode, isRootOpen }, { mode: plain, isRootOpen });
+}
+
+for (const [modeName, mode] of Object.entries(MODES)) {
+  test(`every admin command and gateway route is authorized with ${modeName}`, { timeout: 300_000 }, async (t) => {
+    const deviations: string[] = [];
+    for (const [role, member] of Object.entries(await startEnsemble(t, mode))) {
+      const root = await connectAsRoot(member.clientPort);
+      const target = new Target(root, member.clientPort);
+      try {
+        await root.setACL(CONFIG_PATH, [...PROTECTED_ACL, acl("world", "anyone", "r")]);
+        for (const isRootOpen of [false, true]) {
+          await root.setACL("/", isRootOpen ? OPEN_ACL_UNSAFE : PROTECTED_ACL);
+          for (const entry of ENTRIES.filter(({ expectation }) => isRelevant(expectation, mode, isRootOpen))) {
+            // The gateway has no `Authorization: ip`.
+            for (const caller of CALLERS.filter((one) => one !== "ip" || entry.port === "admin")) {
+              const title = `${role}, ${isRootOpen ? "open" : "protected"} root, ${entry.method} ${entry.path} as ${caller}`;
+              const found = await deviationsOf(entry, { caller, mode, isRootOpen }, member, target);
+              deviations.push(...found.map((deviation) => `${title}: ${deviation}`));
+            }
+          }
+        }
+      } finally {
+        await target.close();
+      }
+    }
+    assert.equal(deviations.length, 0, deviations.join("\n"));
+  });
+}
