@@ -3,6 +3,7 @@
  * It ends when its holder has not been heard of for as long as was agreed. Whoever knows its id may use it.
  */
 import { randomUUID } from "node:crypto";
+import { NoAuthError } from "@vivarium/client";
 import type { Handle } from "@vivarium/recipes";
 import type { Timer } from "@vivarium/runtime";
 import type { Account } from "./accounts.ts";
@@ -72,6 +73,10 @@ export class Sessions {
     this.#pool.add(client, session);
     try {
       await account.zk.connected();
+      // A server that requires authentication grants a session to any client, and refuses only its first request.
+      await account.zk.exists("/").catch((error: unknown) => {
+        if (!(error instanceof NoAuthError)) throw error;
+      });
     } catch (error) {
       void this.close(id);
       throw error;

@@ -24,7 +24,12 @@ const CHILD = "classified-name";
 const digestOf = (user: string) => digestId(user, "secret");
 /** The password hash in the ACLs, which only ADMIN permission may reveal. */
 const HASH = digestOf("owner").slice("owner:".length);
-const PROTECTED_ACL = [acl("digest", digestOf("owner"), "cdrwa"), acl("digest", digestOf("reader"), "r")];
+const TRUSTED_ADDRESS = "10.9.9.9";
+const PROTECTED_ACL = [
+  acl("ip", TRUSTED_ADDRESS, "cdrwa"),
+  acl("digest", digestOf("owner"), "cdrwa"),
+  acl("digest", digestOf("reader"), "r"),
+];
 
 /** "ip" sends `Authorization: ip`, which proves nothing. "root" is the superuser. */
 const CALLERS = ["anonymous", "ip", "wrong", "reader", "owner", "root"] as const;
@@ -173,25 +178,25 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   },
   "POST /v1/multi": {
     ...change(200, () => "/v1/multi"),
-    body: ({ node }) => ({ operations: [{ op: "set", path: node, data: "new" }] }),
+    body: ({ node }) => ({ operations: [{ op: "set", path: node, text: "new" }] }),
   },
   "GET /v1/events/*": {
     rule: reader,
     url: ({ parent }) => `/v1/events${parent}?recursive=true`,
     streams: true,
-    reveals: [EVENT],
+    reveals: [EVENT, DATA],
     refusedStatus: [200],
   },
   "POST /v1/events": {
     rule: reader,
     body: ({ node, parent }) => ({ paths: [node, parent] }),
     streams: true,
-    reveals: [EVENT],
+    reveals: [EVENT, DATA],
     refusedStatus: [200],
   },
   "GET /v1/history/*": {
     // A caller that the ACL refuses may also get a history without entries.
-    rule: exporting((it) => reader(it) || it.caller === "root"),
+    rule: exporting(reader),
     url: at("/v1/history"),
     reveals: [DATA, HASH],
     refusedStatus: [200],
@@ -217,8 +222,8 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   // No caller can release a lock that its session does not hold.
   "DELETE /v1/locks/*": { rule: client, inSession: true, url: at("/v1/locks"), status: 409, refusedStatus: [410] },
 
-  "GET /v1/ensemble": PUBLIC,
-  "GET /v1/ensemble/figures": PUBLIC,
+  "GET /v1/ensemble": { rule: client },
+  "GET /v1/ensemble/figures": { rule: client },
   "GET /v1/ensemble/clients": { rule: whereWordsAreOpen, refusedStatus: [200] },
   "GET /v1/ensemble/clients/:session": {
     rule: whereWordsAreOpen,
@@ -390,8 +395,9 @@ interface Entry {
 }
 
 function headersOf({ port }: Entry, caller: Caller): Record<string, string> {
-  if (caller === "anonymous") return {};
-  if (caller === "ip") return { authorization: "ip" };
+  // The forged address must not count (CVE-2024-51504).
+  if (caller === "anonymous") return { "x-forwarded-for": TRUSTED_ADDRESS };
+  if (caller === "ip") return { authorization: "ip", "x-forwarded-for": TRUSTED_ADDRESS };
   const credentials = `${caller}:secret`;
   return { authorization: port === "admin" ? `digest ${credentials}` : `Basic ${btoa(credentials)}` };
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeQuorumAuth, QuorumAuthStatus } from "@vivarium/protocol";
 import { type Connection, SeededRandom } from "@vivarium/runtime";
-import { PeerLogin, type PeerLoginOptions } from "./peer-login.ts";
+import { isMemberPrincipal, PeerLogin, type PeerLoginOptions } from "./peer-login.ts";
 import { PeerBed, RawEnd } from "./testing/peer-bed.ts";
 
 const both = { acceptsStrangers: false, logsIn: true };
@@ -140,4 +140,10 @@ test("nonsense in a login closes the connection, whether one is wanted or not", 
       assert.match(problems.join(), wanted);
     }
   }
+});
+
+test("a Kerberos principal is a member only if it names a member's host (CVE-2023-44981)", () => {
+  const principals = ["zk/zk1@REALM", "eve@REALM", "zk1@REALM", "zk/other@REALM", "zk/zk1/x@REALM", "zk/x@zk1"];
+  const members = principals.filter((principal) => isMemberPrincipal(principal, (host) => host === "zk1"));
+  assert.deepEqual(members, ["zk/zk1@REALM"]);
 });

@@ -53,6 +53,12 @@ const SERVICE = "zookeeper-quorum";
 const HOST = "zk-quorum-sasl-md5";
 const NOTHING = new Uint8Array(0);
 
+/** Whether a Kerberos principal has the form service/host@REALM and names the host of a member. */
+export function isMemberPrincipal(principal: string, isMemberHost: (host: string) => boolean): boolean {
+  const host = /^[^/@]+\/([^/@]+)@[^/@]+$/.exec(principal)?.[1];
+  return host !== undefined && isMemberHost(host);
+}
+
 export class PeerLogin implements Handshake {
   readonly #options: PeerLoginOptions;
   #door: Door | null = null;
@@ -91,8 +97,7 @@ export class PeerLogin implements Handshake {
   #checkMember(user: string): void {
     const { accepts, isMemberHost } = this.#options;
     if (accepts.users.has(user)) return;
-    const host = /^[^/@]+\/([^/@]+)@[^/@]+$/.exec(user)?.[1];
-    if (host === undefined || !isMemberHost(host)) throw new SaslError(`${user} is no member of this ensemble`);
+    if (!isMemberPrincipal(user, isMemberHost)) throw new SaslError(`${user} is no member of this ensemble`);
   }
 
   #loginTo(host: string): SaslClient {
