@@ -338,6 +338,7 @@ class Target {
   readonly #port: number;
   readonly #victims: ZooKeeper[] = [];
   #fixture: Fixture | undefined;
+  #knownState = "";
 
   constructor(root: ZooKeeper, port: number) {
     this.#root = root;
@@ -357,18 +358,25 @@ class Target {
       victim.exists(`${node}/${CHILD}`, { watch: () => {} }),
     ]);
     this.#fixture = { parent, node, victim: `0x${sessionHex(victim.session.id ?? 0n)}` };
+    this.#knownState = await this.#state(this.#fixture);
     return this.#fixture;
   }
 
-  async state({ node }: Fixture): Promise<string> {
+  async hasChanged(fixture: Fixture): Promise<boolean> {
+    return (await this.#state(fixture)) !== this.#knownState;
+  }
+
+  async #state({ node }: Fixture): Promise<string> {
     const reads = [node, `${node}/lock`, CONFIG_PATH];
     const [, ...stats] = await Promise.all([this.#root.sync("/"), ...reads.map((path) => this.#root.exists(path))]);
     return stats.map((stat) => `${stat?.mzxid} ${stat?.pzxid} ${stat?.aversion}`).join();
   }
 
   /** Changes the protected node and then the open one, and reads a stream until it reports the second change. */
-  async eventsOf(response: Response, { node, parent }: Fixture): Promise<string> {
+  async eventsOf(response: Response, fixture: Fixture): Promise<string> {
+    const { node, parent } = fixture;
     await Promise.all([this.#root.setData(node, DATA), this.#root.setData(parent, "")]);
+    this.#knownState = await this.#state(fixture);
     let text = "";
     for await (const chunk of response.body ?? []) {
       text += Buffer.from(chunk).toString();
@@ -417,10 +425,9 @@ async function deviationsOf(entry: Entry, situation: Situation, member: Member, 
   const url = expectation.url?.(fixture, session);
   const body = expectation.body === undefined ? null : JSON.stringify(expectation.body(fixture));
 
-  const before = await target.state(fixture);
   const address = port === "admin" ? `${origin}${path}${url ?? ""}` : `${origin}${url ?? path}`;
   const response = await fetch(address, { method, headers, body, redirect: "manual" });
-  const hasChanged = (await target.state(fixture)) !== before;
+  const hasChanged = await target.hasChanged(fixture);
   const text = expectation.streams && response.ok ? await target.eventsOf(response, fixture) : await response.text();
   if (hasChanged) target.discard();
 
