@@ -4,11 +4,12 @@
  */
 import type { HttpBindings } from "@hono/node-server";
 import { ConfigError } from "@vivarium/config";
-import { type HttpListener, type Logger, NodeClock } from "@vivarium/runtime";
+import { type HttpListener, type Logger, LogThrottle, NodeClock } from "@vivarium/runtime";
 import type { RunningServer } from "@vivarium/server";
 import type { Https } from "@vivarium/tls";
 import type { Traffic } from "@vivarium/traffic";
 import { Hono } from "hono";
+import { chargeResponses } from "./charge-responses.ts";
 import { changesState, commandPages } from "./command-pages.ts";
 import { CommandRunner } from "./command-runner.ts";
 import { DiskCheck } from "./disk-check.ts";
@@ -56,7 +57,10 @@ export async function openAdmin(server: RunningServer, logger: Logger, traffic?:
       host: config.metricsHost,
       port: config.metricsPort,
       config,
-      pages: withMetrics(new Hono<{ Bindings: HttpBindings }>().use(paced()), page),
+      pages: withMetrics(
+        new Hono<{ Bindings: HttpBindings }>().use(chargeResponses(server.facts().budget), paced()),
+        page,
+      ),
     }));
   const { otlpEndpoint: endpoint, otlpIntervalMs: intervalMs } = config;
   const otlp =
@@ -85,8 +89,9 @@ async function opened(
   options: Omit<HttpPortOptions, "logger" | "https"> & { readonly https?: () => Promise<Https | undefined> },
 ): Promise<HttpListener | undefined> {
   const { host, pages } = options;
+  const log = new LogThrottle({ logger, now: () => performance.now() });
   pages.onError((error, c) => {
-    logger.error(`a fault of the ${what}; please report it`, { page: c.req.path, error });
+    log.error(`a fault of the ${what}; please report it`, { page: c.req.path, error });
     return c.text("a fault of this server; its log tells more", 500);
   });
   try {
@@ -124,7 +129,7 @@ function adminPages(server: RunningServer, commands: CommandRunner): Pages {
   pages.get("/livez", () => findingsPage(probes.live()));
   pages.get("/readyz", async () => findingsPage(await probes.ready()));
   // Probes, above, do not wait.
-  pages.use(paced());
+  pages.use(chargeResponses(server.facts().budget), paced());
   return pages.route("/", commandPages(commands, config));
 }
 

@@ -169,3 +169,14 @@ test("a server whose epoch files disagree with its log does not start, and names
   await victim.start();
   await goesOn(ensemble, "/m");
 });
+
+test("the log line for invalid input on the quorum port is throttled", async () => {
+  const ensemble = await Ensemble.start();
+  const { leader } = ensemble;
+  for (let i = 0; i < 30; i++) {
+    dial(ensemble, leader, QUORUM_PORT).write(Buffer.from("0000000b00000000000000007fffffff", "hex"));
+    await ensemble.run(50);
+  }
+  assert.equal(warnings(leader).match(/closed the connection of a server/g)?.length, 10);
+  await goesOn(ensemble, "/n");
+});

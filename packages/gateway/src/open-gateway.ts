@@ -3,7 +3,7 @@ import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import type { ClientOptions } from "@vivarium/client";
-import { type Logger, listenForHttp, MemoryBudget, type Security } from "@vivarium/runtime";
+import { type Logger, LogThrottle, listenForHttp, MemoryBudget, type Security } from "@vivarium/runtime";
 import { Accounts, type Inside } from "./accounts.ts";
 import { AdminServer, type RunAdminCommand } from "./admin-server.ts";
 import type { ConsoleOptions } from "./console.ts";
@@ -126,10 +126,11 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   const servers = new Servers({ connectString, tls: client.tls, now: Date.now });
   const admin = new AdminServer(options.admin);
   const signIns = new SignIns(10 * maxIdentities, Date.now, budget);
+  const faultLog = new LogThrottle({ logger, now: () => performance.now() });
   const reception = new Reception({
     ...{ callers, shares, origins: { allowedOrigins: new Set(options.allowedOrigins) } },
     limits: { maxBodyBytes, buffers: new BufferPool(options.maxBufferedBytes ?? 128 << 20, budget) },
-    onFault: (error, page) => logger.error("a fault of the gateway; please report it", { page, error }),
+    onFault: (error, page) => faultLog.error("a fault of the gateway; please report it", { page, error }),
   });
   const pages = pagesOf({
     accounts,

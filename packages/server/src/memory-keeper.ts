@@ -62,7 +62,10 @@ export class MemoryKeeper {
     budget.limitBytes = bufferBytes;
     const garbageBytes = Math.max(GARBAGE_SHARE * Math.min(processBytes, gauge.totalBytes), MIN_GARBAGE_BYTES);
     // Starts below the point at which the tree stops growing, so that garbage does not take the tree's memory.
-    const headroomBytes = dataBytes - garbageBytes - gauge.residentBytes();
+    const residentBytes = gauge.residentBytes();
+    const headroomBytes = dataBytes - garbageBytes - residentBytes;
+    // Once the slack is in use, memory matters more than the time that collections take.
+    if (residentBytes > dataBytes + bufferBytes && residentBytes < processBytes) this.#restUntilMs = 0;
     if (headroomBytes < 0) this.#collectAbove(garbageBytes);
     const delayMs = Math.min(Math.max(headroomBytes / GROWTH_BYTES_PER_MS, MIN_INTERVAL_MS), MAX_INTERVAL_MS);
     this.#timer = clock.setTimer(Math.floor(delayMs), () => this.#check(), { background: true });

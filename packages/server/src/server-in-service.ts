@@ -14,6 +14,7 @@ export type ServerInService = Pick<
   | "lastZxid"
   | "latestCommitted"
   | "listener"
+  | "log"
   | "logger"
   | "memory"
   | "nowMs"

@@ -5,7 +5,7 @@
  */
 import { connect as connectTls, type SecureContextOptions } from "node:tls";
 import { type Codec, encode } from "@vivarium/jute";
-import { type Packet, RawClient, type Reply, requestFrame } from "@vivarium/probe";
+import { type Packet, RawClient, type Reply, type Request, requestFrame } from "@vivarium/probe";
 import { OpCode } from "@vivarium/protocol";
 import { type Connection, NodeNetwork, startTls } from "@vivarium/runtime";
 
@@ -98,6 +98,11 @@ export class Caller {
 
   /** Sends one request. Rejects with ConnectionLost, or with an Error if the server broke a promise. */
   request<T>(type: number, codec: Codec<T>, body: T, xid: number = ++this.#xid): Promise<Reply> {
+    return this.send({ type, record: encode(codec, body), xid });
+  }
+
+  /** As `request`, for a request that `probe` has encoded. */
+  send({ type, record, xid = ++this.#xid }: Request): Promise<Reply> {
     return new Promise((resolve, reject) => {
       if (this.#closed !== null) {
         reject(this.#closed);
@@ -105,7 +110,7 @@ export class Caller {
       }
       this.#waiting.push({ xid, type, resolve, reject });
       if (this.#leaving.length === 0) queueMicrotask(() => this.#flush());
-      this.#leaving.push(requestFrame({ type, record: encode(codec, body) }, xid));
+      this.#leaving.push(requestFrame({ type, record }, xid));
     });
   }
 

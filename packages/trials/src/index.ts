@@ -1,4 +1,5 @@
 // The real command under SIGKILL and under malformed frames.
+export { type AbuseOptions, type AbuseReport, abuseTrial } from "./abuse/abuse-trial.ts";
 export { type BackupCrashOptions, type BackupCrashReport, backupCrashTrial } from "./backup/backup-trial.ts";
 export { type CrashOptions, type CrashReport, crashTrial } from "./crash/crash-trial.ts";
 export { type EnsembleCrashOptions, type EnsembleCrashReport, ensembleCrashTrial } from "./ensemble/ensemble-trial.ts";

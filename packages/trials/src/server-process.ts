@@ -104,12 +104,27 @@ export class ServerProcess {
 
   /** Resident memory in bytes, or undefined where the system does not tell. */
   get residentBytes(): number | undefined {
+    return this.#statusBytes("VmRSS");
+  }
+
+  /** The most that was ever resident, in bytes, or undefined where the system does not tell. */
+  get peakResidentBytes(): number | undefined {
+    return this.#statusBytes("VmHWM");
+  }
+
+  #statusBytes(field: string): number | undefined {
     try {
       const status = readFileSync(`/proc/${this.#child.pid}/status`, "utf8");
-      return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1]) * 1024;
+      const kilobytes = new RegExp(`${field}:\\s+(\\d+) kB`).exec(status)?.[1];
+      return kilobytes === undefined ? undefined : Number(kilobytes) * 1024;
     } catch {
       return undefined;
     }
+  }
+
+  /** Freezes the process, or lets it run again. */
+  signal(signal: "SIGSTOP" | "SIGCONT"): void {
+    this.#child.kill(signal);
   }
 
   /** SIGKILL. Resolves when the process is gone. */

@@ -28,7 +28,7 @@ export interface PacketStreamLimits {
 export interface PacketStreamOptions extends PacketStreamLimits {
   connection: Connection;
   clock: Clock;
-  logger: Logger;
+  logger: Pick<Logger, "warn">;
   /** Told when the stream is over, before `onClose`: for who counts streams. */
   onOver?: () => void;
 }
@@ -64,7 +64,7 @@ export class PacketStream {
   onClose: (reason: string) => void = () => {};
   readonly #connection: Connection;
   readonly #clock: Clock;
-  readonly #logger: Logger;
+  readonly #logger: Pick<Logger, "warn">;
   readonly #maxQueuedBytes: number;
   readonly #onOver: () => void;
   readonly #input: PacketReader;

@@ -72,7 +72,7 @@ export class QuorumListener {
     }
     this.#connections++;
     const onOver = (): void => void this.#connections--;
-    const stream = new PacketStream({ ...this.#options, connection, onOver });
+    const stream = new PacketStream({ ...this.#options, logger: this.#warnings, connection, onOver });
     stream.setReadTimeout(initTimeoutMs);
     onStream(stream);
   }

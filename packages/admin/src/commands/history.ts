@@ -33,7 +33,7 @@ const ACL_ENTRY_BYTES = 64;
 const busy = new WeakSet<object>();
 
 async function history(server: ServerInService, { query, caller }: Asked): Promise<Answer> {
-  const { config, logger } = server;
+  const { config, log } = server;
   const path = query.get("path") ?? "";
   if (!path.startsWith("/")) return refused(400, "which node? Write ?path=/config/app");
   if (busy.has(config)) return refused(429, "the logs are being read for somebody else: ask again in a moment");
@@ -44,7 +44,7 @@ async function history(server: ServerInService, { query, caller }: Asked): Promi
     const { changes, problems } = await newestChanges(files, path, readerOf(server, path, caller.ids));
     return { data: { path, changes: changes.map(changeFields), problems } };
   } catch (error) {
-    logger.warn("the admin command history failed", { path, problem: (error as Error).message });
+    log.warn("the admin command history failed", { path, problem: (error as Error).message });
     return refused(500, (error as Error).message);
   } finally {
     busy.delete(config);

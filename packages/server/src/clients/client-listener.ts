@@ -393,6 +393,7 @@ export class ClientListener implements ConnectionHost {
   #gone(connection: ClientConnection, error: Error | null): void {
     if (!this.#connections.delete(connection.id)) return;
     connection.memory.close();
+    if (connection.isShed) connection.outlet.taken();
     connection.intake.frames.clear();
     this.#silent.remove(connection);
     const origin = originOf(connection.socket, connection.isSecure);

@@ -7,7 +7,7 @@
  */
 import { SpareMemory, Writer } from "@vivarium/jute";
 import { REPLY_HEADER_BYTES } from "@vivarium/protocol";
-import type { Connection } from "@vivarium/runtime";
+import { type Connection, freeMemory } from "@vivarium/runtime";
 import type { ConnectionFigures } from "../figures/connection-figures.ts";
 import type { ServerStats } from "../figures/server-stats.ts";
 
@@ -30,7 +30,7 @@ const FIRST_OUTPUT_BYTES = 512;
 const KEPT_OUTPUT_BYTES = 64 << 10;
 
 /** For the outputs of all connections. */
-const outputMemory = new SpareMemory(16 << 20);
+const outputMemory = new SpareMemory(16 << 20, freeMemory);
 
 export interface OutletOptions {
   readonly socket: Connection;
@@ -140,6 +140,8 @@ export class Outlet {
     if (out.length === 0 || this.#isClosed) return;
     // A socket tells of a drain only if it was given too much; what it took late without a word shows here.
     if (this.#given.length > 0 && socket.bufferedBytes === 0) this.taken();
+    // The charge in `taken` can shed this connection, which hands `out` over to be freed.
+    if (this.#isClosed) return;
     socket.write(out.written());
     // What the kernel has taken can be overwritten; otherwise the socket still reads from this memory.
     const isTaken = socket.bufferedBytes === 0;
@@ -189,12 +191,11 @@ export class Outlet {
     this.#isClosed = true;
   }
 
-  /** Drops all output and sends nothing more. The memory is not pooled again, because the socket may still read it. */
+  /** Drops all output and sends nothing more. The socket may still read the memory: `taken` frees it when the socket is gone. */
   shed(): void {
     this.#isClosed = true;
+    this.#given.push(this.#out.bytes);
     this.#out = new Writer(FIRST_OUTPUT_BYTES);
-    this.#given.length = 0;
-    this.#socketBytes = 0;
   }
 
   /** Forgets what is not yet sent. */

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { type AddressInfo, connect } from "node:net";
+import { test } from "node:test";
+import { getRequestListener, type HttpBindings } from "@hono/node-server";
+import { MemoryBudget } from "@vivarium/runtime";
+import { Hono } from "hono";
+import { chargeResponses } from "./charge-responses.ts";
+import { startBed } from "./testing/bed.ts";
+
+test("a caller that does not read a large response is shed", { timeout: 60_000 }, async (t) => {
+  const budget = new MemoryBudget(1 << 20);
+  const pages = new Hono<{ Bindings: HttpBindings }>().use(chargeResponses(budget));
+  pages.get("/", (c) => c.body(new Uint8Array(32 << 20)));
+  const server = createServer(getRequestListener(pages.fetch, { overrideGlobalObjects: false })).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const caller = connect((server.address() as AddressInfo).port, "127.0.0.1").on("error", () => {});
+  t.after(() => {
+    caller.destroy();
+    server.close();
+  });
+  caller.pause().write("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
+  const [socket] = await once(server, "connection");
+  await new Promise((resolve) => socket.once("close", resolve));
+  assert.deepEqual([budget.shedCountOf("admin"), budget.usedBytes], [1, 0]);
+});
+
+test("admin commands are charged to the server's budget, and probes are answered when it is exhausted", async (t) => {
+  const bed = await startBed(t, { bufferMemoryLimit: "1000" });
+  await assert.rejects(bed.ask("/commands/ruok"));
+  assert.equal(bed.server.facts().budget.shedCountOf("admin"), 1);
+  assert.equal((await bed.ask("/livez")).status, 200);
+});

@@ -1,0 +1,33 @@
+import type { HttpBindings } from "@hono/node-server";
+import type { MemoryBudget } from "@vivarium/runtime";
+import type { MiddlewareHandler } from "hono";
+
+/** The objects of one request, and headers of the largest size that Node.js accepts. */
+const REQUEST_BYTES = 32 << 10;
+/** Node.js has no event for a growing write queue, so it is measured at this interval while a response is unsent. */
+const MEASURE_MS = 20;
+
+/**
+ * Charges each request, and the part of its response that the caller has not read, to the memory budget. A caller that
+ * is shed loses its connection.
+ */
+export function chargeResponses(budget: MemoryBudget): MiddlewareHandler<{ Bindings: HttpBindings }> {
+  return async ({ env: { incoming, outgoing } }, next) => {
+    const { socket } = incoming;
+    if (socket.destroyed) return next();
+    const account = budget.open({ kind: "admin", owner: socket.remoteAddress, shed: () => socket.destroy() });
+    // The body is held twice: as the response's text, and encoded in the socket's queue.
+    const measure = () => account.set(REQUEST_BYTES + 2 * outgoing.writableLength);
+    const timer = setInterval(measure, MEASURE_MS).unref();
+    const end = () => {
+      clearInterval(timer);
+      account.close();
+      socket.off("close", end);
+    };
+    // A pipelined response that never gets its turn has no close event of its own.
+    socket.setMaxListeners(0).once("close", end);
+    outgoing.once("close", end);
+    measure();
+    await next();
+  };
+}

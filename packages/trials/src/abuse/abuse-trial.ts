@@ -1,0 +1,325 @@
+/**
+ * The abuse test: fills the tree of a real server, then runs every abuse at once. It fails if a server's peak resident
+ * memory passes `memoryLimit`, or if a well-behaved client gets an error or no answer.
+ */
+import { setMaxListeners } from "node:events";
+import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { auth, create, getData, type Request, setData } from "@vivarium/probe";
+import { ErrorCode } from "@vivarium/protocol";
+import { Caller } from "../caller.ts";
+import { EnsembleProcesses } from "../ensemble/ensemble-processes.ts";
+import { fourLetterWord } from "../four-letter-word.ts";
+import { freePort, ServerProcess } from "../server-process.ts";
+import {
+  type Abuse,
+  Attacker,
+  allAbuses,
+  DEEP_BYTES,
+  DEEP_LEVELS,
+  deepNode,
+  LARGE_BYTES,
+  LARGE_NODE,
+  LONG_NODE,
+  type Target,
+} from "./abuses.ts";
+
+/** A well-behaved client that waits longer than this has lost service. */
+const ANSWER_DEADLINE_MS = 10_000;
+/** Longer than syncLimit, so the leader both queues for the follower and has to sync it again. */
+const FOLLOWER_STALL_MS = 15_000;
+const FOLLOWER_RUN_MS = 5000;
+const FILL_BYTES = 100_000;
+/** Ten lines of each kind pass the throttle in ten seconds; the wrong passwords alone would be 80 a second. */
+const MAX_LOG_LINES_PER_SECOND = 25;
+
+export interface AbuseOptions {
+  readonly seconds: number;
+  readonly limitBytes: number;
+  /** Attack the leader of three members, one of which is stalled. */
+  readonly isEnsemble: boolean;
+  onProgress?(line: string): void;
+}
+
+export interface AbuseReport {
+  readonly treeBytes: number;
+  /** Of each server; the one that was attacked comes first. */
+  readonly peakResidentBytes: readonly number[];
+  /** The rounds of requests that each well-behaved client completed, and how long the slowest took. */
+  readonly served: readonly { name: string; rounds: number; longestMs: number }[];
+  /** Consumers that the memory budget shed. */
+  readonly shed: number;
+  readonly logLines: number;
+}
+
+interface Cluster {
+  readonly target: Target;
+  readonly dataDirs: readonly string[];
+  /** The attacked server first; in an ensemble the follower to stall last. */
+  readonly servers: readonly [ServerProcess, ...ServerProcess[]];
+}
+
+/** @throws Error that says which promise the server broke */
+export async function abuseTrial(options: AbuseOptions): Promise<AbuseReport> {
+  const home = mkdtempSync(join(tmpdir(), "vivarium-abuse-"));
+  const started: ServerProcess[] = [];
+  try {
+    return await attack(await startCluster(home, options, started), options);
+  } catch (error) {
+    const logs = started.map(({ port, output }) => `server on port ${port}:\n${output.slice(-3000)}`);
+    throw new Error([(error as Error).message, ...logs].join("\n\n"), { cause: error });
+  } finally {
+    await Promise.all(started.map((server) => server.kill()));
+    rmSync(home, { recursive: true, force: true });
+  }
+}
+
+async function startCluster(home: string, options: AbuseOptions, started: ServerProcess[]): Promise<Cluster> {
+  const targets = new Map<ServerProcess, Target>();
+  const dataDirs: string[] = [];
+  const start = async (place: { port: number; dataDir: string; configFile?: string }) => {
+    const target = { port: place.port, adminPort: await freePort(), gatewayPort: await freePort() };
+    const settings = {
+      memoryLimit: options.limitBytes,
+      "4lw.commands.whitelist": "*",
+      "admin.enableServer": "true",
+      "admin.serverAddress": "127.0.0.1",
+      "admin.serverPort": target.adminPort,
+      "gateway.port": target.gatewayPort,
+      "gateway.console": "write",
+      snapSizeLimitInKb: 512 << 10,
+    };
+    const server = new ServerProcess({ ...place, settings });
+    started.push(server);
+    dataDirs.push(place.dataDir);
+    targets.set(server, target);
+    return server;
+  };
+  let leaderPort: number;
+  if (options.isEnsemble) {
+    const ensemble = await EnsembleProcesses.create(home);
+    for (const member of ensemble.members) member.process = await start(member);
+    for (const server of started) await server.serving();
+    leaderPort = (await ensemble.leader()).port;
+  } else {
+    leaderPort = await freePort();
+    await (await start({ port: leaderPort, dataDir: home })).serving();
+  }
+  for (const [server, target] of targets) {
+    if (server.port !== leaderPort) continue;
+    await server.said("gateway: listening");
+    return { target, dataDirs, servers: [server, ...started.filter((other) => other !== server)] };
+  }
+  throw new Error(`no server listens on port ${leaderPort}`);
+}
+
+async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOptions): Promise<AbuseReport> {
+  const { seconds, limitBytes, isEnsemble, onProgress } = options;
+  const [server] = servers;
+  const caller = await Caller.connect({ port: target.port });
+  const over = new AbortController();
+  setMaxListeners(0, over.signal);
+  try {
+    const treeBytes = await fillTree(caller, limitBytes);
+    onProgress?.(
+      `the tree is full at ${megabytes(treeBytes)}; the server holds ${megabytes(server.residentBytes ?? 0)}`,
+    );
+    const linesBefore = server.outputLines;
+    const peaks = () => servers.map((one) => peakOf(one, limitBytes));
+    const attackers = allAbuses().map((abuse, i) => {
+      return { abuse, attacker: new Attacker(target, abuse.sharesAddress ? "127.0.0.1" : `127.0.1.${i + 1}`) };
+    });
+    const clients = wellBehavedClients(caller, target).map((client) => ({ ...client, rounds: 0, longestMs: 0 }));
+    const stalled = isEnsemble ? servers.slice(-1) : [];
+    const rounds: (() => Promise<unknown>)[] = [
+      ...attackers.map(({ abuse, attacker }) => abuseRound(abuse, attacker, over.signal)),
+      ...clients.map((client) => () => serve(client)),
+      ...stalled.map((follower) => () => stall(follower, over.signal)),
+      async () => sleep(200, peaks()),
+      async () => {
+        await pause(10_000, over.signal);
+        for (const dataDir of dataDirs) purge(join(dataDir, "version-2"));
+        onProgress?.(`resident ${megabytes(server.residentBytes ?? 0)}, peak ${peaks().map(megabytes).join(", ")}`);
+      },
+    ];
+    const timer = setTimeout(() => over.abort(), seconds * 1000);
+    const loops = rounds.map(async (round) => {
+      while (!over.signal.aborted) await round();
+    });
+    await Promise.all(loops).finally(() => clearTimeout(timer));
+
+    const idle = attackers.find(({ attacker }) => attacker.connections === 0);
+    if (idle !== undefined) throw new Error(`the abuse "${idle.abuse.name}" never reached the server`);
+    const counts = (await metricsOf(target)).matchAll(/^zk_memory_budget_\w+_shed_count\t(\d+)$/gm);
+    const shed = [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
+    if (shed === 0)
+      throw new Error("the memory budget was never exhausted, so this run proves nothing; run it for longer");
+    const logLines = server.outputLines - linesBefore;
+    if (logLines > MAX_LOG_LINES_PER_SECOND * Math.max(seconds, 10)) {
+      throw new Error(
+        `the server logged ${logLines} lines in ${seconds} s; expected at most ${MAX_LOG_LINES_PER_SECOND} a second`,
+      );
+    }
+    return { treeBytes, peakResidentBytes: peaks(), served: clients, shed, logLines };
+  } finally {
+    over.abort();
+    caller.destroy();
+  }
+}
+
+/** Creates the nodes that the test uses, then more until the server refuses. @returns the bytes of the latter */
+async function fillTree(caller: Caller, limitBytes: number): Promise<number> {
+  const setup = [
+    ...["/abuse", "/abuse/events", LONG_NODE, "/fill"].map((path) => create(path)),
+    ...Array.from({ length: DEEP_LEVELS - 1 }, (_, level) => create(deepNode(level + 1))),
+    create(deepNode(DEEP_LEVELS), { data: new Uint8Array(DEEP_BYTES) }),
+    create(LARGE_NODE, { data: new Uint8Array(LARGE_BYTES) }),
+    create("/good", { data: new Uint8Array(FILL_BYTES) }),
+  ];
+  await Promise.all(setup.map((request) => expectOk(caller, request)));
+  const data = new Uint8Array(FILL_BYTES);
+  let created = 0;
+  for (let batch = 0; created * FILL_BYTES < limitBytes; batch++) {
+    const replies = await Promise.all(
+      Array.from({ length: 20 }, (_, i) => caller.send(create(`/fill/${batch}-${i}`, { data }))),
+    );
+    created += replies.filter(({ err }) => err === ErrorCode.OK).length;
+    const refusal = replies.find(({ err }) => err !== ErrorCode.OK);
+    if (refusal?.err === ErrorCode.QUOTAEXCEEDED) return created * FILL_BYTES;
+    if (refusal !== undefined) throw new Error(`filling the tree failed with error ${refusal.err}`);
+  }
+  throw new Error(`the server accepted ${megabytes(created * FILL_BYTES)} of data, which is its whole memoryLimit`);
+}
+
+interface WellBehavedClient {
+  readonly name: string;
+  /** @throws Error if the server does not answer as it should */
+  round(): Promise<unknown>;
+}
+
+function wellBehavedClients(caller: Caller, { port, adminPort, gatewayPort }: Target): WellBehavedClient[] {
+  const data = new Uint8Array(FILL_BYTES);
+  const login = { Authorization: `Basic ${btoa("alice:secret")}` };
+  return [
+    {
+      name: "long-lived session",
+      async round() {
+        const { events } = caller;
+        for (const request of [getData("/good", true), setData("/good", data), getData(LARGE_NODE)]) {
+          await expectOk(caller, request);
+        }
+        if (caller.events !== events + 1) throw new Error("a watch did not fire");
+      },
+    },
+    {
+      name: "new session with a login",
+      async round() {
+        const fresh = await Caller.connect({ port, sessionTimeoutMs: ANSWER_DEADLINE_MS });
+        try {
+          // An auth reply carries no zxid, so it has to come before the others.
+          for (const request of [auth("digest", "alice:secret"), getData("/good")]) await expectOk(fresh, request);
+        } finally {
+          fresh.destroy();
+        }
+      },
+    },
+    { name: "/livez", round: () => expectHttpOk(`http://127.0.0.1:${adminPort}/livez`, {}) },
+    { name: "gateway login", round: () => expectHttpOk(`http://127.0.0.1:${gatewayPort}/v1/nodes/good`, login) },
+  ];
+}
+
+async function expectOk(caller: Caller, request: Request): Promise<void> {
+  const { err } = await caller.send(request);
+  if (err !== ErrorCode.OK) throw new Error(`a request with op code ${request.type} failed with error ${err}`);
+}
+
+async function expectHttpOk(url: string, headers: Record<string, string>): Promise<void> {
+  const response = await fetch(url, { headers });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`status ${response.status}: ${text}`);
+}
+
+async function serve(client: WellBehavedClient & { rounds: number; longestMs: number }): Promise<void> {
+  const startMs = performance.now();
+  let timer: NodeJS.Timeout | undefined;
+  const deadline = new Promise((_, reject) => {
+    timer = setTimeout(() => reject(new Error(`no answer within ${ANSWER_DEADLINE_MS} ms`)), ANSWER_DEADLINE_MS);
+  });
+  try {
+    await Promise.race([client.round(), deadline]);
+  } catch (error) {
+    const { message, cause = "" } = error as Error;
+    throw new Error(
+      `the well-behaved client "${client.name}" lost service after ${client.rounds} rounds: ${message} ${cause}`,
+    );
+  } finally {
+    clearTimeout(timer);
+  }
+  client.rounds++;
+  client.longestMs = Math.max(client.longestMs, performance.now() - startMs);
+  await sleep(200);
+}
+
+function abuseRound(abuse: Abuse, attacker: Attacker, over: AbortSignal): () => Promise<void> {
+  return async () => {
+    await abuse.round(attacker);
+    await pause(abuse.holdMs, over);
+    attacker.endRound();
+  };
+}
+
+async function stall(follower: ServerProcess, over: AbortSignal): Promise<void> {
+  follower.signal("SIGSTOP");
+  await pause(FOLLOWER_STALL_MS, over);
+  follower.signal("SIGCONT");
+  await pause(FOLLOWER_RUN_MS, over);
+}
+
+/** @throws Error if the server has ended, or has ever held more than the limit */
+function peakOf(server: ServerProcess, limitBytes: number): number {
+  const { ended, port, peakResidentBytes: peak } = server;
+  if (ended) throw new Error(`the server on port ${port} has ended`);
+  if (peak === undefined)
+    throw new Error(`cannot read the peak memory of the server on port ${port}; this test needs Linux`);
+  if (peak > limitBytes) {
+    throw new Error(`the server on port ${port} held ${megabytes(peak)}; its memoryLimit is ${megabytes(limitBytes)}`);
+  }
+  return peak;
+}
+
+/** Asks until the server has worked off the connections that the last rounds left. */
+async function metricsOf({ port }: Target): Promise<string> {
+  const untilMs = performance.now() + ANSWER_DEADLINE_MS;
+  for (;;) {
+    try {
+      return await fourLetterWord(port, "mntr");
+    } catch (error) {
+      if (performance.now() > untilMs) throw error;
+      await sleep(100);
+    }
+  }
+}
+
+/** Deletes old snapshots and logs. Ten minutes write about 20 GB, and autopurge runs at most once an hour. */
+function purge(directory: string): void {
+  const files = readdirSync(directory)
+    .filter((name) => /^(log|snapshot)\.[0-9a-f]+$/.test(name))
+    .map((name) => ({ name, writtenMs: statSync(join(directory, name), { throwIfNoEntry: false })?.mtimeMs ?? 0 }))
+    .sort((a, b) => b.writtenMs - a.writtenMs);
+  const oldestKept = files.filter(({ name }) => name.startsWith("snapshot"))[2];
+  for (const { name, writtenMs } of files) {
+    if (writtenMs < (oldestKept?.writtenMs ?? 0)) rmSync(join(directory, name), { force: true });
+  }
+}
+
+/** Waits for this long, or until the test is over. */
+function pause(delayMs: number, over: AbortSignal): Promise<void> {
+  // It rejects only when it is aborted.
+  return sleep(delayMs, undefined, { signal: over }).catch(() => {});
+}
+
+function megabytes(bytes: number): string {
+  return `${Math.round(bytes / 2 ** 20)} MB`;
+}

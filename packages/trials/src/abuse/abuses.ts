@@ -1,0 +1,162 @@
+/** The abuses of the abuse test. Each is one round of an attacker, which the test repeats until its time is over. */
+import { connect, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { encode } from "@vivarium/jute";
+import { addWatch, auth, exists, getData, type Request, requestFrame, setData, watchAll } from "@vivarium/probe";
+import { AddWatchMode, ConnectRequest } from "@vivarium/protocol";
+
+export interface Target {
+  readonly port: number;
+  readonly adminPort: number;
+  readonly gatewayPort: number;
+}
+
+/** Nodes that exist before the tree is filled. */
+export const LARGE_NODE = "/abuse/large";
+export const LARGE_BYTES = 1_000_000;
+/** Every change of it sends its watchers an event of this size. */
+export const LONG_NODE = `/abuse/events/${"e".repeat(100_000)}`;
+export const DEEP_LEVELS = 400;
+export const deepNode = (levels: number): string => `/abuse${"/a".repeat(levels)}`;
+export const DEEP_BYTES = 65_536;
+
+/** The connections of one round. They all come from one address, and end with the round. */
+export class Attacker {
+  /** Connections that the server has accepted, in all rounds. */
+  connections = 0;
+  readonly target: Target;
+  readonly #address: string;
+  readonly #sockets: Socket[] = [];
+
+  constructor(target: Target, address: string) {
+    this.target = target;
+    this.#address = address;
+  }
+
+  /** Opens a connection that sends these bytes and reads nothing until it is resumed. */
+  send(port: number, ...chunks: (Uint8Array | string)[]): Socket {
+    const socket = connect({ port, host: "127.0.0.1", localAddress: this.#address }, () => this.connections++);
+    // Being disconnected is the expected result.
+    socket.on("error", () => {}).pause();
+    for (const chunk of chunks) socket.write(chunk);
+    this.#sockets.push(socket);
+    return socket;
+  }
+
+  /** As `send`, in a new session on the client port. */
+  session(...chunks: Uint8Array[]): Socket {
+    return this.send(this.target.port, hello(0n), ...chunks);
+  }
+
+  endRound(): void {
+    for (const socket of this.#sockets.splice(0)) socket.destroy();
+  }
+}
+
+export interface Abuse {
+  readonly name: string;
+  /** How long the connections of a round stay open. */
+  readonly holdMs: number;
+  /** True: it comes from 127.0.0.1, as the well-behaved clients do. Otherwise it has a loopback address of its own. */
+  readonly sharesAddress?: boolean;
+  round(attacker: Attacker): unknown;
+}
+
+function hello(sessionId: bigint): Uint8Array {
+  const request = { protocolVersion: 0, lastZxidSeen: 0, timeOut: 10_000, sessionId, passwd: new Uint8Array(16) };
+  const record = encode(ConnectRequest, request);
+  const length = Buffer.alloc(4);
+  length.writeInt32BE(record.length);
+  return Buffer.concat([length, record]);
+}
+
+function http(method: string, path: string, { headers = [] as string[], body = "" } = {}): string {
+  const lines = [`${method} ${path} HTTP/1.1`, "Host: localhost", `Content-Length: ${body.length}`, ...headers];
+  return `${lines.join("\r\n")}\r\n\r\n${body}`;
+}
+
+const times = <T>(count: number, make: (index: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
+const frame = (request: Request): Uint8Array => requestFrame(request, request.xid ?? 1);
+let serial = 0;
+
+/** Builds the frames once, so that attacking costs the test less than it costs the server. */
+export function allAbuses(): Abuse[] {
+  const overwrite = frame(setData(LARGE_NODE, new Uint8Array(LARGE_BYTES)));
+  const read = frame(getData(LARGE_NODE));
+  const watchEvents = frame(addWatch("/abuse/events", AddWatchMode.PERSISTENT_RECURSIVE));
+  const touch = frame(setData(LONG_NODE, ""));
+  const longRead = frame(exists(LONG_NODE));
+  const watches = times(12, (set) => frame(watchAll(times(900, (i) => `/${set}-${i}-${"w".repeat(1000)}`))));
+  const hugeAuth = frame(auth("digest", `user:${"p".repeat(1_000_000)}`));
+  const largeAuth = frame(auth("digest", `${"u".repeat(60_000)}:${"p".repeat(60_000)}`));
+  const deepWrite = frame(setData(deepNode(DEEP_LEVELS), new Uint8Array(DEEP_BYTES).fill(1)));
+  return [
+    {
+      name: "unread watch events",
+      holdMs: 2000,
+      sharesAddress: true,
+      async round(attacker) {
+        times(12, () => attacker.session(watchEvents));
+        await sleep(500);
+        attacker.session(...times(300, () => touch)).resume();
+      },
+    },
+    { name: "unread replies", holdMs: 3000, round: (a) => times(25, () => a.session(...times(20, () => read))) },
+    {
+      name: "reads queued behind a write",
+      holdMs: 4000,
+      round: (a) => times(8, () => a.session(touch, ...times(30, () => read), longRead)),
+    },
+    { name: "partial frames", holdMs: 3000, round: (a) => times(50, () => a.session(overwrite.subarray(0, -1))) },
+    { name: "watches", holdMs: 4000, round: (a) => times(2, () => a.session(...watches).resume()) },
+    { name: "same-size overwrites", holdMs: 1000, round: (a) => a.session(...times(15, () => overwrite)).resume() },
+    { name: "auth packets of 1 MB", holdMs: 500, round: (a) => a.session(hugeAuth, hugeAuth).resume() },
+    {
+      name: "repeated auth packets",
+      holdMs: 3000,
+      sharesAddress: true,
+      round: (a) => times(5, () => a.session(...times(30, () => largeAuth)).resume()),
+    },
+    {
+      name: "wrong session passwords",
+      holdMs: 500,
+      round: (a) => times(40, () => a.send(a.target.port, hello(BigInt(++serial))).resume()),
+    },
+    {
+      name: "event streams",
+      holdMs: 5000,
+      async round(attacker) {
+        const stream = (level: number) => http("GET", `/v1/events${deepNode(level + 1)}?recursive=true`);
+        times(DEEP_LEVELS, (level) => attacker.send(attacker.target.gatewayPort, stream(level)));
+        await sleep(1000);
+        attacker.session(...times(8, () => deepWrite)).resume();
+      },
+    },
+    { name: "idle admin connections", holdMs: 5000, round: (a) => times(150, () => a.send(a.target.adminPort)) },
+    {
+      name: "unread admin responses",
+      holdMs: 5000,
+      round: (a) => times(10, () => a.send(a.target.adminPort, http("GET", "/commands/watches"))),
+    },
+    {
+      name: "made-up digest logins",
+      holdMs: 3000,
+      round: (a) =>
+        times(50, () => {
+          const headers = [`Authorization: Basic ${btoa(`user${++serial}:password`)}`];
+          return a.send(a.target.gatewayPort, http("GET", "/v1/nodes/abuse", { headers })).resume();
+        }),
+    },
+    {
+      name: "sign-ins",
+      holdMs: 3000,
+      round: (a) =>
+        times(10, () => {
+          const headers = ["Content-Type: application/json"];
+          const body = () => JSON.stringify({ user: `user${++serial}`, password: "password" });
+          const requests = times(8, () => http("POST", "/v1/sign-in", { headers, body: body() }));
+          return a.send(a.target.gatewayPort, ...requests).resume();
+        }),
+    },
+  ];
+}
