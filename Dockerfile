@@ -12,7 +12,8 @@ ENV ZOO_CONF_DIR=/conf ZOO_DATA_DIR=/data ZOO_DATA_LOG_DIR=/datalog ZOO_LOG_DIR=
 # Health checks that were written for the official image use nc and wget.
 RUN apt-get update && apt-get install -y --no-install-recommends netcat-openbsd wget && rm -rf /var/lib/apt/lists/* \
     && groupadd --non-unique --gid 1000 zookeeper && useradd --non-unique --uid 1000 --gid 1000 --create-home zookeeper \
-    && install -d -o zookeeper -g root -m 775 /conf /data /datalog /logs \
+    && install -d -o zookeeper -g root -m 775 /conf \
+    && install -d -o zookeeper -g root -m 770 /data /datalog /logs \
     && ln -s /opt/vivarium/bin/vivarium.js /usr/local/bin/vivarium
 WORKDIR /opt/vivarium
 COPY LICENSE packages/vivarium/package.json ./

@@ -21,8 +21,15 @@ END
   printf '%s\n' ${ZOO_SERVERS:-'server.1=localhost:2888:3888;2181'} ${ZOO_CFG_EXTRA:-}
 }
 
-[ -e "$ZOO_CONF_DIR/zoo.cfg" ] || settings >"$ZOO_CONF_DIR/zoo.cfg"
-[ -e "$ZOO_DATA_DIR/myid" ] || echo "${ZOO_MY_ID:-1}" >"$ZOO_DATA_DIR/myid"
+# Writes standard input to a file that other users cannot read: ZOO_CFG_EXTRA may hold passwords.
+create() {
+  (umask 027 && cat >"$1")
+  # The server runs as user 1000. A root that may not change owners cannot start it as that user either.
+  [ "$(id -u)" != 0 ] || chown 1000 "$1" 2>/dev/null || true
+}
+
+[ -e "$ZOO_CONF_DIR/zoo.cfg" ] || settings | create "$ZOO_CONF_DIR/zoo.cfg"
+[ -e "$ZOO_DATA_DIR/myid" ] || echo "${ZOO_MY_ID:-1}" | create "$ZOO_DATA_DIR/myid"
 
 # New volumes belong to root, and the server does not run as root.
 case "$(id -u) ${1:-}" in

@@ -1,14 +1,19 @@
 // A real server and the commands around it: file modes, session passwords, credentials in URLs and control characters.
 
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PassThrough } from "node:stream";
 import { type TestContext, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { CreateMode, connect, fourLetterWord, OPEN_ACL_UNSAFE } from "@vivarium/client";
 import { parseConfig } from "@vivarium/config";
 import { startServer } from "@vivarium/ensemble";
 import { createLogger, jsonFormat, silentLogger, textFormat } from "@vivarium/runtime";
+import { runShell } from "@vivarium/shell";
 import { run } from "./run.ts";
 import { FakeTerminal } from "./testing/fake-terminal.ts";
 
@@ -69,6 +74,16 @@ test("other users cannot read data, audit log, backups or restored data", {
   }
 });
 
+test("other users cannot read the zoo.cfg and myid that the image's entrypoint writes", {
+  skip: process.platform === "win32",
+}, async (t) => {
+  const directory = await directoryFor(t);
+  const entrypoint = fileURLToPath(new URL("../../../deploy/docker-entrypoint.sh", import.meta.url));
+  const env = { ...process.env, ZOO_CONF_DIR: directory, ZOO_DATA_DIR: directory, ZOO_DATA_LOG_DIR: directory };
+  await promisify(execFile)("sh", ["-c", 'umask 0 && sh "$0" true', entrypoint], { env });
+  for (const name of ["zoo.cfg", "myid"]) assert.equal((await stat(join(directory, name))).mode & 0o777, 0o640, name);
+});
+
 for (const [generates, isPredictable] of [
   ["true", false],
   ["false", true],
@@ -122,6 +137,30 @@ test("control characters from a client reach no four-letter word, audit log or l
   for (const [name, text] of outputs) {
     assert.match(text, /\\u202e/, name);
     assert.doesNotMatch(text, UNSAFE, name);
+  }
+});
+
+test("escaping does not change the paths and data in a YAML export", async (t) => {
+  const directory = await directoryFor(t);
+  const { server, at } = await serve(directory);
+  const zk = await connect(at);
+  t.after(async () => {
+    await zk.close();
+    await server.stop();
+  });
+  const nodes = { "a\u200f": "plain", mark: "a\u200fb", lines: "a\u2028b\nc\\\u200e\n", hostile: HOSTILE };
+  await zk.create("/from");
+  for (const [name, data] of Object.entries(nodes)) await zk.create(`/from/${name}`, data);
+  const snapshot = (await server.facts().takeSnapshot())?.path ?? assert.fail();
+  const text = await vivarium("snapshot", "export", snapshot, "--path", "/from", "--yaml");
+  assert.doesNotMatch(text, UNSAFE);
+  const file = join(directory, "tree.yaml");
+  await writeFile(file, text);
+  const [input, output] = [new PassThrough().end(), new PassThrough().resume()];
+  const words = ["--server", at, "--yes", "apply", file, "--under", "/to"];
+  assert.equal(await runShell({ words, input, output, errors: output, onStopSignal: () => () => {} }), 0);
+  for (const [name, data] of Object.entries(nodes)) {
+    assert.equal(String((await zk.getData(`/to/${name}`)).data), data);
   }
 });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { HelloOptions } from "@vivarium/probe";
-import { sessionPassword } from "@vivarium/protocol";
+import { MAX_COUNTER, sessionPassword, zxidEpoch } from "@vivarium/protocol";
 import { readSmallFile, writeFileAtomically } from "@vivarium/storage";
 import { type Settings, TestBed } from "../testing/test-bed.ts";
 
@@ -86,5 +86,17 @@ test("sessions that a server without the secret has opened on the same files sur
     assert.equal(await restart(bed, {}), true);
     assert.ok(await resume(bed, session));
   }
+  await bed.stop();
+});
+
+test("the secret stays in use when the zxid of a standalone server overflows into the next epoch", async () => {
+  const bed = await TestBed.start();
+  bed.server.tree.lastProcessedZxid = MAX_COUNTER;
+  await bed.clock.runUntil(bed.running.facts().takeSnapshot());
+  await bed.restart();
+  await bed.client();
+  assert.equal(zxidEpoch(bed.server.tree.lastProcessedZxid), 1);
+  assert.equal(await restart(bed, {}), false);
+  assert.equal(await canTakeOver(bed), false);
   await bed.stop();
 });

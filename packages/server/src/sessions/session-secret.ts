@@ -45,8 +45,7 @@ export class SessionSecret {
   static async load(options: SessionSecretOptions): Promise<SessionSecret> {
     const loaded = new SessionSecret(options);
     const stored = await readSessionSecret(options.ports.disk, loaded.#directory);
-    const isCurrent =
-      stored !== null && stored.epoch >= (await loaded.#dataEpoch()) && !loaded.#hasForeignSession(stored);
+    const isCurrent = stored !== null && !(await loaded.#hasMissedEpoch(stored)) && !loaded.#hasForeignSession(stored);
     loaded.#use(stored?.secret, isCurrent);
     // An empty member learns from its first leader whether the ensemble has a secret.
     if (options.config.isDistributed && options.database.tree.lastProcessedZxid > 0) loaded.#warnIfPredictable();
@@ -111,6 +110,12 @@ export class SessionSecret {
   async #dataEpoch(): Promise<number> {
     const { currentEpoch } = await readEpochs(this.#options.ports.disk, this.#directory);
     return Math.max(currentEpoch, zxidEpoch(this.#lastZxid));
+  }
+
+  /** A standalone server's zxid overflows into the next epoch after 2^32 transactions, so only an election counts there. */
+  async #hasMissedEpoch({ epoch, start }: StoredSessionSecret): Promise<boolean> {
+    if (start === undefined) return epoch < (await this.#dataEpoch());
+    return epoch < (await readEpochs(this.#options.ports.disk, this.#directory)).currentEpoch;
   }
 
   /** Whether the data is empty, or fresh from `restore` or `recover`, and has no session. */

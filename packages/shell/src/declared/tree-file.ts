@@ -11,6 +11,7 @@
  * The files of zk-shell's `cp … json://` are read, too: `content` in base64, and `acls`.
  */
 import type { ACL } from "@vivarium/client";
+import { escapeControlsInLines } from "@vivarium/foundation";
 import { MAX_SEQUENCE, MAX_TTL_MS } from "@vivarium/protocol";
 import { accessList } from "../commands/parameters.ts";
 import { UsageError } from "../language/usage-error.ts";
@@ -33,12 +34,29 @@ export async function* writeEntries(
     const written = plainest(entry);
     // In a block the library loses spaces that nothing follows, so what is only white space is written in quotes.
     const blockQuote = /\S/.test(entry.data?.toString() ?? "");
-    if (yaml !== undefined) yield yaml.stringify({ [path || "/"]: written }, { lineWidth: 0, blockQuote });
+    if (yaml !== undefined) yield yamlText(yaml, { [path || "/"]: written }, blockQuote);
     else yield `${isFirst ? "{" : ","}\n  ${JSON.stringify(path || "/")}: ${JSON.stringify(written)}`;
     isFirst = false;
   }
   if (isFirst) yield "{}\n";
   else if (yaml === undefined) yield "\n}\n";
+}
+
+/**
+ * Writes YAML without control characters, so that commands that escape their output do not change its meaning. Escape
+ * sequences are only read within double quotes.
+ */
+function yamlText(yaml: Pick<typeof import("yaml"), "stringify">, value: object, blockQuote: boolean): string {
+  const text = yaml.stringify(value, { lineWidth: 0, blockQuote });
+  if (escapeControlsInLines(text) === text) return text;
+  return escapeControlsInLines(
+    yaml.stringify(value, {
+      lineWidth: 0,
+      defaultKeyType: "QUOTE_DOUBLE",
+      defaultStringType: "QUOTE_DOUBLE",
+      doubleQuotedAsJSON: true,
+    }),
+  );
 }
 
 /** Only what there is to say: most nodes are a text that anybody may change. */
