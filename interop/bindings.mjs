@@ -4,7 +4,7 @@ import { cpSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { blocksOf, read, sectionsOf } from "../scripts/docs/pages.mjs";
 import { clients } from "./clients.mjs";
-import { startApache } from "./lib/apache.mjs";
+import { apacheHome, startApache } from "./lib/apache.mjs";
 import { aptSource, must, needPrograms } from "./lib/command.mjs";
 import { startGateway } from "./lib/gateway.mjs";
 import { cached, repoDir } from "./lib/paths.mjs";
@@ -47,7 +47,7 @@ async function runProgram({ heading, commands, expected }, { server, gateway }) 
     ...process.env,
     PATH: `${join(cached("kazoo"), "bin")}${delimiter}${process.env.PATH}`,
     PERL5LIB: ["lib", "arch"].map((part) => join(perlModule(), "blib", part)).join(delimiter),
-    ZOOKEEPER_HOME: cached("java"),
+    ZOOKEEPER_HOME: apacheHome(),
     CARGO_TARGET_DIR: cached("bindings", "target"),
   };
   const here = commands.replace("127.0.0.1:2181", server.hostPort).replace("http://127.0.0.1:9998", gateway.base);

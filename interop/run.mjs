@@ -17,6 +17,7 @@ import { differential } from "./differential/index.mjs";
 import { ensembles } from "./ensembles/index.mjs";
 import { files } from "./files.mjs";
 import { words } from "./four-letter-words.mjs";
+import { javaRegex } from "./java-regex.mjs";
 import { javaClasspath, startApache } from "./lib/apache.mjs";
 import { must, run } from "./lib/command.mjs";
 import { repoDir } from "./lib/paths.mjs";
@@ -57,12 +58,13 @@ const parts = [
   differential,
   audit,
   sasl,
+  javaRegex,
   shell,
   tls,
   certificates,
 ];
 /** These compare Vivarium with Apache's server. */
-const needVivarium = new Set([openapi, ensembles, membership, words, admin, backup, differential, audit]);
+const needVivarium = new Set([openapi, ensembles, membership, words, admin, backup, differential, audit, javaRegex]);
 const known = [...clients, ...testRunners, ...parts];
 
 const usage = `usage: npm run interop -- [--only name,...] [--except name,...] [--against apache|vivarium|both] [--verbose] [--long] [--prepare]

@@ -7,6 +7,8 @@
   <version>1</version>
   <packaging>jar</packaging>
   <properties>
+    <!-- lib/apache.mjs passes the release that it wants. -->
+    <zookeeper.version>3.9.6</zookeeper.version>
     <maven.compiler.source>11</maven.compiler.source>
     <maven.compiler.target>11</maven.compiler.target>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
@@ -15,7 +17,7 @@
     <dependency>
       <groupId>org.apache.zookeeper</groupId>
       <artifactId>zookeeper</artifactId>
-      <version>3.9.5</version>
+      <version>${zookeeper.version}</version>
     </dependency>
     <dependency>
       <groupId>org.apache.curator</groupId>
@@ -39,7 +41,7 @@
         </exclusion>
       </exclusions>
     </dependency>
-    <!-- 3.9.5 of this module is not to be had everywhere; the names of metrics come from the server. -->
+    <!-- Later releases of this module are not available everywhere; the names of metrics come from the server. -->
     <dependency>
       <groupId>org.apache.zookeeper</groupId>
       <artifactId>zookeeper-prometheus-metrics</artifactId>

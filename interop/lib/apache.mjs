@@ -1,6 +1,6 @@
-// Apache ZooKeeper 3.9.5, fetched by Maven and started as a standalone server.
+// Apache ZooKeeper, fetched by Maven and started as a standalone server.
 
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must, needPrograms } from "./command.mjs";
 import { cached, interopDir } from "./paths.mjs";
@@ -8,24 +8,37 @@ import { prepareServer, ServerProcess } from "./server-process.mjs";
 
 export const quickJvm = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Xmx512m"];
 
-let classpath;
+/** The release that every suite compares Vivarium with. */
+export const APACHE_VERSION = "3.9.6";
+/** The release before it, which one mixed ensemble still runs. */
+export const PREVIOUS_APACHE_VERSION = "3.9.5";
 
-/** Fetches the jars if the pom changed since the last time; returns the class path. */
-export async function javaClasspath() {
-  if (classpath !== undefined) return classpath;
+/** The directory whose `lib` holds the jars of a release. Each release has its own, so that jars never mix. */
+export const apacheHome = (version = APACHE_VERSION) => cached(`apache-${version}`);
+
+const classpaths = new Map();
+
+/** Returns the class path of a release, and fetches its jars first if the pom has changed. */
+export function javaClasspath(version = APACHE_VERSION) {
+  if (!classpaths.has(version)) classpaths.set(version, fetchJars(version));
+  return classpaths.get(version);
+}
+
+async function fetchJars(version) {
   await needPrograms(["java", "javac", "mvn"], ["default-jdk-headless", "maven"]);
-  const lib = cached("java", "lib");
+  const lib = join(apacheHome(version), "lib");
   const pom = join(interopDir, "java", "pom.xml");
-  const stamp = join(cached("java"), "pom.fetched");
+  const stamp = join(apacheHome(version), "pom.fetched");
   if (!existsSync(stamp) || readFileSync(stamp, "utf8") !== readFileSync(pom, "utf8")) {
-    console.log("interop: fetching Apache ZooKeeper 3.9.5 and Curator with Maven");
-    await must("mvn", ["-q", "-B", "-f", pom, "dependency:copy-dependencies", `-DoutputDirectory=${lib}`]);
+    console.log(`interop: fetching Apache ZooKeeper ${version} and Curator with Maven`);
+    rmSync(lib, { recursive: true, force: true });
+    const flags = asFlags({ "zookeeper.version": version, outputDirectory: lib });
+    await must("mvn", ["-q", "-B", "-f", pom, "dependency:copy-dependencies", ...flags]);
     writeFileSync(stamp, readFileSync(pom));
   }
   const jars = readdirSync(lib).filter((name) => name.endsWith(".jar"));
-  if (!jars.some((name) => name === "zookeeper-3.9.5.jar")) throw new Error(`no zookeeper-3.9.5.jar in ${lib}`);
-  classpath = jars.map((name) => join(lib, name)).join(":");
-  return classpath;
+  if (!jars.includes(`zookeeper-${version}.jar`)) throw new Error(`no zookeeper-${version}.jar in ${lib}`);
+  return jars.map((name) => join(lib, name)).join(":");
 }
 
 export const asFlags = (properties = {}) => Object.entries(properties).map(([name, value]) => `-D${name}=${value}`);
@@ -34,16 +47,16 @@ export const asFlags = (properties = {}) => Object.entries(properties).map(([nam
 export async function javaArgs(
   mainClass,
   args,
-  { properties, logLevel = "warn", extraClasspath = [], jvm = quickJvm } = {},
+  { properties, logLevel = "warn", extraClasspath = [], jvm = quickJvm, version } = {},
 ) {
-  const path = [...extraClasspath, await javaClasspath()].join(":");
+  const path = [...extraClasspath, await javaClasspath(version)].join(":");
   const logging = `-Dorg.slf4j.simpleLogger.defaultLogLevel=${logLevel}`;
   return [...jvm, logging, ...asFlags(properties), "-cp", path, mainClass, ...args];
 }
 
 /**
  * Starts Apache's server as zkServer.sh does (QuorumPeerMain falls back to standalone) and waits until it serves.
- * @param {import("./server-process.mjs").ServerOptions & {logLevel?: string, jvm?: string[]}} [options]
+ * @param {import("./server-process.mjs").ServerOptions & {logLevel?: string, jvm?: string[], version?: string}} [options]
  */
 export async function startApache(options = {}) {
   const { dataDir, port, configFile } = await prepareServer(options);

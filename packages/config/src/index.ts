@@ -5,6 +5,7 @@ export type { TokenSettings } from "./built-tokens.ts";
 export { ConfigError, type ConfigProblem, formatProblem } from "./config-error.ts";
 export { dynamicFileText, withDynamicFile, withOnlyServer } from "./dynamic-file.ts";
 export { fourLetterWords } from "./four-letter-words.ts";
+export { compileJavaRegex, compileJavaReplacement, JavaRegexError } from "./java-regex.ts";
 export { kept, type NamedPlace, namedPlaces } from "./kinds.ts";
 export {
   defaultConfig,

@@ -4,6 +4,8 @@
 // Apache reads many values with lenient helpers that fall back to the default in silence. Here a bad number is an error;
 // only booleans stay lenient where Apache is, because files in the field rely on it, and then the reader gets a note.
 
+import { compileJavaRegex, JavaRegexError } from "./java-regex.ts";
+
 /** A value, perhaps with a sentence the operator should see, or what to write instead. */
 export type Parsed<T> = { readonly value: T; readonly note?: string } | { readonly problem: string };
 
@@ -107,6 +109,15 @@ export const flag: Kind<boolean> = {
   },
 };
 
+/** A boolean that Apache compares with `true` case-sensitively, so that `TRUE` is false. */
+export const lowerCaseFlag: Kind<boolean> = {
+  label: "true or false",
+  parse(text) {
+    if (text === "true" || text === "false") return { value: text === "true" };
+    return { value: false, note: "reads as false, as in Apache ZooKeeper; write true or false in lower case" };
+  },
+};
+
 /** Two settings answer to `yes` and `no`: only the word that differs from the default counts. */
 export function yesNo(options: { readonly unlessSaid: boolean }): Kind<boolean> {
   const { unlessSaid } = options;
@@ -129,16 +140,20 @@ export function word(label: string): Kind<string> {
   return { label, parse: (value) => (value === "" ? { problem: `a ${label}` } : { value }) };
 }
 
-/** A regular expression; Java's and JavaScript's differ little. */
+/** Runs a parser that compiles Java regular expressions, and turns their refusal into a problem. */
+export function withJavaRegex<T>(parse: () => Parsed<T>): Parsed<T> {
+  try {
+    return parse();
+  } catch (error) {
+    if (!(error instanceof JavaRegexError)) throw error;
+    return { problem: `a Java regular expression from the subset in docs/compatibility.md (${error.message})` };
+  }
+}
+
+/** A Java regular expression. */
 export const pattern: Kind<RegExp> = {
-  label: "regular expression",
-  parse(text) {
-    try {
-      return { value: new RegExp(text) };
-    } catch {
-      return { problem: "a regular expression" };
-    }
-  },
+  label: "Java regular expression",
+  parse: (text) => withJavaRegex(() => ({ value: compileJavaRegex(text).find })),
 };
 
 /** Where to listen. An IPv6 address may stand in brackets, as in a server line; its value has none. */

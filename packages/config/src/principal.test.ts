@@ -36,6 +36,11 @@ test("rules make short names of principals; the first that fits counts, and with
     ["RULE:[1:$1]s/b/p/g", "bob@THERE", "pop"],
     ["RULE:[1:$1]s/b/p/", "bob@THERE", "pob"],
     ["RULE:[1:$1@$0]", "bob@THERE", "bob@THERE"],
+    ["RULE:[1:$1@$0](.*@\\QA.B\\E$)s/@\\QA.B\\E$//DEFAULT", "bob@A.B", "bob"],
+    ["RULE:[1:$1@$0](.*@\\QA.B\\E$)s/@.*//DEFAULT", "bob@AxB", "bob@AxB"],
+    ["RULE:[1:$1@$0](\\p{Lower}+@THERE)s/@.*//", "bob@THERE", "bob"],
+    ["RULE:[1:$1@$0]s/(?i)@there//", "bob@THERE", "bob"],
+    ["RULE:[1:$1](.*)s/^.*$/ad_$0/", "bob@THERE", "ad_bob"],
   ];
   for (const [rule, name, expected] of cases) {
     const naming = { rules: rules(rule), defaultRealm: "HERE", keepsHost: false, keepsRealm: false };
@@ -55,5 +60,19 @@ test("host and realm stay in the id unless they are to be removed", () => {
 test("what is no rule is refused", () => {
   for (const text of ["RULE", "RULE:[x:$1]", "RULE:[1:$1](", "RULE:[1:$1]s/(//", "DEFAULT nonsense"]) {
     assert.ok("problem" in nameRules.parse(text), text);
+  }
+});
+
+test("a rule that has no exact translation, or on which Apache fails at login, is refused with the reason", () => {
+  const cases: [rule: string, reason: RegExp][] = [
+    ["RULE:[1:$1](a*+)", /possessive quantifier/],
+    ["RULE:[1:$1]s/\\bx//", /\\b cannot be translated/],
+    ["RULE:[1:$1]s/a/$1/", /no such group/],
+    ["RULE:[1:x$2]", /only \$0 to \$1/],
+    ["RULE:[1:$1$]", /only \$0 to \$1/],
+  ];
+  for (const [rule, reason] of cases) {
+    const parsed = nameRules.parse(rule);
+    assert.match("problem" in parsed ? parsed.problem : "accepted", reason, rule);
   }
 });

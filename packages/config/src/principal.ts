@@ -1,7 +1,8 @@
 // Kerberos principals, `service/host@REALM`, and the short names that `security.auth_to_local` makes of them. Facts:
 // KerberosName, which has the rules from Hadoop. Names without a realm, as those of DIGEST-MD5, are short already.
 
-import type { Kind } from "./kinds.ts";
+import { compileJavaRegex, compileJavaReplacement } from "./java-regex.ts";
+import { type Kind, type Parsed, withJavaRegex } from "./kinds.ts";
 
 export interface Principal {
   readonly service: string;
@@ -17,50 +18,52 @@ export function readPrincipal(name: string): Principal | undefined {
 }
 
 /** DEFAULT: the first part of a name of this machine's own realm. Others: see `applyRule`. */
-type Rule = "DEFAULT" | { parts: number; format: string; only: RegExp | undefined; change: Change | undefined };
-interface Change {
-  readonly from: RegExp;
-  readonly to: string;
+type Rule = "DEFAULT" | MappingRule;
+
+/** `RULE:[parts:format](only)s/pattern/replacement/g` */
+interface MappingRule {
+  readonly parts: number;
+  readonly format: string;
+  readonly only: RegExp | undefined;
+  readonly change: ((name: string) => string) | undefined;
 }
 
 export type NameRules = readonly Rule[];
 
 const RULE = /\s*(?:(DEFAULT)|RULE:\[(\d+):([^\]]*)\](?:\(([^)]*)\))?(?:s\/([^/]*)\/([^/]*)\/(g)?)?)\s*/y;
 
-function readRules(text: string): NameRules | undefined {
+/** @throws JavaRegexError */
+function readRules(text: string): Parsed<NameRules> {
   const rules: Rule[] = [];
   for (let at = 0; at < text.length; at = RULE.lastIndex) {
     RULE.lastIndex = at;
     const match = RULE.exec(text);
-    if (match === null) return undefined;
-    const [, isDefault, parts, format = "", only, from, to = "", all] = match;
+    if (match === null) {
+      return { problem: "rules as of auth_to_local, for example RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*// DEFAULT" };
+    }
+    const [, isDefault, count, format = "", only, from, replacement = "", global] = match;
     if (isDefault !== undefined) {
       rules.push("DEFAULT");
       continue;
     }
-    try {
-      const change = from === undefined ? undefined : { from: new RegExp(from, all ?? ""), to };
-      rules.push({
-        parts: Number(parts),
-        format,
-        only: only === undefined ? only : new RegExp(`^(?:${only})$`),
-        change,
-      });
-    } catch {
-      return undefined;
-    }
+    const parts = Number(count);
+    // Apache fails on such a format at each login. An empty text in its place could give two users one identity.
+    const invalid = format.match(/\$\d*/g)?.find((token) => token === "$" || Number(token.slice(1)) > parts);
+    if (invalid !== undefined) return { problem: `only $0 to $${parts} in [${parts}:${format}], not ${invalid}` };
+    const all = global !== undefined;
+    rules.push({
+      parts,
+      format,
+      only: only === undefined ? undefined : compileJavaRegex(only).whole,
+      change: from === undefined ? undefined : compileJavaReplacement(compileJavaRegex(from), { replacement, all }),
+    });
   }
-  return rules;
+  return { value: rules };
 }
 
 export const nameRules: Kind<NameRules> = {
   label: "rules",
-  parse(text) {
-    const value = readRules(text.trim());
-    return value === undefined
-      ? { problem: "rules as of auth_to_local, for example RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*// DEFAULT" }
-      : { value };
-  },
+  parse: (text) => withJavaRegex(() => readRules(text.trim())),
 };
 
 function applyRule(rule: Rule, { service, host, realm = "" }: Principal, defaultRealm: string): string | undefined {
@@ -69,7 +72,7 @@ function applyRule(rule: Rule, { service, host, realm = "" }: Principal, default
   if (parts.length - 1 !== rule.parts) return undefined;
   const name = rule.format.replace(/\$(\d+)/g, (_, at) => parts[Number(at)] ?? "");
   if (rule.only?.test(name) === false) return undefined;
-  return rule.change === undefined ? name : name.replace(rule.change.from, rule.change.to);
+  return rule.change === undefined ? name : rule.change(name);
 }
 
 export interface Naming {
