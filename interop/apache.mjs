@@ -1,5 +1,5 @@
 // `node interop/apache.mjs start --port P --data-dir D [--set name=value ...]`
-// One Apache ZooKeeper 3.9.5 in the foreground, for experiments.
+// One Apache ZooKeeper 3.9.6 in the foreground, for experiments.
 
 import { parseArgs } from "node:util";
 import { startApache } from "./lib/apache.mjs";
@@ -44,6 +44,6 @@ const server = await startApache({
   properties,
   inheritOutput: true,
 });
-console.log(`Apache ZooKeeper 3.9.5 on ${server.hostPort}, data in ${server.dataDir}, pid ${server.pid}`);
+console.log(`Apache ZooKeeper 3.9.6 on ${server.hostPort}, data in ${server.dataDir}, pid ${server.pid}`);
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => server.stop());
 process.exit((await server.exited).code ?? 1);

@@ -1,4 +1,4 @@
-// `npm run interop`: programs other people wrote, run against Apache ZooKeeper 3.9.5 and against Vivarium, and data
+// `npm run interop`: programs other people wrote, run against Apache ZooKeeper 3.9.6 and against Vivarium, and data
 // directories moved between the two. Prints a table; the exit code is 0 only if everything passed.
 
 import { rmSync } from "node:fs";
@@ -18,7 +18,7 @@ import { ensembles } from "./ensembles/index.mjs";
 import { files } from "./files.mjs";
 import { words } from "./four-letter-words.mjs";
 import { javaRegex } from "./java-regex.mjs";
-import { javaClasspath, startApache } from "./lib/apache.mjs";
+import { javaClasspath, PREVIOUS_APACHE_VERSION, startApache } from "./lib/apache.mjs";
 import { must, run } from "./lib/command.mjs";
 import { repoDir } from "./lib/paths.mjs";
 import { startProxy } from "./lib/proxy.mjs";
@@ -221,6 +221,7 @@ async function main() {
   const { list, runners, parts: chosenParts, against } = chosen();
   if (against.includes("vivarium")) await build();
   await javaClasspath();
+  if (options.prepare) await javaClasspath(PREVIOUS_APACHE_VERSION);
   const broken = await prepareAll(list);
   if (options.prepare) return broken.size === 0;
   const rows = [];

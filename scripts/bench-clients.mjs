@@ -91,7 +91,7 @@ export async function benchClients({ turns, ops, serverName, writesDocs }) {
   const lines = rows.map(({ row, medians }) => `| ${row} | ${medians.map(cell).join(" | ")} |`);
   const table = [`| 1 KiB | ${[ours, ...names.slice(1)].join(" | ")} |`, "|--|--|--|--|", ...lines].join("\n");
   const machine = `${cpus().length} × ${cpus()[0]?.model.trim()}, Node.js ${process.versions.node}`;
-  const about = `Medians of ${turns} turns against ${serverName === "vivarium" ? "Vivarium" : "Apache ZooKeeper 3.9.5"}; ${machine}.`;
+  const about = `Medians of ${turns} turns against ${serverName === "vivarium" ? "Vivarium" : "Apache ZooKeeper 3.9.6"}; ${machine}.`;
   console.log(`\n${table}\n\n${about}`);
   const lost = rows.flatMap(({ row, medians }) => behind(row, medians));
   console.log(lost.length === 0 ? "Ours is ahead in every figure." : lost.join("\n"));

@@ -1,4 +1,4 @@
-// `npm run bench`: ours and Apache ZooKeeper 3.9.5 in turns on this machine; or ours at two commits; or clients.
+// `npm run bench`: ours and Apache ZooKeeper 3.9.6 in turns on this machine; or ours at two commits; or clients.
 // Needs Linux, a C compiler, Java and Maven; Apache's jars go to interop's cache. Raw numbers are kept under .cache/bench.
 import process from "node:process";
 import { parseArgs } from "node:util";
@@ -20,7 +20,7 @@ const options = {
 
 const help = (parts) => `usage: npm run bench -- [options]
 
-Vivarium and Apache ZooKeeper 3.9.5 in turns on this machine; about 25 minutes on two cores.
+Vivarium and Apache ZooKeeper 3.9.6 in turns on this machine; about 25 minutes on two cores.
 
   --quick            one turn of everything, smaller: about 5 minutes
   --only PART,...    only these parts

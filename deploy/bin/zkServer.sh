@@ -1,12 +1,29 @@
 #!/bin/sh
 # For scripts and health checks that call Apache's script of this name. Needs `vivarium` on the PATH.
-set -euf
+set -eu
 
 folder=${ZOOCFGDIR:-${ZOO_CONF_DIR:-/etc/zookeeper}}
 if [ "${1:-}" = --config ]; then
   folder=${2:?--config needs a directory}
   shift 2
 fi
+
+# As Apache's script does, source these Bash scripts first: they may set JVMFLAGS, ZOOCFG, ZOO_LOG_DIR or limits.
+if [ -z "${VIVARIUM_ENV_FILES_SOURCED:-}" ] && { [ -e "$folder/zookeeper-env.sh" ] || [ -e "$folder/java.env" ]; }; then
+  export ZOOCFGDIR="$folder"
+  # shellcheck disable=SC2016 # Bash expands them.
+  exec bash --norc -c '
+    vivarium_command=("$@")
+    trap "echo \"zkServer.sh: \$vivarium_file could not be evaluated to its end; correct it\" >&2; exit 2" EXIT
+    for vivarium_file in "$ZOOCFGDIR/zookeeper-env.sh" "$ZOOCFGDIR/java.env"; do
+      [ -e "$vivarium_file" ] || continue
+      "$BASH" -n "$vivarium_file" || exit
+      set -a
+      . "$vivarium_file"
+    done
+    VIVARIUM_ENV_FILES_SOURCED=true exec /bin/sh "${vivarium_command[@]}"' zkServer.sh "$0" "$@"
+fi
+
 file=${2:-${ZOOCFG:-zoo.cfg}}
 case $file in */*) ;; *) file=$folder/$file ;; esac
 
@@ -20,13 +37,5 @@ case ${1:-} in
     ;;
 esac
 
-# Properties of ZooKeeper are settings here; what is meant for Java itself has no meaning.
-for flag in ${SERVER_JVMFLAGS:-} ${JVMFLAGS:-}; do
-  case $flag in
-    -Djava.security.krb5.conf=*) export KRB5_CONFIG="${flag#*=}" ;;
-    -Dzookeeper.*=* | -Djute.*=* | -Dznode.*=* | -Dreadonlymode.*=* | -Dfsync.*=* | -Djava.security.auth.*=*)
-      set -- "$@" --set "${flag#-D}"
-      ;;
-  esac
-done
+# The server reads the -D properties of JVMFLAGS and SERVER_JVMFLAGS itself.
 exec vivarium "$@"

@@ -1,4 +1,4 @@
-// The differences from Apache ZooKeeper 3.9.5 that we mean. Each row is explained in docs/compatibility.md under the
+// The differences from Apache ZooKeeper 3.9.6 that we mean. Each row is explained in docs/compatibility.md under the
 // same name; a row that nothing matches any more is to be removed there and here.
 
 import { isDeepStrictEqual } from "node:util";

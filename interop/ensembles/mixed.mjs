@@ -1,6 +1,7 @@
 // Ensembles of Apache's servers and ours, each kind leading in turn, under load, with servers killed, wiped, left
 // behind and cut back. Every row is one ensemble.
 
+import { PREVIOUS_APACHE_VERSION } from "../lib/apache.mjs";
 import { until } from "../lib/net.mjs";
 import { oracle } from "./oracle.mjs";
 import { repair } from "./repair.mjs";
@@ -33,11 +34,11 @@ async function underLeader(trial, kind, { long }) {
 }
 
 /** Both kinds lead: first the one that was made to, then the other. */
-function threeServers(what, kinds) {
+function threeServers(what, kinds, version) {
   return {
     title: title(what),
     async run(options) {
-      const trial = new Trial({ kinds, ...options });
+      const trial = new Trial({ kinds, version, ...options });
       return ran(trial, async () => {
         await trial.begin([1, 2, 3]);
         const first = (await trial.ensemble.leader()).kind;
@@ -146,6 +147,11 @@ const masterOf = (trial) =>
 export const mixed = [
   threeServers("two Apache, one Vivarium", ["apache", "apache", "vivarium"]),
   threeServers("one Apache, two Vivarium", ["vivarium", "vivarium", "apache"]),
+  threeServers(
+    `one Apache ${PREVIOUS_APACHE_VERSION}, two Vivarium`,
+    ["vivarium", "vivarium", "apache"],
+    PREVIOUS_APACHE_VERSION,
+  ),
   observers,
   behindFollowers("vivarium"),
   behindFollowers("apache"),

@@ -43,17 +43,18 @@ export class Trial {
     loopbacks,
     namespaces,
     vivarium,
+    version,
   }) {
     this.kinds = [...kinds, ...observers];
     this.observers = observers.length;
     this.verbose = verbose;
-    this.options = { dir, properties, config, configOf, loopbacks, namespaces, vivarium };
+    this.options = { dir, properties, config, configOf, loopbacks, namespaces, vivarium, version };
   }
 
   /** Starts the members in an order that makes the second one named lead, and then the load. */
   async begin(order, loads) {
     const { kinds, observers } = this;
-    const { dir, properties, config, configOf, loopbacks, namespaces, vivarium } = this.options;
+    const { dir, properties, config, configOf, loopbacks, namespaces, vivarium, version } = this.options;
     this.ensemble = await startEnsemble({
       servers: kinds.length - observers,
       observers,
@@ -61,6 +62,7 @@ export class Trial {
       start: false,
       loopbacks,
       vivarium,
+      version,
       config: { maxClientCnxns: 0, maxSessionTimeout: 40_000, ...config },
       properties: { ...superProperties, ...properties },
       ...(namespaces ? { namespaces } : {}),

@@ -24,6 +24,7 @@ const launchers = { apache: startApache, vivarium: startVivarium };
  * @property {import("./namespaces.mjs").Namespaces} [namespaces] in which the servers run, one each
  * @property {string} [dir] parent of the members' directories
  * @property {boolean} [inheritOutput]
+ * @property {string} [version] the release of Apache's servers (default APACHE_VERSION)
  * @property {string[]} [jvm] options of Apache's JVMs
  * @property {(sid: number) => object} [vivarium] further options of startVivarium
  * @property {boolean} [start] whether to start all members and wait until they serve (default true)
@@ -197,7 +198,7 @@ export class Ensemble {
   }
 
   optionsFor({ sid, dataDir, port, isObserver }) {
-    const { links, namespaces, config, properties, inheritOutput, jvm, vivarium = () => ({}) } = this.#options;
+    const { links, namespaces, config, properties, inheritOutput, jvm, version, vivarium = () => ({}) } = this.#options;
     const cables = links === undefined ? {} : { "jdk.net.hosts.file": links.hostsFile(sid) };
     const role = isObserver ? { peerType: "observer" } : {};
     return {
@@ -205,6 +206,7 @@ export class Ensemble {
       port,
       inheritOutput,
       enter: namespaces?.enter(sid),
+      version,
       ...(jvm === undefined ? {} : { jvm }),
       ...vivarium(sid),
       config: { tickTime: 500, initLimit: 20, syncLimit: 10, ...role, ...this.serverLines(sid), ...config },

@@ -22,7 +22,7 @@ const servers = { apache: startApache, vivarium: startVivarium };
 
 const programs = {
   "@vivarium/client": async () => [process.execPath, [join(interopDir, "outage", "sessions-vivarium.mjs")]],
-  "Java client 3.9.5": async () => [
+  "Java client 3.9.6": async () => [
     "java",
     await javaArgs("Outage", [], { logLevel: "off", extraClasspath: [cached("java", "classes")] }),
   ],

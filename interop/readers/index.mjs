@@ -16,7 +16,7 @@ import { RawClient } from "../lib/raw-client.mjs";
 
 const programs = {
   "@vivarium/client": async () => [process.execPath, [join(interopDir, "readers", "reader-vivarium.mjs")]],
-  "Java client 3.9.5": async () => [
+  "Java client 3.9.6": async () => [
     "java",
     await javaArgs("Reader", [], { logLevel: "off", extraClasspath: [cached("java", "classes")] }),
   ],

@@ -82,7 +82,7 @@ async function runStage(stage, { name, dir, kdc, results }) {
   const properties = {
     "java.security.auth.login.config": jaas,
     "zookeeper.authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
-    ...(name === "apache" ? { "java.security.krb5.conf": kdc.config } : {}),
+    ...(name === "apache" ? { "java.security.krb5.conf": kdc.config, "zookeeper.fips-mode": false } : {}),
     ...stage.properties,
   };
   const server = await servers[name]({ config: { tickTime: 500 }, properties, env: kdc.env });

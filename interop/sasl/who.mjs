@@ -31,7 +31,7 @@ const refused = /\(AUTH_FAILED\)|state:AuthFailed/;
 
 /** @type {Who} */
 const zkCli = {
-  title: "zkCli (Java client 3.9.5)",
+  title: "zkCli (Java client 3.9.6)",
   can: (login) => login?.mechanism === undefined && login?.token === undefined,
   async owner({ address, path, dir, krb5 }, login) {
     const jaas = join(dir, "client.jaas");

@@ -13,7 +13,7 @@ import { storeSettings, testdata } from "./stores.mjs";
 const OWNER = /'(\w+),'(.*)\n: cdrwa/;
 
 const zkCli = {
-  title: "zkCli (Java client 3.9.5)",
+  title: "zkCli (Java client 3.9.6)",
   async owner({ address, path, format }, certificate) {
     const trustStore = testdata(`trust.${format}`);
     const stores = storeSettings("zookeeper.ssl.", { keyStore: certificate?.[format], trustStore });

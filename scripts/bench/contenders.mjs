@@ -167,7 +167,7 @@ export const common = {
 
 export const apache = () =>
   contender({
-    ...{ name: "Apache 3.9.5", role: "theirs", start: startApache, kind: "apache", more: { jvm } },
+    ...{ name: "Apache 3.9.6", role: "theirs", start: startApache, kind: "apache", more: { jvm } },
     readerOf: () => undefined,
     runRecipe: curatorsRecipes,
     listLog: apachesLister,

@@ -36,7 +36,7 @@ const docs = join(root, "docs");
 /** @param {{quick?: boolean, only?: string, turns?: string, seconds?: string, znodes?: string, compare?: string, from?: string, "write-docs"?: boolean}} values */
 export async function benchServers(values) {
   const results = values.from === undefined ? await measure(values) : JSON.parse(readFileSync(values.from, "utf8"));
-  const isComparison = results.names.theirs !== "Apache 3.9.5";
+  const isComparison = !results.names.theirs?.startsWith("Apache ");
   console.log(`\n${isComparison ? comparison(results) : sideBySide(results)}\n\n${remarks(results)}`);
   if (!values["write-docs"]) return;
   if (isComparison) console.error("bench: --write-docs is for Vivarium beside Apache; nothing was written.");
@@ -124,7 +124,7 @@ const machine = () =>
 const commitHere = () =>
   execFileSync("git", ["describe", "--always", "--dirty", "--abbrev=12"], { cwd: root, encoding: "utf8" }).trim();
 
-const namesOf = ({ names }) => ({ ours: "Vivarium", theirs: names.theirs ?? "Apache 3.9.5" });
+const namesOf = ({ names }) => ({ ours: "Vivarium", theirs: names.theirs ?? "Apache 3.9.6" });
 
 /** The goals first, then everything else. */
 function sideBySide(results) {

@@ -1,7 +1,7 @@
 // Settings of SASL, for clients and between servers. Field = name in ServerConfig. Facts: reference/zookeeper-features.md 4.4, 4.5;
 // ServerCnxnFactory.configureSaslLogin, SaslServerCallbackHandler, AuthenticationHelper, QuorumAuth.
 
-import { flag, strictFlag, text, word } from "./kinds.ts";
+import { flag, lowerCaseFlag, strictFlag, text, word } from "./kinds.ts";
 import { nameRules } from "./principal.ts";
 import { built, optional } from "./setting.ts";
 
@@ -47,13 +47,13 @@ export const saslSettings = {
   }),
   saslRemovesHost: built("kerberos.removeHostFromPrincipal", {
     form: "property",
-    kind: flag,
+    kind: lowerCaseFlag,
     default: "false",
     doc: "Leaves the host of a Kerberos principal out of its id.",
   }),
   saslRemovesRealm: built("kerberos.removeRealmFromPrincipal", {
     form: "property",
-    kind: flag,
+    kind: lowerCaseFlag,
     default: "false",
     doc: "Leaves the realm of a Kerberos principal out of its id.",
   }),

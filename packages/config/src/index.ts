@@ -5,6 +5,8 @@ export type { TokenSettings } from "./built-tokens.ts";
 export { ConfigError, type ConfigProblem, formatProblem } from "./config-error.ts";
 export { dynamicFileText, withDynamicFile, withOnlyServer } from "./dynamic-file.ts";
 export { fourLetterWords } from "./four-letter-words.ts";
+export { checkImageVariables } from "./image-variables.ts";
+export { isJdkSecurityProperty, isSecuritySetting, isServerProperty } from "./java-properties.ts";
 export { compileJavaRegex, compileJavaReplacement, JavaRegexError } from "./java-regex.ts";
 export { kept, type NamedPlace, namedPlaces } from "./kinds.ts";
 export {
@@ -13,6 +15,7 @@ export {
   type ParseConfigOptions,
   type ParsedConfig,
   parseConfig,
+  type SystemProperty,
 } from "./parse-config.ts";
 export { type Naming, readPrincipal, saslId } from "./principal.ts";
 export { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./properties.ts";

@@ -360,7 +360,7 @@ test("what an operator should know is a warning, not an error", () => {
     ["metricsProvider.className=com.example.Mine", /only Java can load/],
     ["metricsProvider.custom=1", /metrics providers/],
     ["requireClientAuthScheme=sasl", /Write sessionRequireClientSASLAuth=true instead/],
-    ["authProvider.1=com.example.Mine", /not the name of an npm module/],
+    ["authProvider.1=", /not the name of an npm module/],
     ["server.1=h:2888:3888", /the only server; it runs standalone/],
     ["4lw.commands.whitelist=mtnr", /"mtnr" is not a four-letter word\. Did you mean mntr\?/],
     ["JVMFLAGS=-Xmx1g", /variable of Apache's start scripts/],

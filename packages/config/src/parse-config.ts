@@ -1,13 +1,14 @@
 // From the text of zoo.cfg and the words of the command line to a ServerConfig.
 //
 // Flow: properties.ts → given values with their places → the table (settings.ts) reads each → settle-config.ts joins them.
-// Pure: no files, no environment. Precedence: command line, then file (its last line for a key), then default.
+// Pure: no files, no environment. Precedence: command line, then file (its last line for a key), then system property, then default.
 // Invariant: all problems are collected and reported together; nothing is used of a configuration that has one.
 
 import { readWholeNumber } from "@vivarium/protocol";
 import { ConfigError, type ConfigProblem } from "./config-error.ts";
+import { checkJdkProperties, mergeSystemProperties } from "./java-properties.ts";
 import { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./properties.ts";
-import { type Given, place, type Readings } from "./readings.ts";
+import { type Given, type NamedValue, place, type Readings } from "./readings.ts";
 import type { ServerConfig } from "./server-config.ts";
 import type { Setting } from "./setting.ts";
 import { type BuiltValues, builtGroups, builtSettings, findSetting, shownValue } from "./settings.ts";
@@ -22,12 +23,22 @@ export interface Override {
   readonly option?: string;
 }
 
+/** A Java system property, `-Dname=value`. */
+export interface SystemProperty {
+  readonly name: string;
+  readonly value: string;
+  /** Where it was found, for messages: `SERVER_JVMFLAGS`. */
+  readonly source: string;
+}
+
 export interface ParseConfigOptions {
   /** Name of the file, for messages. */
   readonly file?: string | undefined;
   /** Its text; left out, the server runs on the defaults of a first try: 127.0.0.1:2181 and ./data. */
   readonly text?: string | undefined;
   readonly overrides?: readonly Override[];
+  /** What Apache's JVM would have been given, in rising precedence. */
+  readonly systemProperties?: readonly SystemProperty[];
   /** The file that dynamicConfigFile names. */
   readonly dynamic?: { readonly file: string; readonly text: string } | undefined;
   /** The file beside a zoo.cfg with a dynamicConfigFile: what a reconfiguration has proposed last. */
@@ -70,12 +81,15 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
   const given = new Map<string, Given>();
   const patterned = new Map<string, Readings["patterned"][number]>();
   const strangers: Stranger[] = [];
-  const properties = new Map<string, string>();
-  for (const { name, value } of [...inFile, ...overrides.map(overrideValue)]) {
+  const systemProperties = (options.systemProperties ?? []).map(systemPropertyValue);
+  const properties = new Map(systemProperties.map(({ name, value }) => [name, value.value]));
+  const named = [...mergeSystemProperties({ inFile, systemProperties, errors }), ...overrides.map(overrideValue)];
+  for (const { name, value } of named) {
     const found = findSetting(name);
     properties.set(name, value.value);
     if (found.as === "setting") given.set(found.setting.name, value);
-    else if (found.as === "pattern") patterned.set(name, { name: found.name, part: found.part, given: value });
+    else if (found.as === "pattern")
+      patterned.set(name.replace(/^zookeeper\./, ""), { name: found.name, part: found.part, given: value });
     else strangers.push({ name, value, found });
   }
 
@@ -108,6 +122,7 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
     warnings,
   };
   const config = settleConfig(readings);
+  checkJdkProperties([...systemProperties, ...named], readings);
   const [first, ...others] = errors.sort(byLine);
   warnings.sort(byLine);
   if (first !== undefined) throw new ConfigError([first, ...others], warnings);
@@ -124,11 +139,6 @@ function byLine(left: ConfigProblem, right: ConfigProblem): number {
   return (left.line ?? Number.MAX_SAFE_INTEGER) - (right.line ?? Number.MAX_SAFE_INTEGER);
 }
 
-interface NamedValue {
-  readonly name: string;
-  readonly value: Given;
-}
-
 /** Without a zoo.cfg these three have a value too. */
 const tryOutDefaults: Readonly<Record<string, string>> = {
   clientPort: "2181",
@@ -138,6 +148,10 @@ const tryOutDefaults: Readonly<Record<string, string>> = {
 
 function overrideValue({ name, value, option }: Override): NamedValue {
   return { name, value: { key: option ?? `--set ${name}`, value: value.trim(), file: undefined, line: undefined } };
+}
+
+function systemPropertyValue({ name, value, source }: SystemProperty): NamedValue {
+  return { name, value: { key: `-D${name} in ${source}`, value: value.trim(), file: undefined, line: undefined } };
 }
 
 function readEntries(file: string | undefined, text: string): PropertyEntry[] {

@@ -12,6 +12,12 @@ export interface Given {
   readonly line: number | undefined;
 }
 
+/** A value with the name under which it was given. */
+export interface NamedValue {
+  readonly name: string;
+  readonly value: Given;
+}
+
 /** What the table made of the given values; input of settleConfig. */
 export interface Readings {
   readonly file: string | undefined;

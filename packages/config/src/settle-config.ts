@@ -171,10 +171,15 @@ export function isPlugIn({ name, given: { value } }: Readings["patterned"][numbe
   return name === "authProvider.X" && !builtIn.includes(value) && !javaClass.test(value);
 }
 
-function readAuthProviders({ patterned, warnings }: Readings): ServerConfig["authProviders"] {
+function readAuthProviders({ patterned, errors, warnings }: Readings): ServerConfig["authProviders"] {
   const providers: { key: string; module: string }[] = [];
   for (const { name, part, given } of patterned) {
-    if (name === "metricsProvider.X") {
+    if (name === "metricsProvider.X" && /^(?:httpsPort$|ssl\.)/.test(part)) {
+      const message = "asks for TLS on the metrics port, which this server would serve without TLS";
+      const hint =
+        "Remove the metricsProvider lines, and scrape /metrics on the admin port with admin.forceHttps=true.";
+      errors.push({ ...place(given), message, hint });
+    } else if (name === "metricsProvider.X") {
       const message = "belongs to metrics providers of your own, which only Java can load; it has no effect";
       warnings.push({ ...place(given), message, hint: "" });
     }
@@ -185,8 +190,9 @@ function readAuthProviders({ patterned, warnings }: Readings): ServerConfig["aut
       const message = `"${value}" is not the name of an npm module; this scheme is not available`;
       const hint = value.startsWith(apacheProviders)
         ? "Apache's own digest, ip, sasl and x509 schemes are built in."
-        : "Write the name of a module that provides the scheme.";
-      warnings.push({ ...place(given), message, hint });
+        : "Write the name of a module that provides the scheme, or remove the line.";
+      // On Apache the class may replace a built-in scheme with a stricter one.
+      (value === "" ? warnings : errors).push({ ...place(given), message, hint });
       continue;
     }
     providers.push({ key: part, module: value });

@@ -84,7 +84,23 @@ export function readLogin(sections: readonly JaasSection[], name: string, readin
     const [user, password] = [options.get("username"), options.get("password")];
     if (user !== undefined && password !== undefined) own = { user, password };
   }
-  return { users, own, kerberos };
+  const login = { users, own, kerberos };
+  checkFipsMode(login, name, readings);
+  return login;
+}
+
+/**
+ * In FIPS mode Apache 3.9.6 refuses DIGEST-MD5, which every password in clear text enables here. Only an explicit
+ * `fips-mode=true` counts: it is also the default of 3.9.5, whose server accepts DIGEST-MD5.
+ */
+function checkFipsMode({ users, own, kerberos }: SaslLogin, section: string, { given, errors }: Readings): void {
+  const fipsMode = given.get("fips-mode");
+  if (fipsMode?.value.toLowerCase() !== "true") return;
+  const acceptsDigest = [...users.values()].some((secret) => !secret.startsWith("SCRAM-SHA-256$"));
+  if (!acceptsDigest && (own === undefined || kerberos !== undefined)) return;
+  const message = `forbids DIGEST-MD5, but section ${section} of the JAAS file has passwords for it`;
+  const hint = "Use Kerberos or, for clients, hashes from vivarium hash-password. Otherwise set fips-mode=false.";
+  errors.push({ ...place(fipsMode), message, hint });
 }
 
 /** How clients log in by SASL; undefined: they cannot. */

@@ -11,13 +11,18 @@ import {
   PropertiesSyntaxError,
   parseConfig,
   parseProperties,
+  type SystemProperty,
 } from "@vivarium/config";
 import { type Disk, OpenMode } from "@vivarium/runtime";
+
+const JAAS_FILE = "java.security.auth.login.config";
 
 export interface LoadConfigOptions {
   /** The zoo.cfg; undefined when there is none, and the command line says all. */
   readonly file?: string | undefined;
   readonly overrides?: readonly Override[];
+  /** What Apache's JVM would have been given, in rising precedence. */
+  readonly systemProperties?: readonly SystemProperty[];
   /** For who only looks at a copy of the file: where there is no myid, it is taken for that of the first server it lists. */
   readonly assumesId?: boolean;
   /** Where time is virtual. Default: this machine's, where also a pipe can be read. */
@@ -26,10 +31,10 @@ export interface LoadConfigOptions {
 
 /** @throws ConfigError when the file, or one that it names, cannot be read or used. */
 export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConfig> {
-  const { file, overrides = [], disk } = options;
+  const { file, overrides = [], systemProperties = [], disk } = options;
   const hint = "Check the path, or leave the file out to try a server on defaults.";
   const text = file === undefined ? undefined : await readText(disk, file, hint);
-  const named = namedFiles(text ?? "", overrides);
+  const named = namedFiles(text ?? "", [...systemProperties.filter(({ name }) => name === JAAS_FILE), ...overrides]);
   const dynamicFile = named.dynamicConfigFile && resolve(dirname(file ?? ""), named.dynamicConfigFile);
   const dynamic =
     dynamicFile === undefined
@@ -47,7 +52,18 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
     file: named.jaasFile,
     text: await readText(disk, named.jaasFile, "Correct java.security.auth.login.config, or write the file."),
   };
-  return parseConfig({ file, text, overrides, dynamic, next, backup, unlisted, jaas: jaas || undefined, myid });
+  return parseConfig({
+    file,
+    text,
+    overrides,
+    systemProperties,
+    dynamic,
+    next,
+    backup,
+    unlisted,
+    jaas: jaas || undefined,
+    myid,
+  });
 }
 
 /** Other files that a configuration speaks of; whether it makes sense is for parseConfig to say. */
@@ -59,7 +75,8 @@ function namedFiles(
     const values = new Map(parseProperties(text).map(({ key, value }) => [key, value]));
     for (const { name, value } of overrides) values.set(name, value);
     const [dataDir, dynamicConfigFile] = [values.get("dataDir"), values.get("dynamicConfigFile")];
-    const jaasFile = values.get("java.security.auth.login.config");
+    // Java also takes a file: URL, and a leading = that excludes the JAAS files of java.security.
+    const jaasFile = values.get(JAAS_FILE)?.replace(/^=?(?:file:(?:\/\/(?=\/))?)?/, "");
     return {
       ...(jaasFile && { jaasFile }),
       ...(dataDir && { dataDir }),

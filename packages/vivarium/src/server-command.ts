@@ -1,7 +1,6 @@
 // `vivarium server`: configuration, logger, one server, until a signal or a fault ends it.
 
-import { formatProblem, type Override, type ParsedConfig, type ServerConfig, settingsHelp } from "@vivarium/config";
-import { loadConfig } from "@vivarium/ensemble";
+import { formatProblem, type Override, type ServerConfig, settingsHelp } from "@vivarium/config";
 import {
   createLogger,
   jsonFormat,
@@ -20,6 +19,7 @@ import {
   UsageError,
   wholeNumber,
 } from "./command-line.ts";
+import { type LoadedServerConfig, loadServerConfig } from "./environment/load-server-config.ts";
 import { ExitCode } from "./exit-code.ts";
 import { greeting } from "./greeting.ts";
 import { describeFailure } from "./start-failure.ts";
@@ -65,6 +65,7 @@ const help = `Runs a ZooKeeper server.
 
 Without a zoo.cfg it listens on 127.0.0.1:2181 and keeps its data in ./data.
 What stands on the command line comes before the file, the file before the defaults.
+The -D properties in JVMFLAGS and SERVER_JVMFLAGS apply too, also from zookeeper-env.sh and java.env beside zoo.cfg.
 
 ${optionsHelp(serverOptions)}
 
@@ -112,7 +113,9 @@ export async function serverCommand({
   };
   const signals = new StopSignals(terminal, logger, line.has("until-input-ends"));
   try {
-    const { config, warnings } = await readConfig(line);
+    const { config, warnings, environmentFiles, kerberosVariables } = await readConfig(line);
+    Object.assign(process.env, kerberosVariables);
+    for (const file of environmentFiles) logger.info("read an environment file", { file });
     for (const problem of warnings) logger.warn(formatProblem(problem));
     if (line.has("config-check")) {
       const { checkConfig } = await import("./service/config-check.ts");
@@ -169,7 +172,7 @@ function loggerFor(terminal: Terminal, { format, level, file: path, ...limits }:
 }
 
 /** @throws UsageError, ConfigError */
-export async function readConfig(line: CommandLine): Promise<ParsedConfig> {
+export async function readConfig(line: CommandLine): Promise<LoadedServerConfig> {
   const [file, ...others] = line.operands;
   if (file !== undefined && /^[0-9]+$/.test(file)) {
     throw new UsageError(
@@ -178,7 +181,7 @@ export async function readConfig(line: CommandLine): Promise<ParsedConfig> {
   }
   if (others.length > 0) throw new UsageError(`one configuration file is enough: what is ${others.join(" ")}?`);
   const overrides = readOverrides(line);
-  return loadConfig({ file, overrides });
+  return loadServerConfig({ file, overrides });
 }
 
 /** @param assignments what was given as --set. @throws UsageError */

@@ -3,11 +3,11 @@
 import { readFile, stat } from "node:fs/promises";
 import { BackupError, BackupKey, type LiveOrigin, liveOrigin, originOf } from "@vivarium/backup";
 import type { ServerConfig } from "@vivarium/config";
-import { loadConfig } from "@vivarium/ensemble";
 import type { VersionedMembership } from "@vivarium/protocol";
 import { NodeDisk } from "@vivarium/runtime";
 import { listLogs } from "@vivarium/storage";
 import { type OptionSpec, UsageError } from "../command-line.ts";
+import { loadServerConfig } from "../environment/load-server-config.ts";
 import { serverOf } from "./server-status.ts";
 
 export const keyOption: OptionSpec = {
@@ -41,7 +41,7 @@ export async function readPlace(path: string): Promise<DataPlace> {
 /** Undefined if the path is not a file. */
 async function readConfig(path: string): Promise<ServerConfig | undefined> {
   const found = await stat(path).catch(() => null);
-  return found?.isFile() === true ? (await loadConfig({ file: path })).config : undefined;
+  return found?.isFile() === true ? (await loadServerConfig({ file: path })).config : undefined;
 }
 
 /** @param from a data directory, a zoo.cfg, or the address of an admin server */

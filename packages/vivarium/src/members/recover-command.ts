@@ -4,7 +4,7 @@
  */
 import { viewMembers } from "@vivarium/client";
 import type { ServerConfig } from "@vivarium/config";
-import { loadConfig, recoverMember } from "@vivarium/ensemble";
+import { recoverMember } from "@vivarium/ensemble";
 import { type Member, readTxn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
 import { collectLogs, type Disk, type DiskLock, NodeDisk } from "@vivarium/runtime";
 import {
@@ -17,6 +17,7 @@ import {
   readTxnLog,
 } from "@vivarium/storage";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
+import { loadServerConfig } from "../environment/load-server-config.ts";
 import { ExitCode } from "../exit-code.ts";
 import { describeNewHistory, newHistoryOptions, readNewHistorySettings } from "../new-history-options.ts";
 import { describeFailure } from "../start-failure.ts";
@@ -73,7 +74,7 @@ function readPlan(line: CommandLine): Plan {
 }
 
 async function recover({ file, isMeant, history }: Plan, terminal: Terminal): Promise<ExitCode> {
-  const { config } = await loadConfig({ file });
+  const { config } = await loadServerConfig({ file });
   const { members } = config.membership;
   const self = members.find(({ id }) => id === config.id);
   const others = members.filter((member) => member !== self);

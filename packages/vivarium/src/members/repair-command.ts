@@ -6,7 +6,7 @@
  */
 import { join } from "node:path";
 import type { ServerConfig } from "@vivarium/config";
-import { loadConfig, loadMembership } from "@vivarium/ensemble";
+import { loadMembership } from "@vivarium/ensemble";
 import { type Disk, NodeDisk } from "@vivarium/runtime";
 import {
   areEpochsLost,
@@ -17,6 +17,7 @@ import {
   undoRepair,
 } from "@vivarium/storage";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
+import { loadServerConfig } from "../environment/load-server-config.ts";
 import { ExitCode } from "../exit-code.ts";
 import { describeFailure } from "../start-failure.ts";
 import type { Terminal } from "../terminal.ts";
@@ -59,7 +60,7 @@ export async function repairCommand({ words, terminal }: RepairCommandOptions): 
   const plan = await planOf({ name: "repair", words, options, help, readPlan }, terminal);
   if (typeof plan === "number") return plan;
   try {
-    const { config } = await loadConfig({ file: plan.file });
+    const { config } = await loadServerConfig({ file: plan.file });
     const disk = new NodeDisk();
     const directories = await DataDirectories.open({ ...config, disk, autoCreate: false, holder: "vivarium repair" });
     try {

@@ -1,18 +1,20 @@
 /** `vivarium migrate`: a member of an ensemble of Apache's goes on as one of ours, on the same directory, or the other way. */
 import { resolve } from "node:path";
 import type { ClientOptions, ServerView } from "@vivarium/client";
-import type { ServerConfig } from "@vivarium/config";
-import { loadConfig } from "@vivarium/ensemble";
+import { isServerProperty, type ServerConfig } from "@vivarium/config";
 import { zxidHex } from "@vivarium/protocol";
 import { DataDirectories } from "@vivarium/storage";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
 import { hasSessionSecret } from "../doctor/session-passwords.ts";
+import { systemPropertiesIn } from "../environment/jvm-flags.ts";
+import { loadServerConfig } from "../environment/load-server-config.ts";
 import { ExitCode } from "../exit-code.ts";
 import { identityOptions, readIdentity } from "../identity-options.ts";
 import { readSettings } from "../server-command.ts";
 import { describeFailure } from "../start-failure.ts";
 import type { Terminal } from "../terminal.ts";
 import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
+import { lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
 import type { ProvenData } from "./proven-data.ts";
 import { runCommand } from "./run-command.ts";
 import { commandService, ownService, type Service, ServiceError } from "./service.ts";
@@ -25,7 +27,12 @@ const options: readonly OptionSpec[] = [
   { name: "back", doc: "From Vivarium to Apache ZooKeeper" },
   { name: "check", doc: "Only tells whether it can be done" },
   { name: "yes", doc: "Also when something speaks against it" },
-  { name: "set", value: "name=value", multiple: true, doc: "A setting that Apache's server has from JVMFLAGS" },
+  {
+    name: "set",
+    value: "name=value",
+    multiple: true,
+    doc: "A setting that Apache's server has from its start command",
+  },
   { name: "within", value: "S", doc: "How long the new server may take until it is in step (default 600)" },
   ...identityOptions,
   { name: "timeout", value: "MS", doc: "How long to wait for an answer (default 5000)" },
@@ -119,7 +126,17 @@ async function migrate(
   complain: (line: string) => void,
 ): Promise<ExitCode> {
   const { file, isBack, settings } = plan;
-  const { config, warnings } = await loadConfig({ file, overrides: readSettings(settings) });
+  const overrides = readSettings(settings);
+  const loaded = await loadServerConfig({ file, overrides });
+  const { config, warnings, environmentFiles } = loaded;
+  if (environmentFiles.length > 0) terminal.print(`The settings in ${environmentFiles.join(" and ")} apply.\n`);
+  const running = isBack ? [] : await propertiesOfRunningServer(file);
+  const lost = await lostProperties(running ?? [], { file, overrides, systemProperties: loaded.systemProperties });
+  if (lost.some(({ isAboutSecurity }) => isAboutSecurity)) {
+    for (const { message } of lost) complain(message);
+    complain("A security setting would be lost, which --yes does not allow. Nothing was changed.");
+    return ExitCode.unexpected;
+  }
   const before = await survey({ config, warnings, ...plan });
   const { data } = before.files;
   if (data === null) {
@@ -138,7 +155,17 @@ async function migrate(
   }
   const owner = await ownerToRunAs(config);
   const startsOwnProcess = !isBack && plan.vivarium === undefined;
-  const doubts = [...before.doubts, ...(startsOwnProcess ? await doubtsAboutOwner(program, owner) : [])];
+  if (running === undefined) {
+    terminal.print(
+      `No Apache process with ${file} is visible, so its -D options were not compared. Check them yourself.\n`,
+    );
+  }
+  const doubts = [
+    ...lost.map(({ message }) => message),
+    ...(plan.vivarium === undefined ? [] : doubtsAboutEnvironment()),
+    ...before.doubts,
+    ...(startsOwnProcess ? await doubtsAboutOwner(program, owner) : []),
+  ];
   if (isBack) doubts.push(...(await doubtsAboutSessions(config)));
   else doubts.push(...(await doubtsAboutCertificates(config, plan.timeoutMs)));
   for (const doubt of doubts) complain(doubt);
@@ -165,6 +192,11 @@ async function migrate(
   } finally {
     if (owner !== undefined) await warnOfRootOwnedFiles({ config, owner, known: rootOwnedBefore }, complain);
   }
+  const variables = new Set(
+    systemPropertiesIn(process.env).flatMap(({ name, source }) => (isServerProperty(name) ? [source] : [])),
+  );
+  if (variables.size > 0)
+    terminal.print(`Every later start needs ${[...variables].join(" and ")} as set in this shell.\n`);
   terminal.print(`${whatComesNext(before, old, next, services)}\n`);
   return ExitCode.ok;
 }
@@ -199,6 +231,16 @@ async function doubtsAboutCertificates(config: ServerConfig, timeoutMs: number):
   if (!config.sslQuorum) return [];
   const { checkMemberCertificates } = await import("@vivarium/tls");
   return checkMemberCertificates({ config, timeoutMs });
+}
+
+/** A service manager does not pass this process's environment on to the server. */
+function doubtsAboutEnvironment(): string[] {
+  return systemPropertiesIn(process.env)
+    .filter(({ name }) => isServerProperty(name))
+    .map(
+      ({ name, source }) =>
+        `-D${name} comes from ${source} in this shell, which the command of --vivarium may not pass on. Move it to java.env beside zoo.cfg.`,
+    );
 }
 
 /** An installation in root's home directory is out of reach of other users. That must show before a server is stopped. */

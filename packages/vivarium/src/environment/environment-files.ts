@@ -1,0 +1,112 @@
+// Evaluates zookeeper-env.sh and java.env. They are Bash scripts that Apache's zkServer.sh sources, and deployments keep
+// security settings in them, so a server must not start without them.
+
+import { spawnSync } from "node:child_process";
+import { type Stats, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { ConfigError, type ConfigProblem } from "@vivarium/config";
+import type { Environment } from "./jvm-flags.ts";
+
+/** In the order in which Apache sources them. */
+const FILE_NAMES = ["zookeeper-env.sh", "java.env"];
+const ROOT = 0;
+const TIMEOUT_MS = 60_000;
+const END_MARK = "end of environment";
+
+/** Sources its arguments, and writes the resulting environment to descriptor 3. `set -a` exports plain assignments too. */
+const SCRIPT = `
+vivarium_files=("$@")
+for vivarium_file in "\${vivarium_files[@]}"; do
+  "$BASH" -n "$vivarium_file" || exit
+  set -a
+  . "$vivarium_file" 3>&-
+done
+unset IFS
+for vivarium_name in $(compgen -e); do printf '%s=%s\\0' "$vivarium_name" "\${!vivarium_name}" >&3; done
+printf '${END_MARK}' >&3`;
+
+export interface EvaluatedEnvironment {
+  readonly environment: Environment;
+  /** The files that were sourced. */
+  readonly files: readonly string[];
+  readonly warnings: readonly ConfigProblem[];
+}
+
+/**
+ * Returns `environment` as it is after the files in ZOOCFGDIR, or else those beside `configFile`, have been sourced.
+ *
+ * @throws ConfigError if a file exists but cannot be evaluated, or if another user could have written it
+ */
+export function evaluateEnvironmentFiles(
+  configFile: string | undefined,
+  environment: Environment,
+): EvaluatedEnvironment {
+  const unchanged = { environment, files: [], warnings: [] };
+  // Our zkServer.sh sets this after it has sourced the files itself.
+  if (configFile === undefined || environment["VIVARIUM_ENV_FILES_SOURCED"] === "true") return unchanged;
+  const directories = [environment["ZOOCFGDIR"] || [], dirname(configFile)].flat();
+  const found = directories.map(filesIn).find(({ length }) => length > 0) ?? [];
+  const files = found.map(({ path }) => path);
+  const [first] = files;
+  if (first === undefined) return unchanged;
+  const { output, stderr, error } = spawnSync("bash", ["--norc", "-c", SCRIPT, "bash", ...files], {
+    ...userToRunAs(found, configFile),
+    env: { ...environment, ZOOCFGDIR: dirname(first) },
+    stdio: ["ignore", "ignore", "pipe", "pipe"],
+    encoding: "utf8",
+    timeout: TIMEOUT_MS,
+  });
+  const key = files.join(", ");
+  const entries = output?.[3]?.split("\0") ?? [];
+  const printed = stderr?.trim().replaceAll("\n", "; ") ?? "";
+  if (entries.pop() !== END_MARK) {
+    const reason = error?.message ?? (printed || "the script exited early");
+    throw refusal(
+      key,
+      `cannot be evaluated with Bash (${reason})`,
+      "Correct it, or move its settings to zoo.cfg and remove it.",
+    );
+  }
+  const variables = entries.map((entry) => [entry.slice(0, entry.indexOf("=")), entry.slice(entry.indexOf("=") + 1)]);
+  const hint = "Check that no setting was lost.";
+  const warning = { file: undefined, line: undefined, key, message: `printed an error (${printed})`, hint };
+  return { environment: Object.fromEntries(variables), files, warnings: printed === "" ? [] : [warning] };
+}
+
+interface FoundFile {
+  readonly path: string;
+  readonly stats: Stats;
+}
+
+function filesIn(directory: string): FoundFile[] {
+  return FILE_NAMES.flatMap((name) => {
+    const path = resolve(directory, name);
+    try {
+      return [{ path, stats: statSync(path) }];
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (code === "ENOENT" || code === "ENOTDIR") return [];
+      throw refusal(path, `cannot be read (${code})`, "Give the server's user access to its directory.");
+    }
+  });
+}
+
+/** The files are code. They must come from a user who controls the server anyway, and must not gain root's rights. */
+function userToRunAs(files: readonly FoundFile[], configFile: string): { uid?: number; gid?: number } {
+  const self = process.getuid?.();
+  const trusted = [ROOT, self, statSync(configFile, { throwIfNoEntry: false })?.uid];
+  for (const { path, stats } of files) {
+    if ((stats.mode & 0o002) !== 0) {
+      throw refusal(path, "is a script that every user may change", `Check its contents, and run: chmod o-w ${path}`);
+    }
+    if (!trusted.includes(stats.uid)) {
+      const message = `is a script of user ${stats.uid}, who neither runs this server nor owns ${configFile}`;
+      throw refusal(path, message, "Check its contents, and give it to root or to the server's user.");
+    }
+  }
+  const owner = files.find(({ stats }) => stats.uid !== ROOT)?.stats;
+  return self === ROOT && owner !== undefined ? { uid: owner.uid, gid: owner.gid } : {};
+}
+
+const refusal = (key: string, message: string, hint: string): ConfigError =>
+  new ConfigError([{ file: undefined, line: undefined, key, message, hint }]);

@@ -1,0 +1,45 @@
+// Reads Java system properties from the variables and command lines that configure Apache ZooKeeper's JVM.
+
+import { ConfigError, type SystemProperty } from "@vivarium/config";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** zkServer.sh expands its variables unquoted: they are split at white space, and quotes in them are ordinary characters. */
+const shellWords = (text: string): string[] => text.match(/[^ \t\n]+/g) ?? [];
+
+/** In its own variables, the JVM removes quotes and keeps the white space between them. */
+const jvmWords = (text: string): string[] =>
+  (text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((word) => word.replace(/"([^"]*)"|'([^']*)'/g, "$1$2"));
+
+/** In rising precedence. */
+const VARIABLES = {
+  JAVA_TOOL_OPTIONS: jvmWords,
+  JDK_JAVA_OPTIONS: jvmWords,
+  SERVER_JVMFLAGS: shellWords,
+  JVMFLAGS: shellWords,
+  _JAVA_OPTIONS: jvmWords,
+} as const;
+
+/**
+ * Returns the system properties that Apache's server would get from an environment, in rising precedence.
+ *
+ * @throws ConfigError if a variable names a file with further options, which could hold security settings
+ */
+export function systemPropertiesIn(environment: Environment): SystemProperty[] {
+  return Object.entries(VARIABLES).flatMap(([variable, split]) => {
+    const flags = split(environment[variable] ?? "");
+    const optionsFile = flags.find((flag) => /^(?:@|-XX:VMOptionsFile=)/.test(flag));
+    if (optionsFile === undefined) return systemPropertiesOf(flags, variable);
+    const message = `${optionsFile} names a file with Java options, which this server does not read`;
+    const hint = `Put the -D options of that file into ${variable} in its place.`;
+    throw new ConfigError([{ file: undefined, line: undefined, key: variable, message, hint }]);
+  });
+}
+
+/** Returns the `-D` options among the arguments of a JVM. `source` says where they were found. */
+export function systemPropertiesOf(flags: readonly string[], source: string): SystemProperty[] {
+  return flags.flatMap((flag) => {
+    const [, name, value = ""] = /^-D([^=]+)(?:=(.*))?$/s.exec(flag) ?? [];
+    return name === undefined ? [] : [{ name, value, source }];
+  });
+}

@@ -1,0 +1,53 @@
+// Loads a configuration from everything that Apache's server would get its settings from.
+
+import {
+  ConfigError,
+  checkImageVariables,
+  type Override,
+  type ParsedConfig,
+  type SystemProperty,
+} from "@vivarium/config";
+import { loadConfig } from "@vivarium/ensemble";
+import { evaluateEnvironmentFiles } from "./environment-files.ts";
+import { systemPropertiesIn } from "./jvm-flags.ts";
+
+const KRB5_PROPERTY = "java.security.krb5.conf";
+
+export interface LoadedServerConfig extends ParsedConfig {
+  /** From the environment and the environment files, in rising precedence. */
+  readonly systemProperties: readonly SystemProperty[];
+  readonly environmentFiles: readonly string[];
+  /** Variables that the server's process must set before it loads the system's Kerberos library. */
+  readonly kerberosVariables: Readonly<Record<string, string>>;
+}
+
+/**
+ * Reads zoo.cfg together with JVMFLAGS and its relatives, zookeeper-env.sh and java.env. Executes those two scripts.
+ *
+ * @throws ConfigError, also for a security setting that cannot be honoured
+ */
+export async function loadServerConfig(options: {
+  readonly file: string | undefined;
+  readonly overrides?: readonly Override[];
+}): Promise<LoadedServerConfig> {
+  const { file, overrides = [] } = options;
+  const { environment, files, warnings: ofFiles } = evaluateEnvironmentFiles(file, process.env);
+  const systemProperties = systemPropertiesIn(environment);
+  const parsed = await loadConfig({
+    file,
+    overrides: overrides.filter(({ name }) => name !== KRB5_PROPERTY),
+    systemProperties,
+  });
+  const warnings = [...ofFiles, ...parsed.warnings];
+  const [problem, ...others] = checkImageVariables(environment, parsed.config);
+  if (problem !== undefined) throw new ConfigError([problem, ...others], warnings);
+
+  const kerberosVariables: Record<string, string> = {};
+  for (const [name, value = ""] of Object.entries(environment)) {
+    if (name.startsWith("KRB5")) kerberosVariables[name] = value;
+  }
+  for (const { name, value } of [...systemProperties, ...overrides]) {
+    if (name === KRB5_PROPERTY) kerberosVariables["KRB5_CONFIG"] = value;
+  }
+  return { config: parsed.config, warnings, systemProperties, environmentFiles: files, kerberosVariables };
+}

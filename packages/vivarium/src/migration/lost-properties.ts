@@ -1,0 +1,86 @@
+// Finds system properties of the running Apache server that the new server would not get. They come from places that
+// only its start command knows: a systemd unit, KAFKA_OPTS, Debian's JAVA_OPTS, another configuration directory.
+//
+// They are reported and never copied. A copy would be gone at the next start, and a process can show any command line.
+
+import { readdir, readFile, realpath, stat } from "node:fs/promises";
+import { isAbsolute, join } from "node:path";
+import {
+  findSetting,
+  isJdkSecurityProperty,
+  isSecuritySetting,
+  isServerProperty,
+  type Override,
+  parseProperties,
+  type SystemProperty,
+} from "@vivarium/config";
+import { systemPropertiesIn, systemPropertiesOf } from "../environment/jvm-flags.ts";
+
+const MAIN_CLASS = /^org\.apache\.zookeeper\.server\.(?:quorum\.QuorumPeerMain|ZooKeeperServerMain)$/;
+
+/**
+ * Reads the system properties of the Apache server that runs with `configFile`, from Linux's /proc.
+ *
+ * @returns undefined if no such process is visible
+ * @throws ConfigError if its environment names a file with further options
+ */
+export async function propertiesOfRunningServer(configFile: string): Promise<SystemProperty[] | undefined> {
+  const wanted = await stat(configFile);
+  // Processes end during the scan, and those of other users are partly unreadable.
+  const words = async (path: string) => (await readFile(path, "utf8").catch(() => "")).split("\0");
+  let properties: SystemProperty[] | undefined;
+  for (const pid of (await readdir("/proc").catch(() => [])).filter((name) => /^\d+$/.test(name))) {
+    const args = await words(`/proc/${pid}/cmdline`);
+    const main = args.findIndex((word) => MAIN_CLASS.test(word));
+    const named = args[main + 1];
+    if (main < 0 || named === undefined) continue;
+    const directory = isAbsolute(named) ? "/" : await realpath(`/proc/${pid}/cwd`).catch(() => "/");
+    const file = await stat(join(directory, named)).catch(() => undefined);
+    if (file?.ino !== wanted.ino || file.dev !== wanted.dev) continue;
+    const { JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, _JAVA_OPTIONS } = Object.fromEntries(
+      (await words(`/proc/${pid}/environ`)).map((entry) => entry.split(/=(.*)/s)),
+    );
+    properties = [
+      ...(properties ?? []),
+      ...systemPropertiesIn({ JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS }),
+      ...systemPropertiesOf(args.slice(0, main), `the command line of process ${pid}`),
+      ...systemPropertiesIn({ _JAVA_OPTIONS }),
+    ];
+  }
+  return properties;
+}
+
+export interface LostProperty {
+  /** A sentence for the operator. It omits the value, which may be a password. */
+  readonly message: string;
+  readonly isAboutSecurity: boolean;
+}
+
+/** Returns those of the `running` server's properties that the `next` one lacks. zoo.cfg and --set override a property. */
+export async function lostProperties(
+  running: readonly SystemProperty[],
+  next: {
+    readonly file: string;
+    readonly overrides: readonly Override[];
+    readonly systemProperties: readonly SystemProperty[];
+  },
+): Promise<LostProperty[]> {
+  const keysInFile = parseProperties(await readFile(next.file, "utf8")).map(({ key }) => key);
+  const plain = (name: string) => name.replace(/^zookeeper\./, "");
+  const decided = new Set([...keysInFile, ...next.overrides.map(({ name }) => name)].map(plain));
+  const known = new Map(next.systemProperties.map(({ name, value }) => [name, value]));
+  return [...new Map(running.map((property) => [property.name, property])).values()]
+    .filter(({ name, value }) => hasEffect(name) && !decided.has(plain(name)) && known.get(name) !== value)
+    .map(({ name, source }) => ({
+      message: `Apache's server has -D${name} from ${source}, and the new server would not. Add it to SERVER_JVMFLAGS in java.env beside ${next.file}, or give it with --set.`,
+      isAboutSecurity: isJdkSecurityProperty(name) || isSecuritySetting(name),
+    }));
+}
+
+function hasEffect(name: string): boolean {
+  if (isJdkSecurityProperty(name)) return true;
+  if (!isServerProperty(name)) return false;
+  const found = findSetting(name);
+  if (found.as !== "setting") return found.as === "pattern";
+  return found.setting.status === "built" && found.setting.form !== "zoo.cfg";
+}
