@@ -31,6 +31,7 @@ import { outage } from "./outage/index.mjs";
 import { readers } from "./readers/index.mjs";
 import { recipes } from "./recipes/index.mjs";
 import { rest } from "./rest.mjs";
+import { fips } from "./sasl/fips.mjs";
 import { sasl } from "./sasl/index.mjs";
 import { shell } from "./shell/index.mjs";
 import { testRunners } from "./test-runners.mjs";
@@ -58,13 +59,25 @@ const parts = [
   differential,
   audit,
   sasl,
+  fips,
   javaRegex,
   shell,
   tls,
   certificates,
 ];
 /** These compare Vivarium with Apache's server. */
-const needVivarium = new Set([openapi, ensembles, membership, words, admin, backup, differential, audit, javaRegex]);
+const needVivarium = new Set([
+  openapi,
+  ensembles,
+  membership,
+  words,
+  admin,
+  backup,
+  differential,
+  audit,
+  fips,
+  javaRegex,
+]);
 const known = [...clients, ...testRunners, ...parts];
 
 const usage = `usage: npm run interop -- [--only name,...] [--except name,...] [--against apache|vivarium|both] [--verbose] [--long] [--prepare]

@@ -5,7 +5,6 @@ import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { javaArgs, startApache } from "../lib/apache.mjs";
 import { must } from "../lib/command.mjs";
 import { filesOf, readLog, snapshotDigest } from "../lib/data-dir.mjs";
 import { dumpTree, superProperties, superUser } from "../lib/dump-tree.mjs";
@@ -13,6 +12,7 @@ import { freePort } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
 import { everythingProperties, writeEverything } from "../lib/write-everything.mjs";
+import { javaArgs, startApache } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "storage", "src", "testdata", "apache-3.9.5");
 const small = { "zookeeper.preAllocSize": 16 };

@@ -4,11 +4,11 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { startApacheEnsemble } from "../lib/ensemble.mjs";
 import { freePort } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
 import { className, metricsOf } from "../operations/metrics.mjs";
+import { startApacheEnsemble } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "server", "src", "testdata", "apache-3.9.5-metrics.txt");
 

@@ -4,12 +4,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { superProperties, superUser } from "../lib/dump-tree.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
 import { Links } from "../lib/links.mjs";
 import { sleep, until } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { DirectionDecoder } from "../lib/quorum-decoder.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
+import { startEnsemble } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "protocol", "src", "testdata", "quorum-3.9.5.json");
 

@@ -4,13 +4,13 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { clients } from "../clients.mjs";
-import { startApache } from "../lib/apache.mjs";
 import { run } from "../lib/command.mjs";
 import { In } from "../lib/jute.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { startProxy } from "../lib/proxy.mjs";
 import { opName } from "../lib/records.mjs";
 import { everythingProperties } from "../lib/write-everything.mjs";
+import { startApache } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "protocol", "src", "testdata", "wire-clients-3.9.5.json");
 const perKind = 2;

@@ -4,11 +4,11 @@
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startApache } from "../lib/apache.mjs";
 import { freePort } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
 import { openAcl } from "../lib/records.mjs";
+import { startApache } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "protocol", "src", "testdata", "wire-3.9.5.json");
 const readOnlyAcl = [{ perms: 1, scheme: "world", id: "anyone" }];

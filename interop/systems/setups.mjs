@@ -1,6 +1,6 @@
 // On what a system runs. It takes long to start, so it is started once for each setup and goes through several acts there.
 
-export const columns = { apache: "Apache 3.9.5, three", one: "Vivarium, one", three: "Vivarium, three" };
+export const columns = { apache: "Apache 3.9, three", one: "Vivarium, one", three: "Vivarium, three" };
 
 /** `plays`: the acts in their order, each with the column that gets its result. */
 export const setups = [

@@ -16,7 +16,6 @@ import type { Settings } from "./options.ts";
 import { type ErrorSource, Request, rejectInCallersStack } from "./request.ts";
 import { ServerList } from "./server-list.ts";
 import type { SessionEvent } from "./session-event.ts";
-import { overError } from "./session-machine.ts";
 import { SignalledCalls } from "./signalled-calls.ts";
 import { beginSpan } from "./spans.ts";
 import type { Watcher } from "./watch-registry.ts";
@@ -172,7 +171,7 @@ export class Core {
     const problem = limitsProblem({ signal, timeoutMs });
     if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "connect", detail: problem });
     if (this.machine.state === "connected" || this.machine.state === "readOnly") return;
-    if (this.machine.over) throw overError({ op: "connect" }, this.machine.state);
+    if (this.machine.over) throw this.machine.overError({ op: "connect" });
     const { clock } = this.settings;
     const stops: (() => void)[] = [];
     try {
@@ -191,7 +190,7 @@ export class Core {
         stops.push(
           this.onSessionEvent((event) => {
             if (event.type === "connected" || event.type === "readOnly") accept();
-            else if (this.machine.over) reject(() => overError({ op: "connect" }, this.machine.state));
+            else if (this.machine.over) reject(() => this.machine.overError({ op: "connect" }));
           }),
         );
         if (signal === undefined) return;

@@ -102,3 +102,21 @@ test("options that make no sense are refused before anything is sent", () => {
     assert.throws(make, (error) => error instanceof ClientOptionError && wanted.test(error.message));
   }
 });
+
+test("a refusal before the first challenge names Apache's FIPS mode, and a wrong password does not", async () => {
+  const refusesAtOnce = (err: number) => (server: ScriptedServer) =>
+    server.on("sasl", ({ xid }, connection) => connection.reply(xid, err));
+  const cases: [prepare: (server: ScriptedServer) => void, namesFipsMode: boolean][] = [
+    [refusesAtOnce(ErrorCode.AUTHFAILED), true],
+    [refusesAtOnce(ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH), true],
+    [(server) => void asksWho(server, servers("other")["DIGEST-MD5"]), false],
+  ];
+  for (const [prepare, namesFipsMode] of cases) {
+    const { zk, run } = await startBench({ sasl: { user: "bob", password: "secret" }, prepare });
+    await run(10_000);
+    await assert.rejects(
+      zk.getData("/a"),
+      (error) => error instanceof AuthFailedError && /zookeeper\.fips-mode=false/.test(error.message) === namesFipsMode,
+    );
+  }
+});

@@ -15,6 +15,7 @@ import type { DetectorChoice } from "@vivarium/detector";
 import type { Writer } from "@vivarium/jute";
 import { ErrorCode, zxidHex } from "@vivarium/protocol";
 import type { Random } from "@vivarium/runtime";
+import { FIPS_MODE_ADVICE } from "@vivarium/sasl";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
 import { type Host, hostText } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
@@ -83,6 +84,9 @@ export class SessionMachine implements ExchangeOwner {
   readonly #clock: SessionClock;
   #phase: Phase = "idle";
   #state: SessionState = "connecting";
+  /** Whether the server has answered the first SASL token on this connection. */
+  #hasChallenge = false;
+  #isMechanismRefused = false;
   #sessionId = 0n;
   #password: Uint8Array = NO_PASSWORD;
   /** A session of a read-only server means nothing to the others, so it is not asked for again. */
@@ -277,13 +281,13 @@ export class SessionMachine implements ExchangeOwner {
   submit(request: Request, nowMs: number): void {
     this.#checkClock(nowMs);
     request.submittedAtMs = nowMs;
-    if (this.refusesCalls) request.fail(() => overError(contextOf(request), this.#state));
+    if (this.refusesCalls) request.fail(() => this.overError(contextOf(request)));
     else this.#exchange.submit(request, this.#phase === "open", nowMs);
   }
 
   addAuth(credential: Credential): void {
     if (this.refusesCalls) {
-      credential.refused(() => overError({ op: "addAuth" }, this.#state));
+      credential.refused(() => this.overError({ op: "addAuth" }));
       return;
     }
     this.#exchange.credentials.add(credential);
@@ -352,14 +356,20 @@ export class SessionMachine implements ExchangeOwner {
     if (!answer.readOnly) this.#known = true;
     this.#clock.granted(answer.timeoutMs, this.#connectSentMs, nowMs);
     if (!this.#options.logsIn) return this.#open(nowMs);
+    this.#hasChallenge = false;
     this.#phase = "login";
     this.#phaseEndsMs = nowMs + this.#patienceMs;
     this.#port.logIn(new Uint8Array(0));
   }
 
   #loginHeard({ err, token }: { err: number; token: Uint8Array }): void {
-    if (err !== ErrorCode.OK) this.#finish("authFailed", { type: "authFailed", scheme: "sasl" });
-    else this.#port.logIn(token);
+    if (err === ErrorCode.OK) {
+      this.#hasChallenge = true;
+      this.#port.logIn(token);
+      return;
+    }
+    this.#isMechanismRefused = !this.#hasChallenge;
+    this.#finish("authFailed", { type: "authFailed", scheme: "sasl" });
   }
 
   /** The protocol may speak: who we are is known. */
@@ -517,14 +527,21 @@ export class SessionMachine implements ExchangeOwner {
     this.#finish("authFailed", { type: "authFailed", scheme: credential.scheme });
   }
 
+  /** The error for a call that is made, or is still pending, when the session is over. */
+  overError(context: ErrorContext): Error {
+    if (!this.#isMechanismRefused) return overError(context, this.#state);
+    const detail = `the server refused the SASL login at its first step, so it may lack the mechanism or the user. ${FIPS_MODE_ADVICE}`;
+    return new AuthFailedError(ErrorCode.AUTHFAILED, { ...context, detail });
+  }
+
   #finish(state: "expired" | "authFailed" | "closed", event: SessionEvent = { type: "closed" }): void {
     if (this.#phase === "over") return;
     if (this.#phase !== "idle" && this.#phase !== "waiting") this.#port.disconnect();
     this.#phase = "over";
     this.#phaseEndsMs = NEVER;
     this.#state = state;
-    this.#exchange.queue.failAll((request) => overError(contextOf(request), state));
-    this.#exchange.credentials.failAll(() => overError({ op: "addAuth" }, state));
+    this.#exchange.queue.failAll((request) => this.overError(contextOf(request)));
+    this.#exchange.credentials.failAll(() => this.overError({ op: "addAuth" }));
     this.#port.event(event);
     this.#exchange.watches.lose(state);
   }
@@ -535,7 +552,7 @@ function contextOf(request: Request): ErrorContext {
 }
 
 /** What a call is told when the session is over; with `renews`, another one follows. */
-export function overError(context: ErrorContext, state: SessionState, renews = false): Error {
+function overError(context: ErrorContext, state: SessionState, renews = false): Error {
   if (state === "authFailed") {
     return new AuthFailedError(ErrorCode.AUTHFAILED, { ...context, detail: "the server refused an identity" });
   }

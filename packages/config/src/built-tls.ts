@@ -61,7 +61,7 @@ export const tlsPortSettings = {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Has no effect on TLS: servers verify each other's host names in both modes.",
+    doc: "If set to true explicitly, the server refuses to start with DIGEST-MD5 passwords in the JAAS file. It has no other effect.",
   }),
 };
 

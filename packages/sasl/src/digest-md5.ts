@@ -12,6 +12,10 @@ import type { Accounts } from "./accounts.ts";
 import { type SaslClient, SaslError, type SaslServer } from "./conversation.ts";
 import { readDirectives, writeDirectives } from "./directives.ts";
 
+/** For errors that suggest that the other side does not offer DIGEST-MD5. It has no final full stop. */
+export const FIPS_MODE_ADVICE =
+  "Apache ZooKeeper 3.9.6 refuses DIGEST-MD5 in FIPS mode, which is its default: start it with -Dzookeeper.fips-mode=false, or use Kerberos";
+
 const NONCE_BYTES = 30;
 const FIRST_USE = "00000001";
 
@@ -145,7 +149,8 @@ export class DigestMd5Client implements SaslClient {
     const given = readDirectives(token);
     if (this.#proof !== undefined) return this.#finish(given.get("rspauth"), this.#proof);
     const nonce = given.get("nonce");
-    if (nonce === undefined) throw new SaslError("the server asks nothing that DIGEST-MD5 could answer");
+    if (nonce === undefined)
+      throw new SaslError(`the server asks nothing that DIGEST-MD5 could answer. ${FIPS_MODE_ADVICE}`);
     const { user, password, host, service, random } = this.#options;
     const realm = given.get("realm") ?? host;
     const proof = { user, realm, password, nonce, cnonce: newNonce(random), uri: `${service}/${host}` };

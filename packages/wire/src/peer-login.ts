@@ -19,6 +19,7 @@ import type { Clock, Connection, Handshake, Random, Timer } from "@vivarium/runt
 import {
   DigestMd5Client,
   Door,
+  FIPS_MODE_ADVICE,
   Kerberos,
   type KerberosLogin,
   MAX_TOKEN_BYTES,
@@ -168,7 +169,7 @@ class AcceptedLogin extends LoginTalk {
     if (this.#by.strangersWait !== null && this.#login === undefined) {
       this.handOver();
       this.connection.onEnd();
-    } else this.fail(new SaslError(NO_LOGIN));
+    } else this.fail(new SaslError(`${NO_LOGIN}. ${FIPS_MODE_ADVICE}`));
   }
 
   protected dispose(): void {
@@ -183,6 +184,7 @@ class DialledLogin extends LoginTalk {
   readonly #login: SaslClient;
   /** What the other end says meanwhile waits: behind the last token it may be the protocol already. */
   #isAnswering = false;
+  #hasChallenge = false;
 
   constructor(connection: Connection, onReady: () => void, login: SaslClient) {
     super(connection, onReady);
@@ -192,6 +194,7 @@ class DialledLogin extends LoginTalk {
 
   protected take(reader: Reader): boolean {
     const packet = this.#isAnswering ? undefined : readQuorumAuth(reader, MAX_TOKEN_BYTES);
+    if (packet?.status === QuorumAuthStatus.inProgress) this.#hasChallenge = true;
     if (packet !== undefined) this.#answer(packet);
     return packet !== undefined;
   }
@@ -210,7 +213,7 @@ class DialledLogin extends LoginTalk {
 
   async #goOn({ status, token }: QuorumAuthPacket): Promise<void> {
     const login = this.#login;
-    if (status === QuorumAuthStatus.error) throw new SaslError("it refuses this server's login");
+    if (status === QuorumAuthStatus.error) throw this.#refused("it refuses this server's login");
     const answer = login.isComplete ? null : await login.respond(token ?? NOTHING);
     if (answer === null && login.isComplete) return this.handOver();
     if (answer === null || status === QuorumAuthStatus.success) throw new SaslError("it ended the login too early");
@@ -218,7 +221,13 @@ class DialledLogin extends LoginTalk {
   }
 
   protected ended(): void {
-    this.fail(new SaslError("it closed the connection in the middle of this server's login"));
+    this.fail(this.#refused("it closed the connection in the middle of this server's login"));
+  }
+
+  /** A refusal before the first challenge cannot be about the password. */
+  #refused(reason: string): SaslError {
+    const lacksDigest = this.#login instanceof DigestMd5Client && !this.#hasChallenge;
+    return new SaslError(lacksDigest ? `${reason}. ${FIPS_MODE_ADVICE}` : reason);
   }
 
   protected dispose(): void {

@@ -1,0 +1,11 @@
+// The recordings are named after Apache ZooKeeper 3.9.5, so the capture scripts start that release and not the reference.
+
+import * as apache from "../lib/apache.mjs";
+import * as ensemble from "../lib/ensemble.mjs";
+
+const version = "3.9.5";
+
+export const javaArgs = (mainClass, args, options) => apache.javaArgs(mainClass, args, { ...options, version });
+export const startApache = (options) => apache.startApache({ ...options, version });
+export const startEnsemble = (options) => ensemble.startEnsemble({ ...options, version });
+export const startApacheEnsemble = (options) => ensemble.startApacheEnsemble({ ...options, version });

@@ -1,0 +1,85 @@
+// Apache ZooKeeper 3.9.6 in FIPS mode, which is its default, refuses DIGEST-MD5. Our client and our server must then name
+// the setting that allows it. The other SASL rows run with zookeeper.fips-mode=false.
+
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { startApache } from "../lib/apache.mjs";
+import { startEnsemble } from "../lib/ensemble.mjs";
+import { until } from "../lib/net.mjs";
+import { repoDir } from "../lib/paths.mjs";
+
+const ADVICE = /zookeeper\.fips-mode=false/;
+const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule required";
+const jaas = `Server { ${digestModule} user_bob="secret"; };
+QuorumServer { ${digestModule} user_zk="secret"; };
+QuorumLearner { ${digestModule} username="zk" password="secret"; };`;
+
+async function clientIsTold({ dir, properties }, more) {
+  const { connect } = await import(join(repoDir, "packages", "client", "dist", "index.js"));
+  const server = await startApache({
+    dataDir: mkdtempSync(join(dir, "data-")),
+    properties: {
+      ...properties,
+      "zookeeper.authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+      ...more,
+    },
+  });
+  try {
+    const sasl = { user: "bob", password: "secret" };
+    await assert.rejects(connect(server.hostPort, { sasl, connectTimeoutMs: 5000 }), ADVICE);
+  } finally {
+    await server.stop();
+  }
+}
+
+/** The server with the higher id dials for the election, so each id of ours tests one direction. */
+async function memberIsTold({ dir, properties }, ours) {
+  const config = {
+    "quorum.auth.enableSasl": true,
+    "quorum.auth.learnerRequireSasl": true,
+    "quorum.auth.serverRequireSasl": true,
+  };
+  const kind = (sid) => (sid === ours ? "vivarium" : "apache");
+  const home = mkdtempSync(join(dir, "ensemble-"));
+  const ensemble = await startEnsemble({ servers: 2, kind, config, properties, dir: home, start: false });
+  try {
+    for (const member of ensemble.members) await member.start({ wait: false });
+    const { process } = ensemble.member(ours);
+    await until("the advice in our log", () => ADVICE.test(process.output), { timeoutMs: 60_000 }).catch((error) => {
+      throw new Error(`${error.message}: ${process.output.slice(-1500)}`);
+    });
+  } finally {
+    await ensemble.kill();
+  }
+}
+
+const checks = {
+  "our client": (setup) => clientIsTold(setup, {}),
+  "our client, with SASL required": (setup) => clientIsTold(setup, { "zookeeper.sessionRequireClientSASLAuth": true }),
+  "our client, with failed logins allowed": (setup) =>
+    clientIsTold(setup, { "zookeeper.allowSaslFailedClients": true }),
+  "our server dials Apache's": (setup) => memberIsTold(setup, 2),
+  "Apache's server dials ours": (setup) => memberIsTold(setup, 1),
+};
+
+export const fips = {
+  name: "fips",
+  async run() {
+    const startedAt = Date.now();
+    const result = { ok: [], failures: [], seconds: 0 };
+    const dir = mkdtempSync(join(tmpdir(), "interop-fips-"));
+    const file = join(dir, "jaas.conf");
+    writeFileSync(file, jaas);
+    for (const [title, check] of Object.entries(checks)) {
+      await check({ dir, properties: { "java.security.auth.login.config": file } }).then(
+        () => result.ok.push(title),
+        (error) => result.failures.push(`${title}: ${error.message}`),
+      );
+    }
+    rmSync(dir, { recursive: true, force: true });
+    result.seconds = (Date.now() - startedAt) / 1000;
+    return [{ title: "DIGEST-MD5 against Apache in FIPS mode", results: { vivarium: result } }];
+  },
+};

@@ -1,0 +1,140 @@
+// The settings that Apache's server gets from outside zoo.cfg: variables, environment files and its command line.
+
+import assert from "node:assert/strict";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { chmodSync, chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { evaluateEnvironmentFiles } from "./environment-files.ts";
+import { type Environment, systemPropertiesIn } from "./jvm-flags.ts";
+import { loadServerConfig } from "./load-server-config.ts";
+
+const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
+const zkServer = fileURLToPath(new URL("../../../../deploy/bin/zkServer.sh", import.meta.url));
+const posix = { skip: process.platform === "win32" };
+const PATH = `${dirname(process.execPath)}:${process.env["PATH"]}`;
+const REQUIRE_SASL = "-Dzookeeper.sessionRequireClientSASLAuth=true";
+
+/** Writes a configuration directory, and returns the path of its zoo.cfg. */
+function configWith(t: TestContext, files: Readonly<Record<string, string>>): string {
+  const directory = mkdtempSync(join(tmpdir(), "vivarium-environment-"));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const all = { "zoo.cfg": `dataDir=${directory}\nclientPort=1\n`, ...files };
+  for (const [name, text] of Object.entries(all)) writeFileSync(join(directory, name), text, { mode: 0o755 });
+  return join(directory, "zoo.cfg");
+}
+
+function run(command: string, args: readonly string[], environment: Environment = {}) {
+  const { status, stdout, stderr } = spawnSync(command, args, { env: { PATH, ...environment }, encoding: "utf8" });
+  return { status, output: `${stdout}${stderr}` };
+}
+
+test("system properties are read from the variables of zkServer.sh and of the JVM, in rising precedence", () => {
+  const properties = systemPropertiesIn({
+    _JAVA_OPTIONS: "-De",
+    JVMFLAGS: '-Xmx1g\n-Dd="x"',
+    SERVER_JVMFLAGS: "-Dc=1=2",
+    JDK_JAVA_OPTIONS: "'-Db=x y'",
+    JAVA_TOOL_OPTIONS: '-Da="x y"',
+  });
+  assert.deepEqual(
+    properties.map(({ name, value }) => `${name}=${value}`),
+    ["a=x y", "b=x y", "c=1=2", 'd="x"', "e="],
+  );
+  for (const JVMFLAGS of ["@options", "-XX:VMOptionsFile=options"]) {
+    assert.throws(() => systemPropertiesIn({ JVMFLAGS }), /names a file with Java options/);
+  }
+});
+
+test("the environment files are Bash scripts, which build on each other", posix, async (t) => {
+  const file = configWith(t, {
+    "jaas.conf": 'Server { DigestLoginModule required user_bob="secret"; };',
+    "zookeeper-env.sh":
+      'set -u; IFS=,; echo noise; JVMFLAGS="-Djava.security.auth.login.config==file://$ZOOCFGDIR/jaas.conf"',
+    "java.env": `if [[ -n $JVMFLAGS ]]; then JVMFLAGS+=" $(echo ${REQUIRE_SASL}) -Djava.security.krb5.conf=/k"; fi; false`,
+  });
+  const { config, warnings, kerberosVariables } = await loadServerConfig({ file });
+  assert.deepEqual([config.saslRequired, config.clientLogin?.users.get("bob"), warnings], [true, "secret", []]);
+  assert.equal(kerberosVariables["KRB5_CONFIG"], "/k");
+  assert.equal(evaluateEnvironmentFiles("/elsewhere/zoo.cfg", { PATH, ZOOCFGDIR: dirname(file) }).files.length, 2);
+});
+
+test("an environment file that fails, or that every user may change, is reported", posix, (t) => {
+  const evaluate = (script: string, { mode = 0o644, path = PATH } = {}) => {
+    const file = configWith(t, { "java.env": script });
+    chmodSync(join(dirname(file), "java.env"), mode);
+    return evaluateEnvironmentFiles(file, { PATH: path });
+  };
+  assert.throws(() => evaluate('A="unclosed'), /cannot be evaluated/);
+  assert.throws(() => evaluate("exit 0"), /cannot be evaluated/);
+  assert.throws(() => evaluate("A=1", { path: "/nowhere" }), /cannot be evaluated with Bash/);
+  assert.throws(() => evaluate("A=1", { mode: 0o666 }), /every user may change/);
+  assert.match(evaluate(". /no/such/file").warnings[0]?.message ?? "", /printed an error/);
+});
+
+test("root evaluates an environment file as its owner, who must own zoo.cfg", {
+  skip: process.getuid?.() !== 0,
+}, (t) => {
+  const file = configWith(t, { "java.env": "RUNS_AS=$EUID" });
+  chmodSync(dirname(file), 0o755);
+  chownSync(join(dirname(file), "java.env"), 1234, 1234);
+  assert.throws(() => evaluateEnvironmentFiles(file, { PATH }), /is a script of user 1234/);
+  chownSync(file, 1234, 1234);
+  assert.equal(evaluateEnvironmentFiles(file, { PATH }).environment["RUNS_AS"], "1234");
+});
+
+test("vivarium server does not ignore a demand for authentication, wherever it is written", posix, (t) => {
+  const cases: [files: Record<string, string>, environment: Environment, error: RegExp][] = [
+    [{}, { SERVER_JVMFLAGS: REQUIRE_SASL }, /sessionRequireClientSASLAuth in SERVER_JVMFLAGS: .*no JAAS file/],
+    [{ "java.env": `JVMFLAGS=${REQUIRE_SASL}` }, {}, /sessionRequireClientSASLAuth in JVMFLAGS: .*no JAAS file/],
+    [{}, { ZOO_ENABLE_AUTH: "yes" }, /ZOO_ENABLE_AUTH=yes: .*Set sessionRequireClientSASLAuth=true/],
+  ];
+  for (const [files, environment, error] of cases) {
+    const { status, output } = run(
+      process.execPath,
+      [bin, "server", configWith(t, files), "--config-check"],
+      environment,
+    );
+    assert.match(output, error);
+    assert.equal(status, 2);
+  }
+});
+
+test("zkServer.sh sources the environment files before it chooses zoo.cfg, and stops if one fails", posix, (t) => {
+  const start = (files: Record<string, string>) => {
+    const directory = dirname(configWith(t, { vivarium: '#!/bin/sh\necho "$@" "$JVMFLAGS"', ...files }));
+    const { status, output } = run("sh", [zkServer, "--config", directory, "start"], { PATH: `${directory}:${PATH}` });
+    return { status, output: output.replaceAll(directory, "") };
+  };
+  assert.deepEqual(start({ "zookeeper-env.sh": "ZOOCFG=secure.cfg; JVMFLAGS=-Da", "java.env": 'JVMFLAGS+=" -Db"' }), {
+    status: 0,
+    output: "start /secure.cfg -Da -Db\n",
+  });
+  for (const script of ['A="unclosed', "exit 0"]) assert.equal(start({ "java.env": script }).status, 2, script);
+});
+
+test("migrate refuses, also with --yes, to lose a security property of the running server", {
+  skip: process.platform !== "linux",
+}, async (t) => {
+  const file = configWith(t, { "java.env": "JVMFLAGS='-Dzookeeper.audit.enable=true -Dzookeeper.skipACL=yes'" });
+  const flags = ["audit.enable=true", "skipACL=no", "letAnySaslUserDoX=a", "ensembleAuthName=e", "snapCount=5000"];
+  // A process with the command line of Apache's server.
+  const args = [...flags.map((flag) => `-Dzookeeper.${flag}`), "org.apache.zookeeper.server.quorum.QuorumPeerMain"];
+  const apache = spawn("sh", ["-c", "echo started; read line", ...args, "zoo.cfg"], {
+    cwd: dirname(file),
+    env: { PATH, JAVA_TOOL_OPTIONS: "-Dzookeeper.superUser=admin" },
+  });
+  t.after(() => apache.kill());
+  await once(apache.stdout, "data");
+  const words = ["migrate", file, "--apache", "false", "--yes", "--set", "ensembleAuthName=e"];
+  const { status, output } = run(process.execPath, [bin, ...words]);
+  assert.deepEqual(
+    [...output.matchAll(/has -Dzookeeper\.(\S+)/g)].map(([, name]) => name),
+    ["superUser", "skipACL", "letAnySaslUserDoX", "snapCount"],
+  );
+  assert.match(output, /A security setting would be lost/);
+  assert.equal(status, 1);
+});
