@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { ConfigError, type ConfigProblem, formatProblem, type ServerConfig } from "@vivarium/config";
 import { loadConfig } from "@vivarium/ensemble";
 import { isEveryAddress } from "@vivarium/runtime";
-import { loadServerConfig } from "../environment/load-server-config.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
 
 export interface ExaminedConfig extends Diagnosis {
@@ -15,9 +14,7 @@ export interface ExaminedConfig extends Diagnosis {
 /** @param isCompared with others, so that it may have been copied from another machine */
 export async function examineConfig(file: string, isCompared: boolean): Promise<ExaminedConfig> {
   try {
-    const { config, warnings } = isCompared
-      ? await loadConfig({ file, assumesId: true })
-      : await loadServerConfig({ file });
+    const { config, warnings } = await loadConfig({ file, assumesId: isCompared });
     const findings = [...warnings.map((problem) => findingOf(problem, file, "warning")), ...purgeOf(config, file)];
     if (!config.isDistributed || existsSync(join(config.dataDir, "myid"))) return { config, findings, notes: [] };
     const notes = [`${file}: there is no myid in ${config.dataDir}, so it is taken for a copy from another machine.`];
