@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { doubtsAboutCommand } from "../migration/lost-properties.ts";
 import { evaluateEnvironmentFiles } from "./environment-files.ts";
 import { type Environment, systemPropertiesIn } from "./jvm-flags.ts";
 import { loadServerConfig } from "./load-server-config.ts";
@@ -137,4 +138,14 @@ test("migrate refuses, also with --yes, to lose a security property of the runni
   );
   assert.match(output, /A security setting would be lost/);
   assert.equal(status, 1);
+});
+
+test("migrate names the settings that a service manager would not pass on", () => {
+  const overrides = [{ name: "audit.enable", value: "true" }];
+  const named = (command: string) =>
+    doubtsAboutCommand(command, overrides, { JVMFLAGS: `-Dfile.encoding=UTF-8 ${REQUIRE_SASL}` }).map(
+      (doubt) => doubt.split(" ")[0],
+    );
+  assert.deepEqual(named("systemctl {} vivarium"), ["zookeeper.sessionRequireClientSASLAuth", "audit.enable"]);
+  assert.deepEqual(named("vivarium {} zoo.cfg --set audit.enable=true"), ["zookeeper.sessionRequireClientSASLAuth"]);
 });

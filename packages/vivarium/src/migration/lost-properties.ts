@@ -14,7 +14,7 @@ import {
   parseProperties,
   type SystemProperty,
 } from "@vivarium/config";
-import { systemPropertiesIn, systemPropertiesOf } from "../environment/jvm-flags.ts";
+import { type Environment, systemPropertiesIn, systemPropertiesOf } from "../environment/jvm-flags.ts";
 
 const MAIN_CLASS = /^org\.apache\.zookeeper\.server\.(?:quorum\.QuorumPeerMain|ZooKeeperServerMain)$/;
 
@@ -83,4 +83,21 @@ function hasEffect(name: string): boolean {
   const found = findSetting(name);
   if (found.as !== "setting") return found.as === "pattern";
   return found.setting.status === "built" && found.setting.form !== "zoo.cfg";
+}
+
+/** The start `command` of --vivarium gets no --set options, and a service manager does not pass on `environment`. */
+export function doubtsAboutCommand(
+  command: string,
+  overrides: readonly Override[],
+  environment: Environment = process.env,
+): string[] {
+  return [
+    ...systemPropertiesIn(environment).filter(({ name }) => isServerProperty(name)),
+    ...overrides.filter(({ name }) => isSecuritySetting(name)).map(({ name }) => ({ name, source: "--set" })),
+  ]
+    .filter(({ name }) => !command.includes(`${name}=`))
+    .map(
+      ({ name, source }) =>
+        `${name} comes from ${source}, which may not reach the server that --vivarium starts. Move it to zoo.cfg or java.env.`,
+    );
 }

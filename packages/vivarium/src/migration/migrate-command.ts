@@ -14,7 +14,7 @@ import { readSettings } from "../server-command.ts";
 import { describeFailure } from "../start-failure.ts";
 import type { Terminal } from "../terminal.ts";
 import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
-import { lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
+import { doubtsAboutCommand, lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
 import type { ProvenData } from "./proven-data.ts";
 import { runCommand } from "./run-command.ts";
 import { commandService, ownService, type Service, ServiceError } from "./service.ts";
@@ -162,7 +162,7 @@ async function migrate(
   }
   const doubts = [
     ...lost.map(({ message }) => message),
-    ...(plan.vivarium === undefined ? [] : doubtsAboutEnvironment()),
+    ...(plan.vivarium === undefined ? [] : doubtsAboutCommand(plan.vivarium, overrides)),
     ...before.doubts,
     ...(startsOwnProcess ? await doubtsAboutOwner(program, owner) : []),
   ];
@@ -231,16 +231,6 @@ async function doubtsAboutCertificates(config: ServerConfig, timeoutMs: number):
   if (!config.sslQuorum) return [];
   const { checkMemberCertificates } = await import("@vivarium/tls");
   return checkMemberCertificates({ config, timeoutMs });
-}
-
-/** A service manager does not pass this process's environment on to the server. */
-function doubtsAboutEnvironment(): string[] {
-  return systemPropertiesIn(process.env)
-    .filter(({ name }) => isServerProperty(name))
-    .map(
-      ({ name, source }) =>
-        `-D${name} comes from ${source} in this shell, which the command of --vivarium may not pass on. Move it to java.env beside zoo.cfg.`,
-    );
 }
 
 /** An installation in root's home directory is out of reach of other users. That must show before a server is stopped. */
