@@ -3,9 +3,12 @@ import { test } from "node:test";
 import { parseConfig } from "@vivarium/config";
 import type { HelloOptions } from "@vivarium/probe";
 import { sessionPassword } from "@vivarium/protocol";
+import { SeededRandom, silentLogger } from "@vivarium/runtime";
+import { loadConfig } from "./load-config.ts";
+import { recoverMember } from "./recover-member.ts";
 import { startServer } from "./start-server.ts";
 import { Ensemble } from "./testing/ensemble.ts";
-import type { Member, Settings } from "./testing/member.ts";
+import { type Member, type Settings, ZOO_CFG } from "./testing/member.ts";
 
 const SECRET_FILE = "/data/version-2/sessionSecret";
 const LONG_SESSIONS = { minSessionTimeout: 600_000, maxSessionTimeout: 600_000 };
@@ -119,5 +122,22 @@ test("a standalone server that grows into an ensemble keeps its sessions, and pa
   }
   for (const member of ensemble.members) assert.ok(await resume(ensemble, member, session));
   await assertPasswords(ensemble, { isPredictable: false });
+  await ensemble.end();
+});
+
+test("a new history generates a secret, and does not warn of predictable passwords first", async () => {
+  const ensemble = await Ensemble.start({ settings: { ...LONG_SESSIONS, reconfigEnabled: true } });
+  const member = ensemble.leader;
+  await ensemble.client(member);
+  await ensemble.end();
+  const { config } = await ensemble.clock.runUntil(loadConfig({ file: ZOO_CFG, disk: member.disk }));
+  const ports = { clock: ensemble.clock, disk: member.disk, random: new SeededRandom(1) };
+  await ensemble.clock.runUntil(recoverMember({ config, logger: silentLogger, ports }));
+  const before = member.said("warn").length;
+  await member.write(ZOO_CFG, `${await member.read(ZOO_CFG)}\nsession.generateSecret=true\n`);
+  await member.start();
+  await ensemble.serving();
+  await assertPasswords(ensemble, { isPredictable: false });
+  assert.doesNotMatch(member.said("warn").slice(before).join(), /predictable/);
   await ensemble.end();
 });

@@ -1,6 +1,6 @@
 import type { SessionPasswordStatus, SessionPasswords } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
-import { type ClusterId, makeZxid, zxidEpoch } from "@vivarium/protocol";
+import { type ClusterId, makeZxid, zxidCounter, zxidEpoch } from "@vivarium/protocol";
 import type { Logger } from "@vivarium/runtime";
 import { readEpochs, readSessionSecret, type StoredSessionSecret, writeSessionSecret } from "@vivarium/storage";
 import type { Database } from "../database.ts";
@@ -47,8 +47,8 @@ export class SessionSecret {
     const stored = await readSessionSecret(options.ports.disk, loaded.#directory);
     const isCurrent = stored !== null && !(await loaded.#hasMissedEpoch(stored)) && !loaded.#hasForeignSession(stored);
     loaded.#use(stored?.secret, isCurrent);
-    // An empty member learns from its first leader whether the ensemble has a secret.
-    if (options.config.isDistributed && options.database.tree.lastProcessedZxid > 0) loaded.#warnIfPredictable();
+    // An empty or newly restored member learns from its first leader whether the ensemble has a secret.
+    if (options.config.isDistributed && zxidCounter(loaded.#lastZxid) > 0) loaded.#warnIfPredictable();
     return loaded;
   }
 
