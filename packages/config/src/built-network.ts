@@ -159,6 +159,12 @@ export const requestSettings = {
     default: "15%",
     doc: "The memory budget: the total of all buffers that clients, HTTP callers and other members can grow, watches included. When it is exhausted, the largest consumer is disconnected. A share is one of `memoryLimit`, and at least 32 MiB. 0: no limit. Vivarium's own.",
   }),
+  replicationMemoryLimit: built("replicationMemoryLimit", {
+    form: "property",
+    kind: bytesOrShare,
+    default: "50%",
+    doc: "The part of the memory budget from which an ensemble member sizes its replication buffers: the committed log, the queues of lagging learners, transactions waiting for the disk, and writes in flight. A share is one of `bufferMemoryLimit`. 0: only the fixed limits apply. Vivarium's own.",
+  }),
   authMaxPacketBytes: built("auth.maxPacketBytes", {
     form: "property",
     kind: integer({ min: 1024, unit: "bytes" }),

@@ -146,6 +146,7 @@ const ours = [
     "ephemeralNodes.total.byte.limit",
     "memoryLimit",
     "bufferMemoryLimit",
+    "replicationMemoryLimit",
     "auth.maxPacketBytes",
     "auth.bytesPerSecond",
     "spareFileDescriptors",

@@ -40,6 +40,10 @@ export class ForwardedQueue {
     this.#options = options;
   }
 
+  get waitingBytes(): number {
+    return this.#waitingBytes;
+  }
+
   /** Handles a request now if the turn has time, and otherwise later. Its data is borrowed for this call only. */
   push(forwarded: Forwarded): void {
     if (!this.#isDeferred) return this.#handle(forwarded);

@@ -28,6 +28,7 @@ import type { QuorumListener } from "@vivarium/wire";
 import { Leader, type LeaderInput, type LeaderOutput, type Link, reconfigured } from "@vivarium/zab";
 import { type Forwarded, ForwardedQueue } from "./forwarded-queue.ts";
 import { LeaderDigests } from "./leader-digests.ts";
+import { LeaderFlow } from "./leader-flow.ts";
 import { LearnerStreams, withOwnPacket } from "./learner-streams.ts";
 import { LifeSigns } from "./life-signs.ts";
 import { MachineDriver } from "./machine-driver.ts";
@@ -72,6 +73,7 @@ export class LeaderTerm implements Term {
   readonly #leader: Leader;
   readonly #driver: MachineDriver<LeaderInput, LeaderOutput>;
   readonly #streams: LearnerStreams;
+  readonly #flow: LeaderFlow;
   readonly #digests: LeaderDigests;
   readonly #sessions: SessionTracker;
   readonly #reported: ReportedSessions;
@@ -147,8 +149,11 @@ export class LeaderTerm implements Term {
       work: this.#work,
       input: (input) => {
         this.#driver.input(input);
-        if (input.type === "disconnected") this.#digests.disconnected(input.link);
+        if (input.type !== "disconnected") return;
+        this.#digests.disconnected(input.link);
+        this.#flow.disconnected(input.link);
       },
+      isVoter: (link) => this.#leader.learnerOn(link)?.isVoter === true,
       digestLinks,
       digestReceived: (link, packet) => this.#digests.received(link, packet),
       counts: () => this.#leader.learnerCounts,
@@ -156,6 +161,13 @@ export class LeaderTerm implements Term {
       heard: (link, { type, zxid }) => {
         if (type === QuorumPacketType.ACK) this.#acked(link, zxid);
       },
+    });
+    this.#flow = new LeaderFlow({
+      peer,
+      leader: this.#leader,
+      streams: this.#streams,
+      forwardedBytes: () => this.#forwarded?.waitingBytes ?? 0,
+      holdCommits: (isHeld) => this.#driver.input({ type: "holdCommits", isHeld }),
     });
   }
 
@@ -177,6 +189,7 @@ export class LeaderTerm implements Term {
   async end(): Promise<void> {
     this.#isOver = true;
     this.#driver.stop();
+    this.#flow.stop();
     this.#digests.end();
     this.#path?.stop();
     this.#forwarded?.stop();
@@ -192,6 +205,7 @@ export class LeaderTerm implements Term {
     this.#server?.endOfTurn();
     if (this.#leader.isLeaving) this.#peer.handsOver();
     else leaveIfDiskIsBehind(this.#peer);
+    if (!this.#isOver) this.#flow.check();
   }
 
   #applyCommitted(): void {
@@ -201,6 +215,7 @@ export class LeaderTerm implements Term {
   }
 
   flushed(zxid: Zxid): void {
+    this.#flow.flushed();
     this.#times.acked(this.#peer.membership.id, zxid, this.#turnMs);
     this.#driver.input({ type: "flushed", zxid });
   }
@@ -324,7 +339,7 @@ export class LeaderTerm implements Term {
     this.#forwarded = new ForwardedQueue({
       clock: server.clock,
       slice: new TurnSlice(server.clock, server.listener.turn),
-      limitBytes: WAITING_LEARNERS * server.config.globalOutstandingBytes,
+      limitBytes: Math.min(WAITING_LEARNERS * server.config.globalOutstandingBytes, this.#peer.limits.outstandingBytes),
       handle: (forwarded) => this.#heed(forwarded),
       isConnected: ({ link }) => this.#streams.get(link)?.closeReason === null,
       endOfTurn: () => server.endOfTurn(),

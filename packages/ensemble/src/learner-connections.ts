@@ -28,6 +28,8 @@ const ROUNDS = 10;
 const ROUND_PAUSE_MS = 100;
 /** Tries to listen. */
 const WITHOUT_END = 0;
+/** FOLLOWERINFO and OBSERVERINFO take a few hundred bytes. */
+const MAX_INTRODUCTION_BYTES = 4096;
 
 export class LearnerConnections {
   readonly #options: LearnerConnectionsOptions;
@@ -49,6 +51,7 @@ export class LearnerConnections {
       keepAlive: settings.keepAlive,
       initTimeoutMs: settings.timeouts.initTimeoutMs,
       maxPacketBytes: settings.maxPacketBytes,
+      maxFirstPacketBytes: MAX_INTRODUCTION_BYTES,
       onStream,
     });
   }

@@ -30,6 +30,8 @@ export interface LearnerStreamsOptions {
   /** The machine, in its driver. */
   input(input: LinkInput): void;
   counts(): LearnerCounts;
+  /** Whether the learner on a link has introduced itself as a voting member. */
+  isVoter(link: Link): boolean;
   /** Set for an observer master: the epoch in which an observer may be ahead of it. */
   readonly followedEpoch?: number;
   /** The links of the serving learners that take part in digest comparisons. */
@@ -49,11 +51,18 @@ export function withOwnPacket<Input extends { readonly type: string; readonly pa
   return input.packet === undefined ? input : { ...input, packet: copyOfPacket(input.packet) };
 }
 
+/** An incomplete packet up to this size is left to the check at the end of the turn. */
+const UNCHECKED_INPUT_BYTES = 4096;
+
 export class LearnerStreams {
   readonly #options: LearnerStreamsOptions;
   readonly #streams = new Map<Link, PacketStream>();
   /** Introductions of observers that are ahead of this observer master, which is about to receive what they have. */
   readonly #early = new Map<Link, QuorumPacket>();
+  /** The links that `throttleNonVoters` has paused. */
+  readonly #paused = new Set<Link>();
+  /** The log on disk is read for one learner at a time, because each read is held in memory. */
+  #logReads: Promise<unknown> = Promise.resolve();
   #nextLink: Link = 1;
   /** Why there are no more. */
   #isOver: string | null = null;
@@ -81,7 +90,11 @@ export class LearnerStreams {
       }
       input({ type: "packet", link, packet });
     };
+    stream.onPart = () => {
+      if (stream.receivedBytes > UNCHECKED_INPUT_BYTES) this.shedNonVoters();
+    };
     stream.onClose = () => {
+      this.#paused.delete(link);
       this.#early.delete(link);
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
       reported.disconnected(link, peer.ports.clock.monotonicMs());
@@ -139,6 +152,61 @@ export class LearnerStreams {
   /** The connection itself, which stands for whoever is at its other end; null when it is gone. */
   get(link: Link): PacketStream | null {
     return this.#streams.get(link) ?? null;
+  }
+
+  entries(): IterableIterator<[Link, PacketStream]> {
+    return this.#streams.entries();
+  }
+
+  /** The send queues and incomplete input of all connections. */
+  get bufferedBytes(): number {
+    let bytes = 0;
+    for (const stream of this.#streams.values()) bytes += bytesOf(stream);
+    return bytes;
+  }
+
+  /**
+   * Disconnects the largest of the peers that do not vote until their buffers fit. Their number is not bounded by the
+   * membership, and holding commits does not stop new syncs or incomplete packets.
+   */
+  shedNonVoters(): void {
+    const { peer, isVoter } = this.#options;
+    // A sync and the largest request must fit, however small the limits are.
+    const limitBytes = 2 * (peer.limits.backlogBytes + peer.limits.catchUpBytes + peer.config.maxBufferBytes);
+    if (this.bufferedBytes <= limitBytes) return;
+    const nonVoters = [...this.#streams].filter(([link, { closeReason }]) => closeReason === null && !isVoter(link));
+    let totalBytes = nonVoters.reduce((sum, [, stream]) => sum + bytesOf(stream), 0);
+    const reason = `the connections of non-voting servers hold ${totalBytes} bytes, the limit is ${limitBytes} (replicationMemoryLimit), and this one holds the most`;
+    for (const [link, stream] of nonVoters.sort(([, one], [, other]) => bytesOf(other) - bytesOf(one))) {
+      if (totalBytes <= limitBytes) return;
+      totalBytes -= bytesOf(stream);
+      this.shed(link, reason);
+    }
+  }
+
+  /**
+   * Stops or resumes reading the peers that do not vote, and so the requests that they forward. Voters are always read,
+   * because their acknowledgements are what frees the memory.
+   */
+  throttleNonVoters(isThrottled: boolean): void {
+    if (!isThrottled && this.#paused.size === 0) return;
+    for (const [link, stream] of this.#streams) {
+      // One that has sent nothing may still turn out to be a voter.
+      if (isThrottled && stream.packetsReceived > 0 && !this.#options.isVoter(link)) {
+        this.#paused.add(link);
+        stream.pause();
+      } else if (this.#paused.delete(link)) {
+        stream.resume();
+      }
+    }
+  }
+
+  /** Disconnects a learner to free its buffers. It reconnects and syncs again. */
+  shed(link: Link, reason: string): void {
+    const stream = this.#streams.get(link);
+    if (stream === undefined) return;
+    this.#options.peer.log.warn("disconnected a learner to free memory", { peer: stream.name, reason });
+    stream.abort(reason);
   }
 
   /** What the admin command `observers` tells of them. @param serverOf who is at the other end */
@@ -218,9 +286,20 @@ export class LearnerStreams {
 
   #readLog({ link, from, through }: { link: Link; from: Zxid; through: Zxid }): void {
     const { peer, work, input } = this.#options;
-    work.do(peer.readLog(from, through), {
+    const read = () => (this.get(link)?.closeReason === null ? peer.readLog(from, through) : null);
+    const reading = this.#logReads.then(read);
+    // Its entries are not kept, and its failure is handled below.
+    this.#logReads = reading.then(
+      () => {},
+      () => {},
+    );
+    work.do(reading, {
       done: (entries) => input({ type: "logRead", link, entries }),
       failed: () => input({ type: "logRead", link, entries: null }),
     });
   }
+}
+
+function bytesOf(stream: PacketStream): number {
+  return stream.queuedBytes + stream.receivedBytes;
 }

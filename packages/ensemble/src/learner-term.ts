@@ -35,6 +35,7 @@ import {
 import { assertDurableBeforeSent } from "./durable-before-sent.ts";
 import { Lag } from "./lag.ts";
 import { LearnerDigests } from "./learner-digests.ts";
+import { LearnerFlow } from "./learner-flow.ts";
 import { type Forwarding, LearnerPath } from "./learner-path.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
 import { LifeSigns } from "./life-signs.ts";
@@ -58,6 +59,7 @@ export class LearnerTerm implements Term {
   readonly #machine: Learner;
   readonly #driver: MachineDriver<LearnerInput, LearnerOutput>;
   #stream: PacketStream | null = null;
+  #flow: LearnerFlow | null = null;
   masterId: number | null = null;
   /** Of a follower that serves observers. */
   #observerPort: ObserverPort | null = null;
@@ -111,7 +113,9 @@ export class LearnerTerm implements Term {
   }
 
   #rested(): void {
-    if (this.#server === null) return;
+    const isForwardingBehind = (this.#stream?.queuedBytes ?? 0) > this.#peer.limits.outstandingBytes;
+    this.#flow?.check(this.#observerPort?.limitBuffers(isForwardingBehind) ?? 0);
+    if (this.#server === null || this.#isOver) return;
     // Whatever the leader's snapshot may have had of later transactions has been committed before UPTODATE.
     this.#peer.database.tree.digests.settled();
     this.#server.endOfTurn();
@@ -125,6 +129,7 @@ export class LearnerTerm implements Term {
     if (this.#isOver) return stream.close("this server looks for another leader");
     this.masterId = id;
     this.#stream = stream;
+    this.#flow = new LearnerFlow(this.#peer, this.#machine, stream);
     this.#connectedMs = this.#peer.ports.clock.monotonicMs();
     stream.onPacket = (packet) => {
       if (packet.type === QuorumPacketType.DIGEST) this.#digestReceived(packet);
@@ -140,6 +145,7 @@ export class LearnerTerm implements Term {
     const { type, zxid, data } = packet;
     if (data === null) return packet;
     const isEntry = type === QuorumPacketType.PROPOSAL || type === QuorumPacketType.INFORM;
+    if (isEntry) this.#flow?.received(data.length);
     packet.data = isEntry ? this.#entries.keep(data, zxid) : Uint8Array.prototype.slice.call(data);
     return packet;
   }
@@ -179,6 +185,7 @@ export class LearnerTerm implements Term {
   async end(): Promise<void> {
     this.#isOver = true;
     this.#driver.stop();
+    this.#flow?.stop();
     this.#digests?.end();
     this.#digests = null;
     this.#expiry?.stop();
@@ -272,7 +279,7 @@ export class LearnerTerm implements Term {
     this.#peer.ports.clock.defer(() => {
       this.#isYielding = false;
       this.#driver.input({ type: "alive" });
-      this.#stream?.resume();
+      if (this.#flow?.isPaused !== true) this.#stream?.resume();
     });
   }
 
@@ -289,6 +296,7 @@ export class LearnerTerm implements Term {
     const { zxid, entry } = committed;
     const { stats } = this.#peer;
     stats.commitsReceived++;
+    this.#flow?.applied(entry.length);
     const logged = this.#logged.peek()?.header.zxid === zxid ? this.#logged.shift() : undefined;
     const txn = logged ?? this.#txnOf(zxid, entry);
     this.#measureAge(txn, stats.commitLatency);
@@ -323,6 +331,7 @@ export class LearnerTerm implements Term {
   #receiveSnapshot(zxid: Zxid): void {
     const stream = this.#stream;
     if (stream === null) return;
+    this.#peer.database.discardTree();
     const loader = this.#peer.database.loader(zxid);
     const received = stream.receiveSnapshot(loader).then(() => loader.finish());
     this.#work.do(received, {

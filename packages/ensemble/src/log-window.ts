@@ -3,7 +3,7 @@ import { internalSizes, isFault } from "@vivarium/foundation";
 import type { Zxid } from "@vivarium/protocol";
 import type { Database } from "@vivarium/server";
 import { Damage, DamagedDataError, type Storage } from "@vivarium/storage";
-import { CommittedLog, type LogEntry, MAX_CATCH_UP_BYTES } from "@vivarium/zab";
+import { CommittedLog, type LogEntry } from "@vivarium/zab";
 
 type OnCorrupt = (error: DamagedDataError) => void;
 
@@ -39,26 +39,26 @@ async function readLogWindow(
 /** For a learner: a stretch of log is worth reading up to a part of what a snapshot would be. @see zookeeper.snapshotSizeFactor */
 export function readLogForLearner(
   { tree, storage }: Database,
-  { from, through, snapshotSizeFactor }: { from: Zxid; through: Zxid; snapshotSizeFactor: number },
+  { from, through, snapshotSizeFactor, maxBytes }: { from: Zxid; through: Zxid; snapshotSizeFactor: number; maxBytes: number },
   onCorrupt: OnCorrupt,
 ): Promise<LogEntry[] | null> {
   const worthBytes = Math.max(internalSizes.minLogWindowBytes, tree.nodes.approximateDataSize * snapshotSizeFactor);
-  return readLogWindow(storage, { from, through, limitBytes: Math.min(worthBytes, MAX_CATCH_UP_BYTES), onCorrupt });
+  return readLogWindow(storage, { from, through, limitBytes: Math.min(worthBytes, maxBytes), onCorrupt });
 }
 
 /** The end of the log on disk, as the committed log in memory would hold it had this server not been restarted. */
 export async function recallCommitted(
   storage: Storage,
-  { last, limit, keptBytes }: { last: Zxid; limit: number; keptBytes: number },
+  { last, limit, keptBytes, maxBytes }: { last: Zxid; limit: number; keptBytes: number; maxBytes: number },
 ): Promise<CommittedLog> {
-  const nothing = new CommittedLog(last, limit, keptBytes);
+  const nothing = new CommittedLog(last, limit, keptBytes, maxBytes);
   if (last <= 0) return nothing;
   const from = Math.max(0, last - limit);
   const [first, ...more] =
-    (await readLogWindow(storage, { from, through: last, limitBytes: MAX_CATCH_UP_BYTES })) ?? [];
+    (await readLogWindow(storage, { from, through: last, limitBytes: maxBytes })) ?? [];
   if (first === undefined) return nothing;
   // The entry at `from` itself is where the log begins; any other first one is part of it.
-  const log = new CommittedLog(first.zxid === from ? from : first.zxid - 1, limit, keptBytes);
+  const log = new CommittedLog(first.zxid === from ? from : first.zxid - 1, limit, keptBytes, maxBytes);
   if (first.zxid !== from) log.add(first.zxid, first.entry);
   for (const { zxid, entry } of more) log.add(zxid, entry);
   return log.last === last ? log : nothing;

@@ -106,6 +106,7 @@ export class ObserverPort {
       work,
       input,
       counts: () => machine.counts,
+      isVoter: () => false,
       followedEpoch: epoch,
       reported: this.#reported,
       digestLinks: () => machine.activeWith(Capability.digestComparison),
@@ -119,6 +120,18 @@ export class ObserverPort {
     const service = this.#service;
     if (service === null) return [];
     return service.streams.figures(service.machine.observers, (link) => service.machine.serverOf(link));
+  }
+
+  /**
+   * Disconnects the observers that lag too far behind: a follower cannot slow the writers down for them.
+   * @param isThrottled whether too many requests wait to be sent to the leader, so that observers must not be read
+   * @returns what the connections of the others hold, in bytes
+   */
+  limitBuffers(isThrottled: boolean): number {
+    const streams = this.#service?.streams;
+    streams?.shedNonVoters();
+    streams?.throttleNonVoters(isThrottled);
+    return streams?.bufferedBytes ?? 0;
   }
 
   /** This server's tree has it. */

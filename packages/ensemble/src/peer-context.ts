@@ -21,6 +21,7 @@ import type { ForwardedCxids } from "./forwarded-cxids.ts";
 import type { HistoryMarks } from "./history-marks.ts";
 import type { MemberIdentity } from "./member-identity.ts";
 import type { MemberRepair } from "./member-repair.ts";
+import type { ReplicationLimits } from "./replication-limits.ts";
 
 export interface PeerContext {
   readonly role: Role;
@@ -57,6 +58,9 @@ export interface PeerContext {
   append(entry: LogEntry): void;
   /** Size of the appended entries that still wait in memory: for a membership file, or for the log's next write. */
   unflushedBytes(): number;
+  readonly limits: ReplicationLimits;
+  /** Charges the memory budget with what the term holds now, in bytes, and with the committed log and `unflushedBytes`. */
+  chargeBuffers(termBytes: number): void;
   /** Opens the quorum port. */
   listenForLearners(onStream: (stream: PacketStream) => void): Promise<QuorumListener>;
   /**

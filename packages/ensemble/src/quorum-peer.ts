@@ -10,7 +10,7 @@
  */
 import { buildAuth, NO_AUDIT, openAudit } from "@vivarium/access";
 import type { ServerConfig } from "@vivarium/config";
-import { broken, invariant, isFault } from "@vivarium/foundation";
+import { broken, invariant, isFault, type MemoryAccount } from "@vivarium/foundation";
 import { Role, ServerState } from "@vivarium/protocol";
 import { type Logger, LogThrottle } from "@vivarium/runtime";
 import {
@@ -48,6 +48,7 @@ import type { EndOfTerm, PeerContext, Term } from "./peer-context.ts";
 import { peerFacts } from "./peer-facts.ts";
 import { PeerHandshakes } from "./peer-handshakes.ts";
 import { ReadOnlyService } from "./read-only-service.ts";
+import { type ReplicationLimits, replicationLimits } from "./replication-limits.ts";
 import { ServerFactory } from "./server-factory.ts";
 import { TermPauses } from "./term-pauses.ts";
 import { UnappliedTail } from "./unapplied-tail.ts";
@@ -74,6 +75,8 @@ export class QuorumPeer implements RunningServer {
   readonly #observerMasters: ObserverMasters;
   readonly #connections: LearnerConnections;
   readonly #pauses: TermPauses;
+  /** All replication buffers. They bound themselves by `#limits`, and are never shed. */
+  readonly #buffers: MemoryAccount;
   #servers: ServerFactory | null = null;
   #database: Database | null = null;
   #memberRepair: MemberRepair | null = null;
@@ -129,6 +132,7 @@ export class QuorumPeer implements RunningServer {
     this.#pauses = new TermPauses({ ...ports, ...settings, membership });
     this.#cxids = new ForwardedCxids(membership.id, ports.random);
     this.#port = new ClientPort({ config, ports, logger, stats: this.#stats, facts: () => this.facts() });
+    this.#buffers = ports.budget.open({ kind: "replication" });
     this.#election = new ElectionDriver({
       ...this.#options,
       voter: () => ({
@@ -271,10 +275,20 @@ export class QuorumPeer implements RunningServer {
 
   async #recall(): Promise<void> {
     const { tree, storage } = this.database;
-    const { commitLogCount: limit, observerMasterSizeLimit } = this.#options.config;
-    const keptBytes = this.#settings.observerMasterPort === undefined ? 0 : observerMasterSizeLimit;
+    const { commitLogCount: limit } = this.#options.config;
+    const { catchUpBytes: maxBytes, observerLogBytes } = this.#limits;
+    const keptBytes = this.#settings.observerMasterPort === undefined ? 0 : observerLogBytes;
     const last = this.#isBlank ? NO_HISTORY : tree.lastProcessedZxid;
-    this.#committedLog = await recallCommitted(storage, { last, limit, keptBytes });
+    this.#committedLog = await recallCommitted(storage, { last, limit, keptBytes, maxBytes });
+  }
+
+  get #limits(): ReplicationLimits {
+    const { config, ports } = this.#options;
+    return replicationLimits(config, ports.budget.limitBytes, this.#membership.members.size);
+  }
+
+  get #unflushedBytes(): number {
+    return this.#keeper.heldBytes + this.database.storage.waitingBytes;
   }
 
   get #isQuarantined(): boolean {
@@ -291,6 +305,7 @@ export class QuorumPeer implements RunningServer {
   /** @param leader who it is, if a change of the membership has said so */
   #look(leader?: number): void {
     if (this.#isQuarantined) return void this.#leaveElections().catch(this.#outcome.fault);
+    this.#buffers.set(this.#committedLog.bytes);
     this.#stats.lookingCount++;
     this.#lookingSinceMs = this.#options.ports.clock.monotonicMs();
     this.#unavailableSinceMs ??= this.#lookingSinceMs;
@@ -330,6 +345,7 @@ export class QuorumPeer implements RunningServer {
     const settings = this.#settings;
     const membership = this.#membership;
     const { observerMasterPort: port } = settings;
+    const limits = this.#limits;
     const isCurrent = () => this.#terms === number && this.#stopping === null;
     return {
       ...settings,
@@ -353,15 +369,17 @@ export class QuorumPeer implements RunningServer {
       listening: this.#port.listener.listening,
       syncFromDisk: settings.snapshotSizeFactor >= 0,
       append: (entry) => this.#append(entry),
-      unflushedBytes: () => this.#keeper.heldBytes + this.database.storage.waitingBytes,
+      unflushedBytes: () => this.#unflushedBytes,
+      limits,
+      chargeBuffers: (termBytes) => void this.#buffers.set(termBytes + this.#committedLog.bytes + this.#unflushedBytes),
       listenForLearners: (onStream) => this.#connections.listen(onStream),
       listenForObservers: port === undefined ? port : (options) => this.#connections.listenForObservers(port, options),
       dialMaster: (leaderId) => this.#connections.dial(leaderId),
       readLog: (from, through) =>
-        readLogForLearner(this.database, { from, through, ...settings }, (error) =>
+        readLogForLearner(this.database, { from, through, ...settings, maxBytes: limits.catchUpBytes }, (error) =>
           this.#repair.foundCorruptLog(error),
         ),
-      newServer: (epoch, globalSessions) => this.#factory.forTerm(epoch, globalSessions),
+      newServer: (epoch, globalSessions) => this.#factory.forTerm(epoch, globalSessions, limits.writeWindowBytes),
       serve: (role, server, epoch) => {
         if (isCurrent()) this.#serve(role, server, epoch);
       },
@@ -436,9 +454,11 @@ export class QuorumPeer implements RunningServer {
   }
 
   /** Ends the term, and brings memory and disk to the same point. */
-  async #settle(term: Term | null, { reload, damage, repairedInEpoch }: EndOfTerm): Promise<void> {
+  async #settle(term: Term | null, end: EndOfTerm): Promise<void> {
     const { database } = this;
+    const { damage, repairedInEpoch } = end;
     await term?.end();
+    const reload = end.reload || database.isTreeDiscarded;
     await this.#keeper.logged();
     await database.atRest();
     if (reload) await this.#identity.saved();
@@ -482,6 +502,7 @@ export class QuorumPeer implements RunningServer {
     await this.#database?.digestAlarm.saved();
     await this.#database?.storage.close();
     await this.#audit.close();
+    this.#buffers.close();
     this.#log.flush();
     this.#outcome.done();
   }

@@ -53,13 +53,17 @@ export class ServerFactory {
     return new SessionTracker({ ...config, ids: this.sessionIds, listening: listener.listening, isLocal: true });
   }
 
-  /** For a term of this epoch, whose role watches over the sessions that everybody knows. */
-  forTerm(epoch: number, global: SessionPolicy): ZooKeeperServer {
+  /**
+   * The server for a term of this epoch.
+   * @param global how the term's role tracks the sessions that all members know
+   * @param writeWindowBytes the most that its clients' writes in flight may take
+   */
+  forTerm(epoch: number, global: SessionPolicy, writeWindowBytes: number): ZooKeeperServer {
     const { config, database, membership, ports } = this.#options;
     const { localSessionsUpgradingEnabled: canUpgrade } = config;
     // Each server does this for itself, on whatever tree it has now. @see ZKDatabase.initConfigInZKDatabase
     database.tree.setConfig(Buffer.from(membership.text), membership.version, ports.clock.wallMs());
-    return this.#newServer(epoch, new Sessions({ local: this.#localSessions, global, canUpgrade }));
+    return this.#newServer(epoch, new Sessions({ local: this.#localSessions, global, canUpgrade }), { writeWindowBytes });
   }
 
   /**
@@ -76,7 +80,7 @@ export class ServerFactory {
     return server;
   }
 
-  #newServer(epoch: number, sessions: Sessions, { isReadOnly = false } = {}): ZooKeeperServer {
+  #newServer(epoch: number, sessions: Sessions, { isReadOnly = false, writeWindowBytes = Number.POSITIVE_INFINITY } = {}): ZooKeeperServer {
     const { config, ports, logger, stats, listener, auth, audit, database } = this.#options;
     const { clock } = ports;
     const { tree } = database;
@@ -92,6 +96,7 @@ export class ServerFactory {
       logger,
       sessions,
       isReadOnly,
+      writeWindowBytes,
       establishedZxid: makeZxid(epoch, 0),
     });
   }

@@ -47,6 +47,9 @@ const ZLIB_CRC_MIN_BYTES = 256;
 /** A tree that is not what it should be is told of this often. */
 const DIFFERENCE_INTERVAL_MS = 60_000;
 
+/** A discarded tree of this size is worth a garbage collection, which V8 would begin only after another 64 MiB. */
+const COLLECTED_TREE_BYTES = 8 << 20;
+
 export class Database {
   readonly storage: Storage;
   readonly digestAlarm: DigestAlarm;
@@ -57,6 +60,8 @@ export class Database {
   readonly #treeOptions: DataTreeOptions;
   /** The mismatches since the latest `load` began. */
   #mismatches = new ReplayMismatches();
+  /** The empty tree that `discardTree` has left. */
+  #placeholder: DataTree | null = null;
 
   /** Makes, locks and checks the directories. @throws StorageError, DirectoryLockedError */
   static async open(options: DatabaseOptions): Promise<Database> {
@@ -127,6 +132,21 @@ export class Database {
     this.tree = new DataTree(this.#treeOptions);
   }
 
+  /** Whether the tree was discarded and not replaced, so that it must be loaded before it is used. */
+  get isTreeDiscarded(): boolean {
+    return this.tree === this.#placeholder;
+  }
+
+  /** Frees the tree before another one is built: a server with a full tree has no memory for two. */
+  discardTree(): void {
+    const { clock, memory } = this.#options.ports;
+    const isLarge = this.tree.peakSizeBytes >= COLLECTED_TREE_BYTES;
+    this.#placeholder = new DataTree(this.#treeOptions);
+    this.tree = this.#placeholder;
+    // Deferred, because the callers' stack frames may still refer to the old tree.
+    if (isLarge) clock.defer(() => memory.collector?.collect());
+  }
+
   /** A loader for a snapshot that comes from somewhere else, such as the leader. */
   loader(zxid: Zxid): SnapshotLoader {
     return new SnapshotLoader(this.#treeOptions, zxid);
@@ -147,6 +167,7 @@ export class Database {
     const { ports, logger, stats } = this.#options;
     const startMs = ports.clock.monotonicMs();
     let txnsMs = 0;
+    this.discardTree();
     await this.digestAlarm.load();
     this.#mismatches = new ReplayMismatches();
     const recovered = await this.storage.recover({

@@ -2,14 +2,13 @@
 import type { ServerConfig } from "@vivarium/config";
 import type { StorageConfig } from "@vivarium/storage";
 import type { ConnectionThrottleOptions } from "./clients/connection-throttle.ts";
+import { type WriteLimits, writeLimits } from "./requests/heavy-writes.ts";
 
 const KIB = 1024;
 
-export interface RequestLimits {
+export interface RequestLimits extends WriteLimits {
   /** Unanswered requests of all connections above which those that have some are not read. 0: no limit. */
   globalOutstandingLimit: number;
-  /** Heavy writes under way, in bytes, from which on the next ones wait. */
-  globalOutstandingBytes: number;
   /** The rate at which auth and SASL packets are processed. 0: no limit. */
   authBytesPerSecond: number;
   /** The largest request. */
@@ -35,11 +34,14 @@ export function replyLimits(config: ServerConfig, budgetBytes: number) {
   };
 }
 
-/** @param budgetBytes the limit of the memory budget */
-export function requestLimits(config: ServerConfig, budgetBytes: number): RequestLimits {
+/**
+ * @param budgetBytes the limit of the memory budget
+ * @param writeWindowBytes in an ensemble, the memory for this member's writes in flight
+ */
+export function requestLimits(config: ServerConfig, budgetBytes: number, writeWindowBytes = Number.POSITIVE_INFINITY): RequestLimits {
   return {
     globalOutstandingLimit: config.globalOutstandingLimit,
-    globalOutstandingBytes: Math.min(config.globalOutstandingBytes, Math.floor(budgetBytes / 8)),
+    ...writeLimits(config, Math.min(writeWindowBytes, Math.floor(budgetBytes / 8))),
     authBytesPerSecond: config.authBytesPerSecond,
     maxBufferBytes: config.maxBufferBytes,
     largeRequestThresholdBytes: config.largeRequestThresholdBytes,

@@ -58,6 +58,8 @@ export interface ZooKeeperServerOptions {
    * is no transaction. Clients that have heard of it elsewhere are welcome. Default 0.
    */
   establishedZxid?: Zxid;
+  /** In an ensemble: the most memory that the writes in flight from this server may take, in bytes. Default: no limit. */
+  writeWindowBytes?: number;
 }
 
 export class ZooKeeperServer implements ClientService, WriteHost {
@@ -109,7 +111,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       resume: (connection) => listener.postpone(connection),
       warn: (message, fields) => this.log.warn(message, fields),
     });
-    this.dispatcher = this.#makeDispatcher(options.traffic);
+    this.dispatcher = this.#makeDispatcher(options);
     const chance = () => options.random.int(2 ** 32) / 2 ** 32;
     this.connectionThrottle = new ConnectionThrottle(throttleOptions(config), clock.monotonicMs(), chance);
     this.#establisher = this.#makeEstablisher(options.isReadOnly ?? false, options.auth.sessionPasswords);
@@ -288,14 +290,14 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   // Parts
 
-  #makeDispatcher(traffic: TrafficWatch | undefined): RequestDispatcher {
+  #makeDispatcher({ traffic, writeWindowBytes }: ZooKeeperServerOptions): RequestDispatcher {
     const { tree, auth } = this;
     const { limitBytes } = this.listener.memoryBudget;
     const reads = new Reads({ tree, auth, ...replyLimits(this.config, limitBytes) });
     return new RequestDispatcher({
       tree,
       clock: this.clock,
-      limits: requestLimits(this.config, limitBytes),
+      limits: requestLimits(this.config, limitBytes, writeWindowBytes),
       stats: this.stats,
       identification: this.#identification,
       traffic,

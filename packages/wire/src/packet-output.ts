@@ -3,15 +3,24 @@
  * written once per turn, and snapshots, written in slices as the other end takes them. While a snapshot is on its way,
  * packets wait behind it.
  */
-import { broken } from "@vivarium/foundation";
-import { Writer } from "@vivarium/jute";
+import { broken, Fifo } from "@vivarium/foundation";
+import { SpareMemory, Writer } from "@vivarium/jute";
 import { QuorumPacket, type SnapshotSource } from "@vivarium/protocol";
-import type { Clock, Connection } from "@vivarium/runtime";
+import { type Clock, type Connection, freeMemory } from "@vivarium/runtime";
 import { snapshotStream } from "./snapshot-stream.ts";
 
 const FIRST_OUTPUT_BYTES = 4096;
 /** A buffer that has grown beyond this is given back once it is sent; a busy turn's proposals fit. */
-const KEPT_OUTPUT_BYTES = 1 << 20;
+const KEPT_OUTPUT_BYTES = 2 << 20;
+/** Once this much has gathered it is written, or queued as one chunk. So a long queue costs its size and little more. */
+const CHUNK_BYTES = 256 << 10;
+/** Sent chunks are kept for reuse up to this size. The others are freed at once: the garbage collector comes too late. */
+const SPARE_BYTES = 2 << 20;
+
+interface Chunk {
+  readonly memory: Uint8Array;
+  readonly length: number;
+}
 
 interface RunningSnapshot {
   readonly slices: Generator<Uint8Array, void, void>;
@@ -23,7 +32,13 @@ interface RunningSnapshot {
 export class PacketOutput {
   readonly #connection: Connection;
   readonly #clock: Clock;
-  #out = new Writer(FIRST_OUTPUT_BYTES);
+  readonly #spare = new SpareMemory(SPARE_BYTES, freeMemory);
+  /** Whole packets that wait for the connection or behind a snapshot. They leave before those in `#out`. */
+  readonly #chunks = new Fifo<Chunk>();
+  #chunkBytes = 0;
+  /** The memory of the write that blocked the connection, which reads from it until it drains. */
+  #inUse: Uint8Array | null = null;
+  #out = new Writer(FIRST_OUTPUT_BYTES, 0, this.#spare);
   #snapshot: RunningSnapshot | null = null;
   #flushIsDue = false;
   #sliceIsDue = false;
@@ -32,24 +47,30 @@ export class PacketOutput {
   #isOver = false;
   /** Pieces of snapshots given to the connection so far: whether one gets on. */
   slices = 0;
+  /** When the peer last took queued data, in monotonic milliseconds. */
+  drainedMs = Number.NEGATIVE_INFINITY;
 
   constructor(connection: Connection, clock: Clock) {
     this.#connection = connection;
     this.#clock = clock;
     connection.onDrain = () => {
       this.#isBlocked = false;
+      this.drainedMs = clock.monotonicMs();
+      if (this.#inUse !== null && connection.bufferedBytes === 0) this.#spare.give(this.#inUse);
+      this.#inUse = null;
       this.#goOn();
     };
   }
 
   /** Bytes that have not left. */
   get queuedBytes(): number {
-    return this.#out.length + this.#connection.bufferedBytes;
+    return this.#chunkBytes + this.#out.length + this.#connection.bufferedBytes;
   }
 
   send(packet: QuorumPacket): void {
     if (this.#isOver) return;
     QuorumPacket.write(this.#out, packet);
+    if (this.#out.length >= CHUNK_BYTES) this.#writeOrQueue();
     if (this.#flushIsDue) return;
     this.#flushIsDue = true;
     this.#clock.defer(() => {
@@ -63,13 +84,38 @@ export class PacketOutput {
     if (this.#snapshot === null && !this.#isBlocked && !this.#isOver) this.#write();
   }
 
-  #write(): void {
+  #writeOrQueue(): void {
+    this.flush();
+    const out = this.#out;
+    const { length } = out;
+    if (length === 0) return;
+    const memory = this.#spare.take(length);
+    memory.set(out.written());
+    this.#chunks.push({ memory, length });
+    this.#chunkBytes += length;
+    out.reset();
+  }
+
+  /** Writes queued packets until the connection blocks, or with `isForced` all of them. */
+  #write(isForced = false): void {
+    for (let chunk = this.#chunks.shift(); chunk !== undefined; chunk = this.#chunks.shift()) {
+      const { memory, length } = chunk;
+      this.#chunkBytes -= length;
+      if (this.#handOver(memory.subarray(0, length), memory)) this.#spare.give(memory);
+      if (this.#isBlocked && !isForced) return;
+    }
     const out = this.#out;
     if (out.length === 0) return;
-    this.#isBlocked = !this.#connection.write(out.written());
-    // What the operating system has taken can be overwritten; otherwise the connection still reads from this memory.
-    if (this.#connection.bufferedBytes === 0 && out.bytes.length <= KEPT_OUTPUT_BYTES) out.reset();
-    else this.#out = new Writer(Math.min(Math.max(out.length, FIRST_OUTPUT_BYTES), KEPT_OUTPUT_BYTES));
+    if (this.#handOver(out.written(), out.bytes) && out.bytes.length <= KEPT_OUTPUT_BYTES) out.reset();
+    else this.#out = new Writer(0, Math.min(Math.max(out.length, FIRST_OUTPUT_BYTES), CHUNK_BYTES), this.#spare);
+  }
+
+  /** @returns whether the operating system has taken all bytes, so that `memory`, which holds them, may be overwritten */
+  #handOver(bytes: Uint8Array, memory: Uint8Array): boolean {
+    this.#isBlocked = !this.#connection.write(bytes);
+    if (this.#connection.bufferedBytes === 0) return true;
+    if (this.#isBlocked) this.#inUse = memory;
+    return false;
   }
 
   /** Streams it behind all packets so far, and closes it. Rejects when the connection ends first. */
@@ -78,7 +124,7 @@ export class PacketOutput {
       source.close();
       return Promise.reject(new Error(this.#isOver ? "the connection is closed" : "a snapshot is being sent already"));
     }
-    this.#write();
+    this.#write(true);
     return new Promise((resolve, reject) => {
       this.#snapshot = { slices: snapshotStream(source), source, resolve, reject };
       this.#goOn();
@@ -101,6 +147,7 @@ export class PacketOutput {
     try {
       const { done, value } = snapshot.slices.next();
       this.slices++;
+      this.drainedMs = this.#clock.monotonicMs();
       if (done !== true) this.#isBlocked = !this.#connection.write(value);
       else this.#snapshotEnds().resolve();
     } catch (error) {
@@ -120,9 +167,16 @@ export class PacketOutput {
   /** Nothing is written any more; what has gathered leaves first, unless it stands behind a snapshot. */
   end(reason: string): void {
     if (this.#isOver) return;
-    if (this.#snapshot === null) this.#write();
+    if (this.#snapshot === null) this.#write(true);
     this.#isOver = true;
     if (this.#snapshot !== null) this.#snapshotEnds().reject(new Error(reason));
+    this.discard();
+  }
+
+  /** Frees the packets that the connection has not been given. Nothing may be sent after them: `end` must follow. */
+  discard(): void {
+    for (let chunk = this.#chunks.shift(); chunk !== undefined; chunk = this.#chunks.shift()) freeMemory(chunk.memory);
+    this.#chunkBytes = 0;
     this.#out.reset();
   }
 }

@@ -17,13 +17,14 @@ const TLS_HANDSHAKE = 0x16;
 
 export class PacketReader {
   readonly #queue = new ByteQueue();
-  readonly #maxPacketBytes: number;
+  /** The largest packet that is accepted next, in bytes. */
+  maxPacketBytes: number;
   /** Fewer bytes than this cannot be a whole packet. */
   #needed = 0;
 
   /** @param maxPacketBytes the largest packet, in bytes. */
   constructor(maxPacketBytes: number) {
-    this.#maxPacketBytes = maxPacketBytes;
+    this.maxPacketBytes = maxPacketBytes;
   }
 
   /** What waits, for those who read what is no packet. */
@@ -71,19 +72,19 @@ export class PacketReader {
       size += 4;
       if (remaining < size) return size;
       size += this.#length(view.getInt32(offset + size - 4));
-      if (size > this.#maxPacketBytes) throw this.#tooLarge(size);
+      if (size > this.maxPacketBytes) throw this.#tooLarge(size);
     }
     return size;
   }
 
   #length(length: number): number {
     if (length < -1) throw new ProtocolError(`a packet with the length ${length} in it`);
-    if (length > this.#maxPacketBytes) throw this.#tooLarge(length);
+    if (length > this.maxPacketBytes) throw this.#tooLarge(length);
     return Math.max(length, 0);
   }
 
   #tooLarge(size: number): ProtocolError {
-    return new ProtocolError(`a packet of ${size} bytes; ${this.#maxPacketBytes} are accepted (jute.maxbuffer)`);
+    return new ProtocolError(`a packet of ${size} bytes; ${this.maxPacketBytes} are accepted (jute.maxbuffer)`);
   }
 }
 

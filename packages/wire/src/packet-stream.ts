@@ -21,6 +21,8 @@ import { SnapshotStreamParser } from "./snapshot-stream.ts";
 export interface PacketStreamLimits {
   /** The largest packet accepted, in bytes. Default {@link MAX_PACKET_BYTES}. */
   maxPacketBytes?: number;
+  /** The same for the first packet, before which the peer is unknown. Default: `maxPacketBytes`. */
+  maxFirstPacketBytes?: number;
   /** More unsent bytes than this close the connection. Default {@link MAX_QUEUED_BYTES}. */
   maxQueuedBytes?: number;
 }
@@ -66,6 +68,7 @@ export class PacketStream {
   readonly #clock: Clock;
   readonly #logger: Pick<Logger, "warn">;
   readonly #maxQueuedBytes: number;
+  readonly #maxPacketBytes: number;
   readonly #onOver: () => void;
   readonly #input: PacketReader;
   readonly #output: PacketOutput;
@@ -94,7 +97,8 @@ export class PacketStream {
     this.#logger = logger;
     this.#maxQueuedBytes = maxQueuedBytes;
     this.#onOver = options.onOver ?? (() => {});
-    this.#input = new PacketReader(maxPacketBytes);
+    this.#maxPacketBytes = maxPacketBytes;
+    this.#input = new PacketReader(Math.min(maxPacketBytes, options.maxFirstPacketBytes ?? maxPacketBytes));
     this.#output = new PacketOutput(connection, clock);
     this.#lastReadMs = clock.monotonicMs();
     this.#connectedWallMs = clock.wallMs();
@@ -122,6 +126,21 @@ export class PacketStream {
   /** Bytes sent that have not left. */
   get queuedBytes(): number {
     return this.#output.queuedBytes;
+  }
+
+  /** Bytes received that do not make a whole packet yet, or wait while the stream is paused. */
+  get receivedBytes(): number {
+    return this.#input.reader.remaining;
+  }
+
+  /** The number of whole packets received. */
+  get packetsReceived(): number {
+    return this.#packets;
+  }
+
+  /** When the peer last sent something or took queued data, in monotonic milliseconds. */
+  get progressMs(): number {
+    return Math.max(this.#lastReadMs, this.#output.drainedMs);
   }
 
   /** Leaves at the end of this turn, with everything else that is sent in it. */
@@ -212,6 +231,14 @@ export class PacketStream {
     };
   }
 
+  /** Closes at once, and frees what has not been sent. */
+  abort(reason: string): void {
+    if (this.#closeReason !== null) return;
+    this.#output.discard();
+    this.close(reason);
+    this.#connection.destroy();
+  }
+
   /** As `close`, with a line in the log: the peer has done what it must not. */
   #fail(problem: string): void {
     if (this.#closeReason !== null) return;
@@ -263,7 +290,7 @@ export class PacketStream {
     if (this.#receiving !== null) return this.#readSnapshot(this.#receiving);
     const packet = this.#input.next();
     if (packet === undefined) return false;
-    this.#packets++;
+    if (this.#packets++ === 0) this.#input.maxPacketBytes = this.#maxPacketBytes;
     if (packet.type === QuorumPacketType.SNAP) this.#expects = "snapshot";
     this.onPacket(packet);
     return true;
@@ -285,6 +312,7 @@ export class PacketStream {
     const reason = error?.message ?? "the connection was closed";
     this.#closeReason = reason;
     this.#readTimer?.cancel();
+    this.#output.discard();
     this.#output.end(reason);
     this.#receiving?.reject(new Error(reason));
     this.#receiving = null;

@@ -18,11 +18,11 @@ export interface LogEntry {
 /** Apache's `zookeeper.commitLogCount`. */
 export const COMMIT_LOG_COUNT = 500;
 
-/** No more is kept for the sake of that count: a learner gets it at one go, and one who is sent too much is cut off. */
+/** The most that is kept for the sake of that count, however much memory there is: a learner is sent all of it at once. */
 export const MAX_CATCH_UP_BYTES = 64 << 20;
 
 /** What an entry takes beside its bytes. */
-const ENTRY_BYTES = 64;
+export const ENTRY_BYTES = 64;
 
 /** Within an epoch counters follow each other; a later epoch begins with 1. */
 export function isSuccessor(zxid: Zxid, previous: Zxid): boolean {
@@ -32,6 +32,7 @@ export function isSuccessor(zxid: Zxid, previous: Zxid): boolean {
 export class CommittedLog {
   readonly #limit: number;
   readonly #keptBytes: number;
+  readonly #maxBytes: number;
   /** Of the entries that are here. */
   #bytes = 0;
   /** Entries before `#first` are dropped already; compacted now and then. */
@@ -45,12 +46,19 @@ export class CommittedLog {
   /**
    * @param last what the tree stands at; entries follow it.
    * @param keptBytes more than `limit` entries are kept as long as they take no more than this.
+   * @param maxBytes fewer than `limit` entries are kept if they take more than this, and more than `keptBytes`.
    */
-  constructor(last: Zxid, limit = COMMIT_LOG_COUNT, keptBytes = 0) {
+  constructor(last: Zxid, limit = COMMIT_LOG_COUNT, keptBytes = 0, maxBytes = MAX_CATCH_UP_BYTES) {
     this.#before = last;
     this.#last = last;
     this.#limit = limit;
     this.#keptBytes = keptBytes;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** The memory that its entries take. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** What stands directly before the first entry; history before it is not here. */
@@ -83,7 +91,7 @@ export class CommittedLog {
     this.#entries.push({ zxid, entry });
     this.#last = zxid;
     this.#bytes += entry.length + ENTRY_BYTES;
-    while ((this.length > this.#limit || this.#bytes > MAX_CATCH_UP_BYTES) && this.#bytes > this.#keptBytes) {
+    while ((this.length > this.#limit || this.#bytes > this.#maxBytes) && this.#bytes > this.#keptBytes) {
       const oldest = this.#entries[this.#first] as LogEntry;
       if (oldest.zxid > this.keepAfter) break;
       this.#before = oldest.zxid;

@@ -24,7 +24,7 @@ export { Leader } from "./leader.ts";
 export type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
 export { Learner } from "./learner.ts";
 export type { CommittedEntry, LearnerInput, LearnerOptions, LearnerOutput } from "./learner-io.ts";
-export type { LearnerCounts, Link, LinkInput, LinkOutput } from "./link-io.ts";
+export type { LearnerCounts, LearnerStatus, Link, LinkInput, LinkOutput } from "./link-io.ts";
 export { Membership } from "./membership.ts";
 export { ObserverMaster, type ObserverMasterInput } from "./observer-master.ts";
 export type { Oracle } from "./oracle.ts";
@@ -32,3 +32,4 @@ export { type AskedMembership, type ReconfigurationContext, reconfigured } from 
 export { aliasOf, RepairSync } from "./repair-sync.ts";
 export { allRules, type Rules } from "./rules.ts";
 export { type Voter, VoteScreen } from "./vote-screen.ts";
+export { FlowControl, type LearnerBacklog } from "./flow-control.ts";

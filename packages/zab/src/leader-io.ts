@@ -38,6 +38,8 @@ export type LeaderInput =
   | { readonly type: "flushed"; readonly zxid: Zxid }
   /** The tree has applied all up to `zxid`. Before any other input, or snapshots claim too little. */
   | { readonly type: "applied"; readonly zxid: Zxid }
+  /** Flow control: while commits are held, none is made, so that writers wait at their servers' limits. */
+  | { readonly type: "holdCommits"; readonly isHeld: boolean }
   /** A sync request: `link` is null for the leader's own clients. `id` comes back with `synced`. */
   | { readonly type: "sync"; readonly link: Link | null; readonly id: number };
 

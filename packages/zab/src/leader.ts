@@ -30,7 +30,7 @@ import { isSuccessor, type LogEntry } from "./committed-log.ts";
 import { Discovery } from "./discovery.ts";
 import type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
 import { LearnerLinks } from "./learner-links.ts";
-import type { LearnerCounts, Link } from "./link-io.ts";
+import type { LearnerCounts, LearnerStatus, Link } from "./link-io.ts";
 import { PendingSyncs } from "./pending-syncs.ts";
 import { Proposals } from "./proposals.ts";
 import { quorumVerifier } from "./quorum-verifier.ts";
@@ -63,6 +63,7 @@ export class Leader {
   #acceptedStored = false;
   #currentStored = false;
   #makingWayFor = 0;
+  #holdsCommits = false;
   /** The zxid of the last membership change that this leader committed; -1 if there was none. */
   #lastChange: Zxid = -1;
   /** Until then, learners whose role has changed may be reconnecting, and their absence does not end the term. */
@@ -135,6 +136,20 @@ export class Leader {
     return this.#proposals.length;
   }
 
+  get outstandingBytes(): number {
+    return this.#proposals.bytes;
+  }
+
+  /** Whether a quorum has acknowledged a proposal that waits only because commits are held. */
+  get hasHeldCommit(): boolean {
+    return this.#holdsCommits && this.outstanding > 0 && this.#proposals.isAcknowledged(this.#proposals.first);
+  }
+
+  /** What flow control needs to know of the learner on a link; undefined if the link is closed. */
+  learnerOn(link: Link): LearnerStatus | undefined {
+    return this.#links.statusOf(link);
+  }
+
   /**
    * Whether a change to that membership can be committed now: a quorum of its voters, and the leader that it names, are
    * synced, responsive and able to acknowledge it.
@@ -170,7 +185,7 @@ export class Leader {
 
   /** When the next `tick` is due. */
   get deadlineMs(): number {
-    const successionMs = this.isActive ? this.#succession.deadlineMs : Number.POSITIVE_INFINITY;
+    const successionMs = this.isActive && !this.#holdsCommits ? this.#succession.deadlineMs : Number.POSITIVE_INFINITY;
     return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs, successionMs);
   }
 
@@ -223,6 +238,9 @@ export class Leader {
         invariant(input.zxid <= this.lastCommitted, "a leader applies only what is committed");
         this.#options.committedLog.keepAfter = input.zxid;
         return;
+      case "holdCommits":
+        this.#holdsCommits = input.isHeld;
+        return this.#commit();
       case "logRead":
         return links.logRead(input.link, input.entries);
       case "snapshotSent":
@@ -344,7 +362,8 @@ export class Leader {
   #commitAcknowledged(): void {
     const { committedLog, membership } = this.#options;
     while (this.#phase === LeaderPhase.active) {
-      const next = this.#succession.waits(this.#nowMs) ? undefined : this.#proposals.nextCommitted();
+      const waits = this.#succession.waits(this.#nowMs) || this.#holdsCommits;
+      const next = waits ? undefined : this.#proposals.nextCommitted();
       if (next === undefined) return this.#answerSyncs(this.#proposals.first);
       const { zxid, entry } = next;
       const isNext = isSuccessor(zxid, committedLog.last) || this.#options.initialCounter !== undefined;

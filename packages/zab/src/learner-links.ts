@@ -40,7 +40,7 @@ import { introducedServer } from "./introduction.ts";
 import { LearnerFeed } from "./learner-feed.ts";
 import { LearnerLink, LinkPhase } from "./learner-link.ts";
 import { LearnerSync } from "./learner-sync.ts";
-import type { LearnerCounts, Link, LinkOptions } from "./link-io.ts";
+import type { LearnerCounts, LearnerStatus, Link, LinkOptions } from "./link-io.ts";
 import { Outbox } from "./outbox.ts";
 import { PingRounds } from "./ping-rounds.ts";
 import type { Proposals } from "./proposals.ts";
@@ -156,6 +156,18 @@ export class LearnerLinks {
   serverOf(link: Link): number | undefined {
     const serverId = this.#links.get(link)?.serverId ?? -1;
     return serverId < 0 ? undefined : serverId;
+  }
+
+  statusOf(link: Link): LearnerStatus | undefined {
+    const learner = this.#links.get(link);
+    if (learner === undefined) return undefined;
+    const { follower, serverId, phase, extension } = learner;
+    return {
+      isFollower: follower,
+      isVoter: follower && this.#options.membership.isVoter(serverId),
+      isActive: phase === LinkPhase.active,
+      maySyncSilently: phase === LinkPhase.syncing && extension === null,
+    };
   }
 
   connected(link: Link): void {

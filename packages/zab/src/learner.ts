@@ -98,6 +98,11 @@ export class Learner {
     return this.#phase === LearnerPhase.serving;
   }
 
+  /** Whether packets are piling up while the disk works on the sync. */
+  get hasWaitingPackets(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /** The last zxid given out as `commit`, or that the tree began with. */
   get lastCommitted(): Zxid {
     return this.#history.delivered;

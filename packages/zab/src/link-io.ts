@@ -40,6 +40,20 @@ export interface LearnerCounts {
   readonly differencesUnderWay: number;
 }
 
+/** The state of one learner, for flow control. */
+export interface LearnerStatus {
+  /** It is sent proposals before they are committed. */
+  readonly isFollower: boolean;
+  readonly isVoter: boolean;
+  /** Its sync is complete, and UPTODATE is sent. */
+  readonly isActive: boolean;
+  /**
+   * It stores a sync and cannot report progress meanwhile, because it is an Apache or older Vivarium server.
+   * It reads nothing during that time.
+   */
+  readonly maySyncSilently: boolean;
+}
+
 export type LinkInput =
   | { readonly type: "connected"; readonly link: Link }
   | { readonly type: "packet"; readonly link: Link; readonly packet: QuorumPacket }

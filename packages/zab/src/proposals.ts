@@ -4,7 +4,7 @@
  */
 import { Fifo, invariant } from "@vivarium/foundation";
 import { assertEntryZxid, type Zxid } from "@vivarium/protocol";
-import type { LogEntry } from "./committed-log.ts";
+import { ENTRY_BYTES, type LogEntry } from "./committed-log.ts";
 import type { Membership } from "./membership.ts";
 
 export class Proposals {
@@ -12,6 +12,7 @@ export class Proposals {
   readonly #outstanding = new Fifo<LogEntry>();
   readonly #acked = new Map<number, Zxid>();
   #candidate: Zxid = 0;
+  #bytes = 0;
   readonly #hasCandidate = (id: number): boolean => (this.#acked.get(id) ?? -1) >= this.#candidate;
 
   constructor(membership: Membership) {
@@ -20,6 +21,11 @@ export class Proposals {
 
   get length(): number {
     return this.#outstanding.length;
+  }
+
+  /** The memory that they take. It is no less than their size in a follower's send queue. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** The zxid of the first that is not committed; infinity if all are. */
@@ -36,6 +42,7 @@ export class Proposals {
     invariant(zxid > (this.#outstanding.last()?.zxid ?? -1), "proposals are made in the order of their zxids");
     assertEntryZxid(entry, zxid, "that is proposed");
     this.#outstanding.push({ zxid, entry });
+    this.#bytes += entry.length + ENTRY_BYTES;
   }
 
   /** The server has all up to `zxid` on disk. */
@@ -62,8 +69,9 @@ export class Proposals {
   /** Takes the first out if it is committed. */
   nextCommitted(): LogEntry | undefined {
     const first = this.#outstanding.at(0);
-    if (first === undefined) return undefined;
-    return this.isAcknowledged(first.zxid) ? this.#outstanding.shift() : undefined;
+    if (first === undefined || !this.isAcknowledged(first.zxid)) return undefined;
+    this.#bytes -= first.entry.length + ENTRY_BYTES;
+    return this.#outstanding.shift();
   }
 
   [Symbol.iterator](): Iterator<LogEntry> {

@@ -15,11 +15,32 @@ import type { PendingRequest } from "../clients/intake.ts";
 
 /** Up to here a write is light: globalOutstandingLimit of them are about as much as the heavy ones may be. */
 export const LIGHT_WRITE_BYTES = 16 << 10;
+/** A write of this size is light however little memory there is. */
+const MIN_LIGHT_WRITE_BYTES = 1 << 10;
 /** The scheme of those entries of an ACL that stand for all of its client's ids. */
 const AUTH_SCHEME = encode(ustring, "auth");
 
+export interface WriteLimits {
+  /** Heavy writes in flight, in bytes, from which on the next ones wait. */
+  readonly globalOutstandingBytes: number;
+  /** Writes up to this size are light. */
+  readonly lightWriteBytes: number;
+}
+
+/** Lowers the limits on writes in flight so that light and heavy ones each fit into about `windowBytes`. */
+export function writeLimits(
+  limits: { readonly globalOutstandingBytes: number; readonly globalOutstandingLimit: number },
+  windowBytes: number,
+): WriteLimits {
+  const perWriteBytes = Math.floor(windowBytes / Math.max(1, limits.globalOutstandingLimit));
+  return {
+    globalOutstandingBytes: Math.min(limits.globalOutstandingBytes, windowBytes),
+    lightWriteBytes: Math.min(LIGHT_WRITE_BYTES, Math.max(MIN_LIGHT_WRITE_BYTES, perWriteBytes)),
+  };
+}
+
 export interface HeavyWritesOptions {
-  readonly limits: { readonly globalOutstandingBytes: number; readonly maxBufferBytes: number };
+  readonly limits: WriteLimits & { readonly maxBufferBytes: number };
   readonly tree: DataTree;
   /** It is this connection's turn: it asks `hasRoom` again. */
   wake(connection: ClientConnection): void;
@@ -41,7 +62,7 @@ export class HeavyWrites {
     const { type, size } = request;
     // Its client's ids go to the leader with it.
     const bytes = size + connection.provenBytes + this.#growth(connection, type, record);
-    if (bytes <= LIGHT_WRITE_BYTES) return true;
+    if (bytes <= this.#options.limits.lightWriteBytes) return true;
     request.heavyBytes = bytes;
     if (!this.#isFull || this.isTurnOf(connection)) return true;
     this.#line.set(connection, bytes);

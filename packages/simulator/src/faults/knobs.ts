@@ -35,6 +35,7 @@ const SETTINGS: Readonly<Record<string, readonly number[]>> = {
   snapshotSizeFactor: [-1, -1, 0.01],
   watermarkInterval: [20, 200],
   maxUnflushedBytes: [16_384, 65_536],
+  replicationMemoryLimit: [512, 4096, 32_768],
 };
 
 const COMMIT_LOG_COUNTS = [1, 2, 5, 20];

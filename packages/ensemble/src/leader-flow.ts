@@ -1,0 +1,95 @@
+import type { Timer } from "@vivarium/runtime";
+import { FlowControl, type Leader, type LearnerBacklog } from "@vivarium/zab";
+import type { LearnerStreams } from "./learner-streams.ts";
+import type { PeerContext } from "./peer-context.ts";
+
+/** How often the queues are checked while commits are held. A queue that drains causes no input of the machine. */
+const POLL_MS = 5;
+
+export interface LeaderFlowOptions {
+  readonly peer: PeerContext;
+  readonly leader: Leader;
+  readonly streams: LearnerStreams;
+  /** The size of the forwarded requests that wait to be proposed. */
+  forwardedBytes(): number;
+  holdCommits(isHeld: boolean): void;
+}
+
+/**
+ * Keeps a leader's replication buffers within their limits, and charges them to the memory budget. It holds commits while
+ * learners (see {@link FlowControl}) or the leader's own disk are too far behind.
+ */
+export class LeaderFlow {
+  readonly #options: LeaderFlowOptions;
+  readonly #control: FlowControl;
+  #holdsCommits = false;
+  #poll: Timer | null = null;
+  /** Since when the disk has been too far behind without completing a write; null while it is not. */
+  #diskStalledSinceMs: number | null = null;
+
+  constructor(options: LeaderFlowOptions) {
+    const { limits, config, initLimit } = options.peer;
+    this.#options = options;
+    this.#control = new FlowControl({ backlogBytes: limits.backlogBytes, tickTimeMs: config.tickTimeMs, initLimit });
+  }
+
+  /** Call this once per turn of the event loop in which the leader had input. */
+  check(): void {
+    const { peer, leader, streams, forwardedBytes } = this.#options;
+    const { limits } = peer;
+    const inFlightBytes = leader.outstandingBytes + forwardedBytes();
+    const { bufferedBytes } = streams;
+    peer.chargeBuffers(inFlightBytes + bufferedBytes);
+    streams.throttleNonVoters(inFlightBytes > limits.outstandingBytes);
+    const isDiskBehind = peer.unflushedBytes() - leader.outstandingBytes > limits.diskBacklogBytes;
+    if (!isDiskBehind && !this.#holdsCommits && bufferedBytes <= limits.backlogBytes) return;
+
+    streams.shedNonVoters();
+    const nowMs = peer.ports.clock.monotonicMs();
+    const { holdsCommits, shed } = this.#control.decide(this.#backlogs(), leader.hasHeldCommit, nowMs);
+    for (const { link, reason } of shed) streams.shed(link, reason);
+    this.#hold(holdsCommits || isDiskBehind);
+    this.#watchDisk(isDiskBehind, nowMs);
+  }
+
+  flushed(): void {
+    this.#diskStalledSinceMs = null;
+  }
+
+  disconnected(link: number): void {
+    this.#control.disconnected(link);
+  }
+
+  stop(): void {
+    this.#poll?.cancel();
+  }
+
+  #backlogs(): LearnerBacklog[] {
+    const { leader, streams } = this.#options;
+    return [...streams.entries()].flatMap(([link, { queuedBytes, progressMs, closeReason }]) => {
+      const status = leader.learnerOn(link);
+      if (status === undefined || closeReason !== null) return [];
+      const bytes = Math.max(0, queuedBytes - (status.isFollower ? leader.outstandingBytes : 0));
+      return [{ ...status, link, bytes, progressMs }];
+    });
+  }
+
+  #hold(isHeld: boolean): void {
+    const { peer, holdCommits } = this.#options;
+    this.#poll?.cancel();
+    // The machine's input ends in the next `check`, after the sockets have been read.
+    this.#poll = isHeld ? peer.ports.clock.setTimer(POLL_MS, () => holdCommits(true)) : null;
+    if (isHeld === this.#holdsCommits) return;
+    this.#holdsCommits = isHeld;
+    holdCommits(isHeld);
+  }
+
+  /** Writers wait for a slow disk, but not for one that hangs: the other members can go on without this one. */
+  #watchDisk(isBehind: boolean, nowMs: number): void {
+    const { peer } = this.#options;
+    this.#diskStalledSinceMs = isBehind ? (this.#diskStalledSinceMs ?? nowMs) : null;
+    if (nowMs - (this.#diskStalledSinceMs ?? nowMs) < peer.syncLimit * peer.config.tickTimeMs) return;
+    const reason = "this server's disk has completed no write for syncLimit ticks, and its queue is full";
+    peer.lookAgain({ reason, reload: false });
+  }
+}

@@ -1,0 +1,76 @@
+import { QuorumPacketType, quorumPacket } from "@vivarium/protocol";
+import type { Timer } from "@vivarium/runtime";
+import type { PacketStream } from "@vivarium/wire";
+import type { Learner } from "@vivarium/zab";
+import type { PeerContext } from "./peer-context.ts";
+
+/** Heartbeats per tick while a sync is stored. The leader stops waiting after one tick without progress. */
+const HEARTBEATS_PER_TICK = 4;
+
+/**
+ * Stops reading the leader while this learner's disk is too far behind, so that the leader's flow control slows the
+ * writers down. Charges the learner's buffers to the memory budget.
+ */
+export class LearnerFlow {
+  readonly #peer: PeerContext;
+  readonly #machine: Learner;
+  readonly #stream: PacketStream;
+  /** Transactions received and not applied. */
+  #unappliedBytes = 0;
+  #isPaused = false;
+  #heartbeat: Timer | null = null;
+
+  constructor(peer: PeerContext, machine: Learner, stream: PacketStream) {
+    this.#peer = peer;
+    this.#machine = machine;
+    this.#stream = stream;
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  received(bytes: number): void {
+    this.#unappliedBytes += bytes;
+  }
+
+  applied(bytes: number): void {
+    this.#unappliedBytes = Math.max(0, this.#unappliedBytes - bytes);
+  }
+
+  /**
+   * Call this once per turn of the event loop in which the learner had input.
+   * @param observerBytes what the connections of its own observers hold
+   */
+  check(observerBytes: number): void {
+    const peer = this.#peer;
+    const stream = this.#stream;
+    const { diskBacklogBytes } = peer.limits;
+    peer.chargeBuffers(this.#unappliedBytes + stream.queuedBytes + stream.receivedBytes + observerBytes);
+    const isStoringSync = this.#machine.hasWaitingPackets && this.#unappliedBytes > diskBacklogBytes / 2;
+    const isPaused = isStoringSync || (this.#machine.isServing && peer.unflushedBytes() > diskBacklogBytes);
+    if (!isStoringSync) this.stop();
+    else if (this.#heartbeat === null) this.#sendHeartbeats(peer.initLimit * HEARTBEATS_PER_TICK);
+    if (isPaused === this.#isPaused) return;
+    this.#isPaused = isPaused;
+    if (isPaused) stream.pause();
+    else stream.resume();
+  }
+
+  stop(): void {
+    this.#heartbeat?.cancel();
+    this.#heartbeat = null;
+  }
+
+  /**
+   * Tells the leader that the sync is still being stored, by an ACK of zxid 0, which acknowledges nothing. An Apache leader
+   * would take any ACK for that of NEWLEADER, so only a leader that sent Vivarium's extension gets them.
+   */
+  #sendHeartbeats(count: number): void {
+    if (count === 0 || this.#machine.leaderExtension === null) return;
+    const { ports, config } = this.#peer;
+    this.#stream.send(quorumPacket(QuorumPacketType.ACK, 0));
+    const intervalMs = config.tickTimeMs / HEARTBEATS_PER_TICK;
+    this.#heartbeat = ports.clock.setTimer(intervalMs, () => this.#sendHeartbeats(count - 1));
+  }
+}

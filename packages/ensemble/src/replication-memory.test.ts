@@ -1,0 +1,177 @@
+// Replication buffers stay within the memory budget, and a learner that fell behind catches up while clients keep writing.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { create, type RawClient, setData } from "@vivarium/probe";
+import { QuorumPacketType } from "@vivarium/protocol";
+import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
+import { type Member, QUORUM_PORT } from "./testing/member.ts";
+
+const BUDGET_BYTES = 1 << 20;
+const VALUE = "x".repeat(20_000);
+const NODES = 30;
+const SHED = "disconnected a learner to free memory";
+
+/** A client that keeps overwriting the same nodes as fast as the ensemble answers. */
+class Overwrites {
+  /** The most that any member has charged to its budget for replication. */
+  peakBytes = 0;
+  readonly client: RawClient;
+  readonly #ensemble: Ensemble;
+  #sent = NODES;
+
+  constructor(ensemble: Ensemble, client: RawClient) {
+    this.#ensemble = ensemble;
+    this.client = client;
+  }
+
+  async until(what: string, isDone: () => boolean): Promise<void> {
+    await this.#ensemble.until(what, () => {
+      while (this.#sent - this.client.replies.length < 4) this.client.send(setData(`/n${this.#sent++ % NODES}`, VALUE));
+      for (const { peer } of this.#ensemble.up) {
+        this.peakBytes = Math.max(this.peakBytes, peer.facts().budget.usedBytesOf("replication"));
+      }
+      return isDone();
+    });
+  }
+
+  /** Until so many more writes are answered. */
+  write(count: number): Promise<void> {
+    const goal = this.client.replies.length + count;
+    return this.until(`${count} writes`, () => this.client.replies.length >= goal);
+  }
+}
+
+async function start(options: EnsembleOptions = {}) {
+  const settings = { bufferMemoryLimit: BUDGET_BYTES, "jute.maxbuffer": 65_536, ...options.settings };
+  const ensemble = await Ensemble.start({ ...options, settings });
+  const { leader } = ensemble;
+  const client = await ensemble.client(leader);
+  for (let i = 0; i < NODES; i++) {
+    client.send(create(`/n${i}`, { data: VALUE }));
+    await ensemble.until("the node is created", () => client.replies.length > i);
+  }
+  return { ensemble, leader, load: new Overwrites(ensemble, client) };
+}
+
+function timesSaid(member: Member, message: string): number {
+  return member.logs.records.filter((record) => record.message === message).length;
+}
+
+for (const { role, observers, settings } of [
+  { role: "follower", observers: 0, settings: {} },
+  { role: "observer", observers: 1, settings: {} },
+  { role: "observer of a follower", observers: 1, settings: { observerMasterPort: 2191 } },
+]) {
+  test(`a partitioned ${role} costs a bounded amount of memory, and catches up under load`, async () => {
+    const { ensemble, leader, load } = await start({ observers, settings });
+    const behind = ensemble.member(observers === 0 ? 1 : 4);
+    ensemble.isolate(behind);
+    await load.write(600);
+    ensemble.heal();
+    const isSynced = () => behind.role !== null && behind.tree.lastProcessedZxid > leader.tree.lastProcessedZxid - 10;
+    await load.until("it has caught up", isSynced);
+    await load.write(50);
+
+    assert.ok(load.peakBytes > BUDGET_BYTES / 8 && load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
+    assert.equal(ensemble.members.reduce((sum, member) => sum + timesSaid(member, SHED), 0), 1);
+    assert.equal(timesSaid(leader, "looking for a leader again"), 0);
+    await ensemble.agree();
+  });
+}
+
+test("writers wait while a follower with a slow disk stores a snapshot, so that one sync is enough", async () => {
+  const { ensemble, leader, load } = await start();
+  const behind = ensemble.member(1);
+  await behind.kill();
+  await load.write(100);
+  await behind.start();
+  // Storing the snapshot takes several ticks, in which the writes would fill the budget many times.
+  behind.disk.syncDelayMs = 150;
+  await load.until("it serves", () => behind.role !== null);
+  behind.disk.syncDelayMs = 0;
+  await load.write(50);
+
+  assert.ok(load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
+  assert.equal(timesSaid(leader, SHED), 0);
+  assert.equal(leader.peer.facts().stats.snapshotsSent, 1);
+  await ensemble.agree();
+});
+
+for (const role of ["leader", "follower"]) {
+  test(`writers wait for a ${role} with a slow disk, which keeps its role`, async () => {
+    const { ensemble, leader, load } = await start();
+    const slow = role === "leader" ? leader : ensemble.member(1);
+    slow.disk.syncDelayMs = 180;
+    await load.write(300);
+    slow.disk.syncDelayMs = 0;
+
+    assert.ok(load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
+    for (const member of ensemble.members) assert.equal(timesSaid(member, "looking for a leader again"), 0);
+    await ensemble.agree();
+  });
+}
+
+test("a leader whose disk hangs does not hold the writers for ever", async () => {
+  const { ensemble, leader, load } = await start();
+  leader.disk.syncDelayMs = 20_000;
+  await load.until("another server leads", () => ensemble.members.some((one) => one !== leader && one.role === "leader"));
+  assert.ok(load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
+  await ensemble.end();
+});
+
+test("the follower that the quorum needs is not shed, however long its queue is", async () => {
+  const { ensemble, leader, load } = await start({ settings: { replicationMemoryLimit: 4096 } });
+  await ensemble.member(1).kill();
+  ensemble.network.cut(leader.host, ensemble.member(2).host);
+  let polls = 0;
+  await load.until("three ticks have passed", () => ++polls > 60);
+  ensemble.heal();
+  await load.write(20);
+  assert.equal(timesSaid(leader, SHED) + timesSaid(leader, "looking for a leader again"), 0);
+  await ensemble.agree();
+});
+
+test("a follower drops its tree before it receives a snapshot, and loads it again if the transfer fails", async () => {
+  const { ensemble, load } = await start({ latencyMs: 3 });
+  const behind = ensemble.member(1);
+  await behind.kill();
+  await load.write(100);
+  await behind.start();
+  const { size } = behind.tree.nodes;
+  await ensemble.until("the old tree is gone", () => behind.tree.nodes.size < size);
+  ensemble.isolate(behind);
+  await ensemble.until("the old tree is back", () => behind.tree.nodes.size === size);
+  ensemble.heal();
+  await ensemble.agree();
+});
+
+for (const { when, isIntroduced } of [
+  { when: "as their first packet", isIntroduced: false },
+  { when: "after an introduction", isIntroduced: true },
+]) {
+  test(`connections to the quorum port that begin a huge packet ${when} are closed`, async () => {
+    const { ensemble, leader } = await start();
+    const header = (type: number, length: number): Buffer => {
+      const bytes = Buffer.alloc(16);
+      bytes.writeInt32BE(type, 0);
+      bytes.writeInt32BE(length, 12);
+      return bytes;
+    };
+    let openCount = 0;
+    for (let id = 100; id < 110; id++) {
+      const peer = ensemble.network.host("10.0.8.8").connect({ host: leader.host, port: QUORUM_PORT });
+      openCount++;
+      peer.onClose = () => void openCount--;
+      await ensemble.settle();
+      // LearnerInfo: server ID, protocol version and membership version. No identities follow.
+      const info = Buffer.alloc(24);
+      info.writeInt32BE(id, 4);
+      info.writeInt32BE(0x10000, 8);
+      if (isIntroduced) peer.write(Buffer.concat([header(QuorumPacketType.OBSERVERINFO, 20), info]));
+      peer.write(Buffer.concat([header(QuorumPacketType.REQUEST, 60 << 20), Buffer.alloc(300_000)]));
+    }
+    await ensemble.settle();
+    assert.equal(openCount, isIntroduced ? 2 : 0);
+    await ensemble.agree();
+  });
+}

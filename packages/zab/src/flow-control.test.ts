@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { FlowControl, type LearnerBacklog } from "./flow-control.ts";
+
+const OPTIONS = { backlogBytes: 1000, tickTimeMs: 100, initLimit: 10 };
+const NOW_MS = 5000;
+const STALLED = { progressMs: NOW_MS - 100 };
+
+function learner(link: number, bytes: number, more: Partial<LearnerBacklog> = {}): LearnerBacklog {
+  return { link, bytes, isVoter: true, isActive: true, maySyncSilently: false, progressMs: NOW_MS, ...more };
+}
+
+for (const { title, learners, hasHeldCommit = true, holds, shed } of [
+  { title: "a stalled learner within the limit stays", learners: [learner(1, 1000, STALLED)], holds: false, shed: [] },
+  { title: "writers wait for a learner that makes progress", learners: [learner(1, 1001)], holds: true, shed: [] },
+  { title: "a stalled learner over the limit is shed", learners: [learner(1, 1001, STALLED)], holds: false, shed: [1] },
+  {
+    title: "the limit is a total, and only the largest learner is shed",
+    learners: [learner(1, 500, STALLED), learner(2, 600, STALLED)],
+    holds: false,
+    shed: [2],
+  },
+  {
+    title: "no learner is shed until a quorum has acknowledged a proposal",
+    learners: [learner(1, 1001, STALLED)],
+    hasHeldCommit: false,
+    holds: true,
+    shed: [],
+  },
+  {
+    title: "an Apache learner may be silent while it stores its sync",
+    learners: [learner(1, 1001, { ...STALLED, isActive: false, maySyncSilently: true })],
+    holds: true,
+    shed: [],
+  },
+]) {
+  test(title, () => {
+    const decision = new FlowControl(OPTIONS).decide(learners, hasHeldCommit, NOW_MS);
+    assert.deepEqual([decision.holdsCommits, decision.shed.map(({ link }) => link)], [holds, shed]);
+  });
+}
+
+for (const { kind, status, shedAtMs } of [
+  { kind: "a synced voter", status: {}, shedAtMs: undefined },
+  { kind: "a syncing voter", status: { isActive: false }, shedAtMs: 1000 },
+  { kind: "an observer", status: { isVoter: false }, shedAtMs: 1000 },
+]) {
+  test(`writers wait for ${kind} ${shedAtMs === undefined ? "while it makes progress" : "for initLimit at most"}`, () => {
+    const control = new FlowControl(OPTIONS);
+    const timesMs = Array.from({ length: 30 }, (_, index) => 100 * index);
+    const isShed = (nowMs: number) =>
+      control.decide([learner(1, 2000, { ...status, progressMs: nowMs })], true, nowMs).shed.length > 0;
+    assert.equal(timesMs.find(isShed), shedAtMs);
+  });
+}
