@@ -39,7 +39,12 @@ async function readLogWindow(
 /** For a learner: a stretch of log is worth reading up to a part of what a snapshot would be. @see zookeeper.snapshotSizeFactor */
 export function readLogForLearner(
   { tree, storage }: Database,
-  { from, through, snapshotSizeFactor, maxBytes }: { from: Zxid; through: Zxid; snapshotSizeFactor: number; maxBytes: number },
+  {
+    from,
+    through,
+    snapshotSizeFactor,
+    maxBytes,
+  }: { from: Zxid; through: Zxid; snapshotSizeFactor: number; maxBytes: number },
   onCorrupt: OnCorrupt,
 ): Promise<LogEntry[] | null> {
   const worthBytes = Math.max(internalSizes.minLogWindowBytes, tree.nodes.approximateDataSize * snapshotSizeFactor);
@@ -54,8 +59,7 @@ export async function recallCommitted(
   const nothing = new CommittedLog(last, limit, keptBytes, maxBytes);
   if (last <= 0) return nothing;
   const from = Math.max(0, last - limit);
-  const [first, ...more] =
-    (await readLogWindow(storage, { from, through: last, limitBytes: maxBytes })) ?? [];
+  const [first, ...more] = (await readLogWindow(storage, { from, through: last, limitBytes: maxBytes })) ?? [];
   if (first === undefined) return nothing;
   // The entry at `from` itself is where the log begins; any other first one is part of it.
   const log = new CommittedLog(first.zxid === from ? from : first.zxid - 1, limit, keptBytes, maxBytes);

@@ -73,7 +73,10 @@ for (const { role, observers, settings } of [
     await load.write(50);
 
     assert.ok(load.peakBytes > BUDGET_BYTES / 8 && load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
-    assert.equal(ensemble.members.reduce((sum, member) => sum + timesSaid(member, SHED), 0), 1);
+    assert.equal(
+      ensemble.members.reduce((sum, member) => sum + timesSaid(member, SHED), 0),
+      1,
+    );
     assert.equal(timesSaid(leader, "looking for a leader again"), 0);
     await ensemble.agree();
   });
@@ -114,7 +117,9 @@ for (const role of ["leader", "follower"]) {
 test("a leader whose disk hangs does not hold the writers for ever", async () => {
   const { ensemble, leader, load } = await start();
   leader.disk.syncDelayMs = 20_000;
-  await load.until("another server leads", () => ensemble.members.some((one) => one !== leader && one.role === "leader"));
+  await load.until("another server leads", () =>
+    ensemble.members.some((one) => one !== leader && one.role === "leader"),
+  );
   assert.ok(load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
   await ensemble.end();
 });

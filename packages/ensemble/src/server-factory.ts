@@ -63,7 +63,9 @@ export class ServerFactory {
     const { localSessionsUpgradingEnabled: canUpgrade } = config;
     // Each server does this for itself, on whatever tree it has now. @see ZKDatabase.initConfigInZKDatabase
     database.tree.setConfig(Buffer.from(membership.text), membership.version, ports.clock.wallMs());
-    return this.#newServer(epoch, new Sessions({ local: this.#localSessions, global, canUpgrade }), { writeWindowBytes });
+    return this.#newServer(epoch, new Sessions({ local: this.#localSessions, global, canUpgrade }), {
+      writeWindowBytes,
+    });
   }
 
   /**
@@ -80,7 +82,11 @@ export class ServerFactory {
     return server;
   }
 
-  #newServer(epoch: number, sessions: Sessions, { isReadOnly = false, writeWindowBytes = Number.POSITIVE_INFINITY } = {}): ZooKeeperServer {
+  #newServer(
+    epoch: number,
+    sessions: Sessions,
+    { isReadOnly = false, writeWindowBytes = Number.POSITIVE_INFINITY } = {},
+  ): ZooKeeperServer {
     const { config, ports, logger, stats, listener, auth, audit, database } = this.#options;
     const { clock } = ports;
     const { tree } = database;

@@ -139,3 +139,15 @@ test("closing ends the handshakes under way, without a word", async () => {
   assert.notEqual(client.error, undefined);
   assert.deepEqual([stage.size, problems()], [0, []]);
 });
+
+for (const fairHandshakeMs of [0, 1000]) {
+  test(`a flood from one address does not keep another out, with ${fairHandshakeMs} ms for a handshake`, async () => {
+    const { accepted, clock, connect } = await given({ maxHandshakes: 3, fairHandshakeMs });
+    for (let i = 0; i < 3; i++) await connect("10.0.6.6");
+    const client = await connect("10.0.0.9");
+    for (let i = 0; i < 10; i++) await connect("10.0.6.6");
+    client.connection.write(Uint8Array.of(7));
+    await clock.run(0);
+    assert.deepEqual([client.error, accepted.length], [undefined, 1]);
+  });
+}

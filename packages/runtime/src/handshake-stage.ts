@@ -2,11 +2,11 @@
  * The handshakes under way on one kind of port, within limits: strangers who begin one and never end it cost little, and
  * do not keep others out. @see Handshake
  *
- * When there are too many, the one that has taken longest gives way, if it has had time enough for an honest one;
- * otherwise the newcomer does. So a crowd that comes back all at once is served as it comes, and one that only holds
- * places loses them.
+ * When the stage is full, a handshake that has taken too long yields, or else one of the address that holds more than its
+ * share (see {@link FairPool}). Otherwise the new connection is refused, so that a burst of reconnects is served in order.
  */
 import type { Clock, Timer } from "./clock.ts";
+import { FairPool } from "./fair-pool.ts";
 import type { Handshake } from "./handshake.ts";
 import type { LogThrottle } from "./log/index.ts";
 import type { Connection } from "./network.ts";
@@ -59,6 +59,7 @@ export class HandshakeStage implements Handshake {
   /** Accepted connections, the oldest first. */
   readonly #underWay = new Map<Connection, UnderWay>();
   readonly #perAddress = new Map<string, number>();
+  readonly #pool = new FairPool<Connection>();
 
   constructor(options: HandshakeStageOptions) {
     this.#options = options;
@@ -108,6 +109,7 @@ export class HandshakeStage implements Handshake {
   close(): void {
     for (const [connection, { timer }] of this.#underWay) {
       timer.cancel();
+      this.#pool.delete(connection);
       connection.onClose = () => {};
       connection.destroy();
     }
@@ -126,6 +128,7 @@ export class HandshakeStage implements Handshake {
     const { remoteAddress: address } = connection;
     const sinceMs = this.#options.clock.monotonicMs();
     this.#underWay.set(connection, { address, sinceMs, timer: this.#limitTime(connection) });
+    this.#pool.add(connection, address);
     this.#perAddress.set(address, (this.#perAddress.get(address) ?? 0) + 1);
   }
 
@@ -134,6 +137,7 @@ export class HandshakeStage implements Handshake {
     if (entry === undefined) return;
     entry.timer.cancel();
     this.#underWay.delete(connection);
+    this.#pool.delete(connection);
     const left = (this.#perAddress.get(entry.address) ?? 1) - 1;
     if (left === 0) this.#perAddress.delete(entry.address);
     else this.#perAddress.set(entry.address, left);
@@ -148,12 +152,16 @@ export class HandshakeStage implements Handshake {
       return `${fromAddress} connections from its address are still shaking hands${advice(raisedBy?.perAddress)}`;
     }
     if (maxHandshakes <= 0 || this.#underWay.size < maxHandshakes) return null;
-    const [oldest] = this.#underWay;
-    if (oldest === undefined || this.#options.clock.monotonicMs() - oldest[1].sinceMs < fairHandshakeMs) {
+    const nowMs = this.#options.clock.monotonicMs();
+    const isSlow = (one: Connection) => nowMs - (this.#underWay.get(one)?.sinceMs ?? nowMs) >= fairHandshakeMs;
+    const victim = this.#pool.evictFor(address, isSlow);
+    if (victim === undefined)
       return `${this.#underWay.size} connections are still shaking hands${advice(raisedBy?.all)}`;
-    }
-    oldest[0].destroy(new Error("its handshake took long, and others need its place"));
-    this.#end(oldest[0]);
+    const problem = isSlow(victim)
+      ? "its handshake took long, and others need its place"
+      : "the handshake limit is reached, and its address has the most handshakes in progress";
+    victim.destroy(new Error(problem));
+    this.#end(victim);
     return null;
   }
 

@@ -20,6 +20,7 @@ export {
   type FileInfo,
   OpenMode,
 } from "./disk.ts";
+export { FairPool, IDLE_CONNECTION_MS } from "./fair-pool.ts";
 export { maxOpenFiles } from "./file-descriptors.ts";
 export { FileMode, replaceFile } from "./file-modes.ts";
 export { freeMemory } from "./free-memory.ts";

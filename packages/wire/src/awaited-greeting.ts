@@ -15,6 +15,8 @@ export interface AwaitedGreetingOptions {
 }
 
 export class AwaitedGreeting {
+  /** When the connection was accepted, in monotonic milliseconds. */
+  readonly sinceMs: number;
   readonly #options: AwaitedGreetingOptions;
   readonly #queue = new ByteQueue();
   readonly #timer: Timer;
@@ -23,6 +25,7 @@ export class AwaitedGreeting {
   constructor(options: AwaitedGreetingOptions) {
     const { connection, clock, timeoutMs } = options;
     this.#options = options;
+    this.sinceMs = clock.monotonicMs();
     this.#timer = clock.setTimer(timeoutMs, () => this.#fail(`it did not say who it is within ${timeoutMs} ms`));
     connection.onData = (chunk) => this.#received(chunk);
     connection.onClose = (error) => this.#fail(error?.message ?? "it closed before it had said who it is");

@@ -9,6 +9,8 @@ import { remoteEnd } from "./dial.ts";
 
 export interface ElectionChannelOptions {
   connection: Connection;
+  /** The largest message accepted, in bytes. Default: the protocol's limit. */
+  maxMessageBytes?: number;
   /** The payload is a window on memory that is reused. */
   onMessage: (payload: Uint8Array) => void;
   /** After back-pressure: the next message can be written. */
@@ -23,7 +25,8 @@ export class ElectionChannel {
   readonly remoteEnd: string;
   readonly #options: ElectionChannelOptions;
   readonly #connection: Connection;
-  readonly #frames = new FrameBuffer(MAX_NOTIFICATION_BYTES);
+  readonly #maxMessageBytes: number;
+  readonly #frames: FrameBuffer;
   #isBlocked = false;
   #isClosed = false;
 
@@ -31,6 +34,8 @@ export class ElectionChannel {
     const { connection } = options;
     this.#options = options;
     this.#connection = connection;
+    this.#maxMessageBytes = options.maxMessageBytes ?? MAX_NOTIFICATION_BYTES;
+    this.#frames = new FrameBuffer(this.#maxMessageBytes);
     this.remoteAddress = connection.remoteAddress;
     this.remoteEnd = remoteEnd(connection);
     connection.onData = (chunk) => this.received(chunk);
@@ -71,8 +76,8 @@ export class ElectionChannel {
 
   #nextFrame(): boolean {
     const size = this.#frames.peekInt();
-    if (size !== undefined && (size < 1 || size > MAX_NOTIFICATION_BYTES)) {
-      throw new ProtocolError(`a message of ${size} bytes; 1 to ${MAX_NOTIFICATION_BYTES} are accepted`);
+    if (size !== undefined && (size < 1 || size > this.#maxMessageBytes)) {
+      throw new ProtocolError(`a message of ${size} bytes; 1 to ${this.#maxMessageBytes} are accepted`);
     }
     return this.#frames.next();
   }

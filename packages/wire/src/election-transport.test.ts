@@ -463,6 +463,41 @@ test("too many connections are refused with a line", async () => {
   assert.deepEqual(bed.warnings, ["refused an election connection: too many"]);
 });
 
+for (const { kind, firstBytes, maxOpen } of [
+  { kind: "never finish their greeting", firstBytes: (id: number) => greeting(id).subarray(0, 4), maxOpen: 100 },
+  { kind: "claim IDs outside the membership", firstBytes: (id: number) => greeting(id), maxOpen: 64 },
+]) {
+  test(`connections that ${kind} keep out neither a member nor a joining server`, async () => {
+    const bed = new Bed();
+    const { heard } = await bed.start(1, { maxConnections: 100 });
+    const flood: RawEnd[] = [];
+    for (let id = 1000; id < 1120; id++) {
+      flood.push(bed.dial(hostOf(8), 1, ELECTION_PORT));
+      flood.at(-1)?.connection.write(firstBytes(id));
+      await bed.settle(1);
+    }
+    assert.equal(flood.filter(({ isClosed }) => !isClosed).length, maxOpen);
+    for (const id of [3, 4]) {
+      bed.dial(hostOf(id), 1, ELECTION_PORT).connection.write(Buffer.concat([greeting(id), framed("vote")]));
+      await bed.settle(1);
+    }
+    assert.deepEqual(heard, ["3: vote", "4: vote"]);
+  });
+}
+
+test("a large notification is accepted from a member only", async () => {
+  const bed = new Bed();
+  const { heard } = await bed.start(1);
+  for (const id of [3, 4]) {
+    bed.dial(hostOf(id), 1, ELECTION_PORT).connection.write(Buffer.concat([greeting(id), framed("x".repeat(40_000))]));
+  }
+  await bed.settle();
+  assert.deepEqual(
+    heard.map((message) => message.slice(0, 4)),
+    ["3: x"],
+  );
+});
+
 test("a port in use is tried again, then given up with a message that names it", async () => {
   const bed = new Bed();
   const other = await bed.network.host(hostOf(1)).listen({ port: ELECTION_PORT }, () => {});

@@ -21,7 +21,7 @@ import {
   type Member,
 } from "@vivarium/protocol";
 import type { Clock, Connection, Handshake, LogThrottle, Network } from "@vivarium/runtime";
-import { isEveryAddress, plainHandshake } from "@vivarium/runtime";
+import { FairPool, IDLE_CONNECTION_MS, isEveryAddress, plainHandshake } from "@vivarium/runtime";
 import { AwaitedGreeting } from "./awaited-greeting.ts";
 import { type Dial, dial, electionAddresses, remoteEnd } from "./dial.ts";
 import { ElectionChannel } from "./election-channel.ts";
@@ -57,7 +57,7 @@ export interface ElectionTransportOptions {
   greetingTimeoutMs?: number;
   /** `electionPortBindRetry`: tries to listen, a second apart; 0 for no end. Default 3. */
   bindAttempts?: number;
-  /** Connections at a time; further ones are closed. Default 1000. */
+  /** Connections at a time. Beyond that, one that has not sent its greeting yields if it can. Default 1000. */
   maxConnections?: number;
 }
 
@@ -65,6 +65,12 @@ const DEFAULT_CNX_TIMEOUT_MS = 5000;
 const DEFAULT_GREETING_TIMEOUT_MS = 5000;
 const DEFAULT_BIND_ATTEMPTS = 3;
 const DEFAULT_MAX_CONNECTIONS = 1000;
+/**
+ * Any caller can claim an ID that the membership does not list, as a joining server does. These two limits keep what such
+ * peers can hold to 2 MiB. A notification carries the membership's text, which takes about 100 bytes per server.
+ */
+const MAX_UNLISTED_PEERS = 64;
+const MAX_UNLISTED_MESSAGE_BYTES = 32 << 10;
 /** After telling a server with a larger id where we are, its dial is awaited for so long before we tell it again. */
 const DIAL_BACK_WAIT_MS = 200;
 
@@ -85,7 +91,9 @@ interface Peer {
 export class ElectionTransport {
   readonly #options: ElectionTransportOptions;
   readonly #peers = new Map<number, Peer>();
-  readonly #greetings = new Set<AwaitedGreeting>();
+  readonly #greetings = new FairPool<AwaitedGreeting>();
+  /** The peers that were in no membership when they connected. */
+  readonly #unlisted = new FairPool<Peer>();
   #listeners: PeerListeners | null = null;
   /** Dialled connections on which we only said where we are. */
   readonly #farewells = new Set<Connection>();
@@ -134,8 +142,10 @@ export class ElectionTransport {
   /** Nothing is sent or received any more. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const greeting of this.#greetings) greeting.cancel();
-    this.#greetings.clear();
+    for (const greeting of this.#greetings.entries()) {
+      greeting.cancel();
+      this.#greetings.delete(greeting);
+    }
     for (const connection of this.#farewells) connection.destroy();
     this.#farewells.clear();
     for (const peer of this.#peers.values()) {
@@ -289,7 +299,7 @@ export class ElectionTransport {
     } = this.#options;
     if (this.#isClosed) return connection.destroy();
     const peer = remoteEnd(connection);
-    if (this.#greetings.size + this.#peers.size >= maxConnections) {
+    if (this.#greetings.size + this.#peers.size >= maxConnections && !this.#evictGreetingFor(connection)) {
       this.#options.log.warn("refused an election connection: too many", { peer, maxConnections });
       return connection.destroy();
     }
@@ -307,7 +317,37 @@ export class ElectionTransport {
         if (problem !== null) this.#refused(peer, problem);
       },
     });
-    this.#greetings.add(awaited);
+    this.#greetings.add(awaited, connection.remoteAddress);
+  }
+
+  #evictGreetingFor({ remoteAddress }: Connection): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    const victim = this.#greetings.evictFor(remoteAddress, ({ sinceMs }) => nowMs - sinceMs >= IDLE_CONNECTION_MS);
+    victim?.cancel();
+    return victim !== undefined;
+  }
+
+  /** Counts a peer that no membership lists. @returns false if there are too many, and none of them yields */
+  #admitUnlisted(peer: Peer, { remoteAddress }: Connection): boolean {
+    const { clock, members } = this.#options;
+    const nowMs = clock.monotonicMs();
+    this.#unlisted.delete(peer);
+    if (this.#unlisted.size >= MAX_UNLISTED_PEERS) {
+      const isIdle = ({ id, heardMs }: Peer): boolean => members.has(id) || nowMs - heardMs >= IDLE_CONNECTION_MS;
+      const victim = this.#unlisted.evictFor(remoteAddress, isIdle);
+      if (victim === undefined) return false;
+      // One that has become a member only gives up its place.
+      if (!members.has(victim.id)) this.#drop(victim);
+    }
+    peer.heardMs = nowMs;
+    this.#unlisted.add(peer, remoteAddress);
+    return true;
+  }
+
+  #drop(peer: Peer): void {
+    peer.dial?.cancel();
+    this.#hangUp(peer);
+    this.#forgetUnknown(peer);
   }
 
   #refused(peer: string, problem: string): void {
@@ -321,6 +361,11 @@ export class ElectionTransport {
     // Observers of old have no id; we name them, and cannot dial them.
     const isAnonymous = greeting.serverId === ANONYMOUS_OBSERVER;
     const peer = this.#peer(isAnonymous ? this.#nextAnonymousId-- : greeting.serverId);
+    if (!this.#options.members.has(peer.id) && !this.#admitUnlisted(peer, connection)) {
+      this.#refused(remoteEnd(connection), `${MAX_UNLISTED_PEERS} servers that are not members are connected already`);
+      this.#drop(peer);
+      return hangUp(connection);
+    }
     if (isAnonymous || peer.id > id) return this.#keep(peer, connection);
     hangUp(connection);
     // It has no connection to us, or would not have dialled, whatever we think we have.
@@ -349,6 +394,7 @@ export class ElectionTransport {
     const before = peer.channel;
     const channel = new ElectionChannel({
       connection,
+      ...(this.#options.members.has(peer.id) ? {} : { maxMessageBytes: MAX_UNLISTED_MESSAGE_BYTES }),
       onMessage: (payload) => {
         peer.heardMs = this.#options.clock.monotonicMs();
         this.#options.onMessage(peer.id, payload);
@@ -382,7 +428,9 @@ export class ElectionTransport {
 
   /** What was never in a membership is not remembered once it is gone. */
   #forgetUnknown(peer: Peer): void {
-    if (!this.#options.members.has(peer.id)) this.#peers.delete(peer.id);
+    if (this.#options.members.has(peer.id)) return;
+    this.#peers.delete(peer.id);
+    this.#unlisted.delete(peer);
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import type { MemberAddress } from "@vivarium/protocol";
 import type { Clock, Connection, Handshake, Network } from "@vivarium/runtime";
-import { type Logger, LogThrottle } from "@vivarium/runtime";
+import { FairPool, IDLE_CONNECTION_MS, type Logger, LogThrottle } from "@vivarium/runtime";
 import { quorumAddresses, remoteEnd } from "./dial.ts";
 import { listenForPeers, type PeerListeners } from "./listen-for-peers.ts";
 import { PacketStream, type PacketStreamLimits } from "./packet-stream.ts";
@@ -22,7 +22,7 @@ export interface QuorumListenerOptions extends PacketStreamLimits {
   keepAlive?: boolean;
   /** initLimit × tickTime: the longest silence of a learner until its owner says otherwise, in milliseconds. */
   initTimeoutMs: number;
-  /** Connections at a time; further ones are closed. Default 1000. */
+  /** Connections at a time. Beyond that, an idle one or one of the address with the most yields. Default 1000. */
   maxConnections?: number;
   /** Within this call the stream's callbacks are set. */
   onStream: (stream: PacketStream) => void;
@@ -34,7 +34,7 @@ export class QuorumListener {
   readonly #options: QuorumListenerOptions;
   readonly #warnings: LogThrottle;
   #listeners: PeerListeners | null = null;
-  #connections = 0;
+  readonly #pool = new FairPool<{ readonly stream: PacketStream; readonly sinceMs: number }>();
   #isClosed = false;
 
   private constructor(options: QuorumListenerOptions) {
@@ -65,16 +65,30 @@ export class QuorumListener {
   #accept(connection: Connection): void {
     const { maxConnections = DEFAULT_MAX_CONNECTIONS, initTimeoutMs, onStream } = this.#options;
     if (this.#isClosed) return connection.destroy();
-    if (this.#connections >= maxConnections) {
+    if (this.#pool.size >= maxConnections && !this.#evictFor(connection)) {
       const peer = remoteEnd(connection);
       this.#warnings.warn("refused a learner: too many connections on the quorum port", { peer, maxConnections });
       return connection.destroy();
     }
-    this.#connections++;
-    const onOver = (): void => void this.#connections--;
+    const onOver = (): void => this.#pool.delete(entry);
     const stream = new PacketStream({ ...this.#options, logger: this.#warnings, connection, onOver });
+    const entry = { stream, sinceMs: this.#options.clock.monotonicMs() };
+    this.#pool.add(entry, connection.remoteAddress);
     stream.setReadTimeout(initTimeoutMs);
     onStream(stream);
+  }
+
+  #evictFor({ remoteAddress }: Connection): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    const victim = this.#pool.evictFor(
+      remoteAddress,
+      ({ stream, sinceMs }) => stream.packetsReceived === 0 && nowMs - sinceMs >= IDLE_CONNECTION_MS,
+    );
+    if (victim === undefined) return false;
+    const reason = "the quorum port is full, and this connection is idle or its address has the most";
+    this.#warnings.warn("closed a connection to admit another learner", { peer: victim.stream.name, reason });
+    victim.stream.abort(reason);
+    return true;
   }
 
   /** Accepts no more; the streams that exist are their owner's. */

@@ -128,6 +128,24 @@ test("more connections than allowed are refused, until one is over", async () =>
   assert.deepEqual(bed.warnings, ["refused a learner: too many connections on the quorum port"]);
 });
 
+for (const { kind, hosts, waitMs, closed } of [
+  { kind: "a connection of the address with the most", hosts: [8, 8], waitMs: 0, closed: [false, true, false] },
+  { kind: "a connection that has sent no packet", hosts: [8, 9], waitMs: 1000, closed: [true, false, false] },
+]) {
+  test(`on a full quorum port, ${kind} yields to a learner`, async () => {
+    const bed = new Bed();
+    await bed.lead(1, { maxConnections: 2 });
+    const ends = hosts.map((id) => bed.dial(hostOf(id), 1, QUORUM_PORT));
+    await bed.settle(waitMs);
+    ends.push(bed.dial(hostOf(2), 1, QUORUM_PORT));
+    await bed.settle();
+    assert.deepEqual(
+      ends.map(({ isClosed }) => isClosed),
+      closed,
+    );
+  });
+}
+
 test("closed, the port is free again and the streams stay", async () => {
   const bed = new Bed();
   const listener = await bed.lead(1);

@@ -18,6 +18,7 @@ export {
 export type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
 export { canProposeEpoch, maxLeaderEpoch } from "./epoch-limits.ts";
 export { FastLeaderElection } from "./fast-leader-election.ts";
+export { FlowControl, type LearnerBacklog } from "./flow-control.ts";
 export type { History } from "./foreign-history.ts";
 export { containsHistory, forkConflict } from "./history-conflict.ts";
 export { Leader } from "./leader.ts";
@@ -32,4 +33,3 @@ export { type AskedMembership, type ReconfigurationContext, reconfigured } from 
 export { aliasOf, RepairSync } from "./repair-sync.ts";
 export { allRules, type Rules } from "./rules.ts";
 export { type Voter, VoteScreen } from "./vote-screen.ts";
-export { FlowControl, type LearnerBacklog } from "./flow-control.ts";

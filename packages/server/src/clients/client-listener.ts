@@ -14,7 +14,9 @@ import { ProtocolError } from "@vivarium/jute";
 import {
   type Clock,
   type Connection,
+  FairPool,
   type HandshakeStage,
+  IDLE_CONNECTION_MS,
   type Listener,
   type ListenOptions,
   type LogThrottle,
@@ -95,6 +97,8 @@ export class ClientListener implements ConnectionHost {
   readonly #host: ListenerOptions;
   readonly #connections = new Map<number, ClientConnection>();
   readonly #perAddress = new Map<string, number>();
+  /** The connections that count towards maxCnxns. Empty if there is no such limit. */
+  readonly #pool = new FairPool<ClientConnection>();
   readonly #silent: SilentConnections;
   readonly #output: OutputQueue;
   readonly #late: LateQueue;
@@ -278,7 +282,7 @@ export class ClientListener implements ConnectionHost {
       });
       return socket.destroy();
     }
-    if (limits.maxCnxns > 0 && this.#connections.size >= limits.maxCnxns) {
+    if (limits.maxCnxns > 0 && this.#pool.size >= limits.maxCnxns && !this.#evictFor(socket)) {
       this.stats.connectionsRejected++;
       log.warn("refused a client: too many connections", { address, maxCnxns: limits.maxCnxns });
       return socket.destroy();
@@ -299,12 +303,32 @@ export class ClientListener implements ConnectionHost {
     }
     this.#connections.set(connection.id, connection);
     this.#perAddress.set(origin, fromAddress + 1);
+    if (limits.maxCnxns > 0) this.#pool.add(connection, poolAddressOf(socket));
     this.touch(connection, nowMs);
     socket.onData = (chunk) => this.#received(connection, chunk);
     socket.onDrain = () => this.#drained(connection);
     socket.onEnd = () => this.#ended(connection);
     socket.onClose = (error) => this.#gone(connection, error);
     connection.memory.update();
+  }
+
+  /** At maxCnxns: closes an idle connection, or one of the address with the most. @returns whether there was one */
+  #evictFor(socket: Connection): boolean {
+    const { clock, limits, log } = this.#host;
+    const wallMs = clock.wallMs();
+    const isIdle = ({ state, figures }: ClientConnection): boolean =>
+      state !== "open" && state !== "establishing" && wallMs - figures.establishedMs >= IDLE_CONNECTION_MS;
+    const victim = this.#pool.evictFor(poolAddressOf(socket), isIdle);
+    if (victim === undefined) return false;
+    const reason = isIdle(victim) ? "it has no session" : "its address has the most connections";
+    log.warn("closed a connection to admit another client: maxCnxns is reached", {
+      client: victim.describe(),
+      reason,
+      maxCnxns: limits.maxCnxns,
+    });
+    victim.close(`maxCnxns is reached, and ${reason}`);
+    victim.socket.destroy();
+    return true;
   }
 
   #received(connection: ClientConnection, chunk: Uint8Array): void {
@@ -396,6 +420,7 @@ export class ClientListener implements ConnectionHost {
     if (connection.isShed) connection.outlet.taken();
     connection.intake.frames.clear();
     this.#silent.remove(connection);
+    this.#pool.delete(connection);
     const origin = originOf(connection.socket, connection.isSecure);
     const left = (this.#perAddress.get(origin) ?? 1) - 1;
     if (left === 0) this.#perAddress.delete(origin);
@@ -403,6 +428,11 @@ export class ClientListener implements ConnectionHost {
     if (connection.state !== "closed") this.stats.connectionsDropped++;
     connection.close(error?.message ?? "closed by its client");
   }
+}
+
+/** The sessions of the in-process gateway have one share together, so that HTTP callers cannot displace all other clients. */
+function poolAddressOf({ isInside, remoteAddress }: Connection): string {
+  return isInside === true ? "gateway" : remoteAddress;
 }
 
 /** The client will say no more, but still gets the answer to its four-letter word, and what waits for room is done. */

@@ -50,6 +50,52 @@ test("maxCnxns: the limit for all addresses together", async () => {
   await bed.stop();
 });
 
+test("maxCnxns: one address may take all connections, and yields to others down to an equal share", async () => {
+  const bed = await TestBed.start({ maxCnxns: 4 });
+  const openOf = async (address: string) => {
+    const clients = [];
+    for (let i = 0; i < 5; i++) clients.push(await bed.connect(address));
+    for (const client of clients) if (!client.isClosed) await client.hello();
+    return clients;
+  };
+  const count = (clients: RawClient[]): number => clients.filter(({ isClosed }) => !isClosed).length;
+  const first = await openOf("10.0.0.10");
+  assert.equal(count(first), 4);
+  const second = await openOf("10.0.0.11");
+  assert.deepEqual([count(first), count(second)], [2, 2]);
+  await bed.stop();
+});
+
+test("maxCnxns: a connection without a session yields after a second, also to its own address", async () => {
+  const bed = await TestBed.start({ maxCnxns: 2 });
+  const withSession = await bed.connect("10.0.0.10");
+  await withSession.hello();
+  const idle = await bed.connect("10.0.0.10");
+  await bed.clock.run(1000);
+  const late = await bed.connect("10.0.0.10");
+  const refused = await bed.connect("10.0.0.10");
+  assert.deepEqual(
+    [withSession, idle, late, refused].map(({ isClosed }) => isClosed),
+    [false, true, false, true],
+  );
+  await bed.stop();
+});
+
+test("globalOutstandingLimit: a client that fills it does not delay another client's write behind its own", async () => {
+  const bed = await TestBed.start({ globalOutstandingLimit: 10 });
+  const [greedy, other] = [await bed.connect("10.0.0.10"), await bed.connect("10.0.0.11")];
+  for (const client of [greedy, other]) await client.hello();
+  bed.disk.syncDelayMs = 10;
+  for (let i = 0; i < 1000; i++) greedy.send(setData("/", String(i)));
+  await bed.clock.run(15);
+  for (let i = 0; i < 5; i++) other.send(setData("/", "other"));
+  await bed.clock.run(150);
+  assert.equal(other.replies.length, 5);
+  assert.ok(greedy.replies.length < 500);
+  bed.disk.syncDelayMs = 0;
+  await bed.stop();
+});
+
 for (const settings of [{ maxClientCnxns: 0 }, { maxClientCnxns: -1 }] as Settings[]) {
   test(`${JSON.stringify(settings)} is no limit`, async () => {
     const bed = await TestBed.start(settings);

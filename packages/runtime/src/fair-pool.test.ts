@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { FairPool } from "./fair-pool.ts";
+
+// An entry is its address, followed by "?" if it is idle. `evicted` is an index.
+for (const { title, entries, newcomer, evicted } of [
+  { title: "the largest client's newest entry yields", entries: ["a", "b", "b", "c"], newcomer: "d", evicted: 2 },
+  { title: "a client does not displace itself", entries: ["a", "b", "b"], newcomer: "b", evicted: undefined },
+  { title: "shares that differ by one stay", entries: ["a", "b", "b"], newcomer: "a", evicted: undefined },
+  { title: "an idle entry yields before a busy one", entries: ["b", "b", "a?"], newcomer: "c", evicted: 2 },
+  { title: "an idle entry yields to its own address", entries: ["a", "a?"], newcomer: "a", evicted: 1 },
+  { title: "the largest client's idle entries yield first", entries: ["a?", "b?", "b?"], newcomer: "b", evicted: 1 },
+  { title: "an IPv6 /64 is one client", entries: ["fd00::1", "fd00::5:0:0:2"], newcomer: "fd00:0:0:1::1", evicted: 1 },
+  { title: "two IPv6 /64s are two", entries: ["fd00::1", "fd00:0:0:1::1"], newcomer: "a", evicted: undefined },
+]) {
+  test(title, () => {
+    const pool = new FairPool<number>();
+    for (const [index, entry] of entries.entries()) pool.add(index, entry.replace("?", ""));
+    const victim = pool.evictFor(newcomer, (index) => entries[index]?.endsWith("?") === true);
+    assert.deepEqual([victim, pool.size], [evicted, entries.length - (evicted === undefined ? 0 : 1)]);
+  });
+}

@@ -1,0 +1,67 @@
+/** A connection that has not said what it wants after this long is idle. A real client needs less, even across the world. */
+export const IDLE_CONNECTION_MS = 1000;
+
+/**
+ * The entries of a shared pool, such as connections, grouped by client address. It chooses which entry yields when the pool
+ * is full; the owner of the pool enforces the size.
+ *
+ * A client has no fixed quota, so many clients behind one address may use the whole pool while no other address needs it.
+ * Under contention the addresses converge to equal shares. An IPv6 /64 network counts as one address.
+ */
+export class FairPool<Entry> {
+  /** Each entry's client, oldest entry first. */
+  readonly #clients = new Map<Entry, string>();
+  readonly #byClient = new Map<string, Set<Entry>>();
+
+  get size(): number {
+    return this.#clients.size;
+  }
+
+  entries(): IterableIterator<Entry> {
+    return this.#clients.keys();
+  }
+
+  add(entry: Entry, address: string): void {
+    this.delete(entry);
+    const client = clientOf(address);
+    this.#clients.set(entry, client);
+    this.#byClient.set(client, (this.#byClient.get(client) ?? new Set<Entry>()).add(entry));
+  }
+
+  delete(entry: Entry): void {
+    const client = this.#clients.get(entry);
+    if (client === undefined) return;
+    this.#clients.delete(entry);
+    const entries = this.#byClient.get(client);
+    entries?.delete(entry);
+    if (entries?.size === 0) this.#byClient.delete(client);
+  }
+
+  /**
+   * Removes the entry that yields to a new one from `address`. In order of preference, that is the oldest idle entry of the
+   * largest client, any idle entry, or the newest entry of the largest client if it would still hold as many as `address`.
+   * @returns the entry, which the caller must close; undefined if the new one has to be refused
+   */
+  evictFor(address: string, isIdle: (entry: Entry) => boolean): Entry | undefined {
+    let largest = new Set<Entry>();
+    for (const entries of this.#byClient.values()) if (entries.size > largest.size) largest = entries;
+    const ownCount = this.#byClient.get(clientOf(address))?.size ?? 0;
+    const idle = find(largest, isIdle) ?? find(this.#clients.keys(), isIdle);
+    const victim = idle ?? (largest.size > ownCount + 1 ? [...largest].at(-1) : undefined);
+    if (victim !== undefined) this.delete(victim);
+    return victim;
+  }
+}
+
+function find<Entry>(entries: Iterable<Entry>, isWanted: (entry: Entry) => boolean): Entry | undefined {
+  for (const entry of entries) if (isWanted(entry)) return entry;
+  return undefined;
+}
+
+/** One IPv6 host can use any address of its /64 network. */
+function clientOf(address: string): string {
+  if (!address.includes(":")) return address;
+  const [head = [], tail = []] = address.split("::").map((part) => (part === "" ? [] : part.split(":")));
+  const zeros = Array.from({ length: 8 - head.length - tail.length }, () => "0");
+  return [...head, ...zeros, ...tail].slice(0, 4).join(":");
+}
