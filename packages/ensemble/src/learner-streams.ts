@@ -53,6 +53,8 @@ export function withOwnPacket<Input extends { readonly type: string; readonly pa
 
 /** An incomplete packet up to this size is left to the check at the end of the turn. */
 const UNCHECKED_INPUT_BYTES = 4096;
+/** Reading the log on disk for a learner may take initLimit divided by this. */
+const LOG_READ_SHARE = 2;
 
 export class LearnerStreams {
   readonly #options: LearnerStreamsOptions;
@@ -293,9 +295,13 @@ export class LearnerStreams {
       () => {},
       () => {},
     );
-    work.do(reading, {
+    // The learner hears nothing meanwhile and leaves after initLimit. A snapshot begins at once, and a late read is ignored.
+    const patienceMs = (peer.initLimit * peer.config.tickTimeMs) / LOG_READ_SHARE;
+    const giveUp = () => input({ type: "logRead", link, entries: null });
+    const timer = peer.ports.clock.setTimer(patienceMs, giveUp, { background: true });
+    work.do(reading.finally(() => timer.cancel()), {
       done: (entries) => input({ type: "logRead", link, entries }),
-      failed: () => input({ type: "logRead", link, entries: null }),
+      failed: giveUp,
     });
   }
 }

@@ -7,7 +7,7 @@ const NOW_MS = 5000;
 const STALLED = { progressMs: NOW_MS - 100 };
 
 function learner(link: number, bytes: number, more: Partial<LearnerBacklog> = {}): LearnerBacklog {
-  return { link, bytes, isVoter: true, isActive: true, maySyncSilently: false, progressMs: NOW_MS, ...more };
+  return { link, bytes, isVoter: true, maySyncSilently: false, progressMs: NOW_MS, ...more };
 }
 
 for (const { title, learners, hasHeldCommit = true, holds, shed } of [
@@ -29,7 +29,7 @@ for (const { title, learners, hasHeldCommit = true, holds, shed } of [
   },
   {
     title: "an Apache learner may be silent while it stores its sync",
-    learners: [learner(1, 1001, { ...STALLED, isActive: false, maySyncSilently: true })],
+    learners: [learner(1, 1001, { ...STALLED, maySyncSilently: true })],
     holds: true,
     shed: [],
   },
@@ -41,8 +41,7 @@ for (const { title, learners, hasHeldCommit = true, holds, shed } of [
 }
 
 for (const { kind, status, shedAtMs } of [
-  { kind: "a synced voter", status: {}, shedAtMs: undefined },
-  { kind: "a syncing voter", status: { isActive: false }, shedAtMs: 1000 },
+  { kind: "a voter", status: {}, shedAtMs: undefined },
   { kind: "an observer", status: { isVoter: false }, shedAtMs: 1000 },
 ]) {
   test(`writers wait for ${kind} ${shedAtMs === undefined ? "while it makes progress" : "for initLimit at most"}`, () => {

@@ -1,6 +1,6 @@
 import type { LearnerStatus, Link } from "./link-io.ts";
 
-/** A learner that is waited for earns back this share of the time in which it is not. */
+/** A learner that does not vote earns back this share of the time in which writers do not wait for it. */
 const CREDIT_REFILL = 0.1;
 
 export interface FlowControlOptions {
@@ -77,8 +77,8 @@ export class FlowControl {
     if (silentMs >= this.#options.tickTimeMs && !learner.maySyncSilently) {
       return `it has made no progress for ${Math.round(silentMs)} ms`;
     }
-    // A synced voter sets the pace for as long as it acknowledges within syncLimit, which the leader checks anyway.
-    if ((learner.isVoter && learner.isActive) || this.#creditMs(learner.link, nowMs) > 0) return null;
+    // A voter must catch up however long that takes. The leader's own deadlines, initLimit and syncLimit, still apply.
+    if (learner.isVoter || this.#creditMs(learner.link, nowMs) > 0) return null;
     return "writes have waited for it for initLimit ticks; raise initLimit or the memory limit if this repeats";
   }
 

@@ -165,7 +165,6 @@ export class LearnerLinks {
     return {
       isFollower: follower,
       isVoter: follower && this.#options.membership.isVoter(serverId),
-      isActive: phase === LinkPhase.active,
       maySyncSilently: phase === LinkPhase.syncing && extension === null,
     };
   }

@@ -45,8 +45,6 @@ export interface LearnerStatus {
   /** It is sent proposals before they are committed. */
   readonly isFollower: boolean;
   readonly isVoter: boolean;
-  /** Its sync is complete, and UPTODATE is sent. */
-  readonly isActive: boolean;
   /**
    * It stores a sync and cannot report progress meanwhile, because it is an Apache or older Vivarium server.
    * It reads nothing during that time.
