@@ -49,7 +49,7 @@ export const listenerSettings = {
     form: "property",
     kind: integer({ min: -1 }),
     default: "0",
-    doc: "Connections all clients together may hold. 0 or less: no limit.",
+    doc: "Connections all clients together may hold. At the limit, a connection without a session or one of the address with the most yields to a new one. 0 or less: no limit.",
   }),
   spareFileDescriptors: built("spareFileDescriptors", {
     form: "property",

@@ -299,10 +299,13 @@ export class LearnerStreams {
     const patienceMs = (peer.initLimit * peer.config.tickTimeMs) / LOG_READ_SHARE;
     const giveUp = () => input({ type: "logRead", link, entries: null });
     const timer = peer.ports.clock.setTimer(patienceMs, giveUp, { background: true });
-    work.do(reading.finally(() => timer.cancel()), {
-      done: (entries) => input({ type: "logRead", link, entries }),
-      failed: giveUp,
-    });
+    work.do(
+      reading.finally(() => timer.cancel()),
+      {
+        done: (entries) => input({ type: "logRead", link, entries }),
+        failed: giveUp,
+      },
+    );
   }
 }
 

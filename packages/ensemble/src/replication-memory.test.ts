@@ -114,6 +114,21 @@ for (const role of ["leader", "follower"]) {
   });
 }
 
+test("a learner gets a snapshot if the leader cannot read its log within half of initLimit", async () => {
+  const { ensemble, leader, load } = await start();
+  const behind = ensemble.member(1);
+  await behind.kill();
+  await load.write(10);
+  const { disk } = leader;
+  const { stats } = leader.peer.facts();
+  await behind.start();
+  disk.readDelayMs = 700;
+  await ensemble.serving();
+  disk.readDelayMs = 0;
+  assert.deepEqual([stats.snapshotsSent, timesSaid(behind, "looking for a leader again")], [1, 0]);
+  await ensemble.agree();
+});
+
 test("a leader whose disk hangs does not hold the writers for ever", async () => {
   const { ensemble, leader, load } = await start();
   leader.disk.syncDelayMs = 20_000;

@@ -36,6 +36,8 @@ export class MemoryDisk implements Disk {
   capacityBytes: number;
   /** How long a sync takes. */
   syncDelayMs = 0;
+  /** How long a read of a file takes. */
+  readDelayMs = 0;
   /** Asked before every operation: a code such as "EIO" makes it fail; null lets it pass. */
   fault: (operation: DiskOperation, path: string) => string | null = () => null;
   readonly #clock: Clock;
@@ -199,7 +201,12 @@ export class MemoryDisk implements Disk {
   }
 
   /** Does `act` unless the disk fails, and answers later, as a disk does; after a crash never. */
-  perform<T>(operation: DiskOperation, path: string, act: () => T, delayMs = 0): Promise<T> {
+  perform<T>(
+    operation: DiskOperation,
+    path: string,
+    act: () => T,
+    delayMs = operation === "read" ? this.readDelayMs : 0,
+  ): Promise<T> {
     const life = this.#life;
     return new Promise((resolvePromise, reject) => {
       const answer = (): void => {

@@ -38,7 +38,11 @@ export function replyLimits(config: ServerConfig, budgetBytes: number) {
  * @param budgetBytes the limit of the memory budget
  * @param writeWindowBytes in an ensemble, the memory for this member's writes in flight
  */
-export function requestLimits(config: ServerConfig, budgetBytes: number, writeWindowBytes = Number.POSITIVE_INFINITY): RequestLimits {
+export function requestLimits(
+  config: ServerConfig,
+  budgetBytes: number,
+  writeWindowBytes = Number.POSITIVE_INFINITY,
+): RequestLimits {
   return {
     globalOutstandingLimit: config.globalOutstandingLimit,
     ...writeLimits(config, Math.min(writeWindowBytes, Math.floor(budgetBytes / 8))),
