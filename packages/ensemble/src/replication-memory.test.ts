@@ -114,20 +114,29 @@ for (const role of ["leader", "follower"]) {
   });
 }
 
-test("a learner gets a snapshot if the leader cannot read its log within half of initLimit", async () => {
-  const { ensemble, leader, load } = await start();
-  const behind = ensemble.member(1);
-  await behind.kill();
-  await load.write(10);
-  const { disk } = leader;
-  const { stats } = leader.peer.facts();
-  await behind.start();
-  disk.readDelayMs = 700;
-  await ensemble.serving();
-  disk.readDelayMs = 0;
-  assert.deepEqual([stats.snapshotsSent, timesSaid(behind, "looking for a leader again")], [1, 0]);
-  await ensemble.agree();
-});
+for (const { readDelayMs, snapshots } of [
+  { readDelayMs: 0, snapshots: 0 },
+  { readDelayMs: 5000, snapshots: 1 },
+]) {
+  test(`a learner gets ${snapshots === 0 ? "a DIFF" : "a snapshot"} if reading the log takes ${readDelayMs} ms`, async () => {
+    const { ensemble, leader, load } = await start({ latencyMs: 3 });
+    const behind = ensemble.member(1);
+    await ensemble.agree();
+    await behind.kill();
+    // The committed log holds six of these.
+    for (let i = 0; i < 9; i++) assert.equal(await load.client.outcome(setData("/n0", VALUE)), "OK");
+    await behind.start();
+    // The leader also reads its log to answer FOLLOWERINFO. That read stays fast: it takes no virtual time.
+    const { stats } = leader.peer.facts();
+    leader.disk.fault = (operation) => {
+      if (operation === "read") ensemble.clock.setTimer(1, () => Object.assign(leader.disk, { readDelayMs }));
+      return null;
+    };
+    await ensemble.serving();
+    assert.deepEqual([stats.snapshotsSent, timesSaid(behind, "looking for a leader again")], [snapshots, 0]);
+    await ensemble.end();
+  });
+}
 
 test("a leader whose disk hangs does not hold the writers for ever", async () => {
   const { ensemble, leader, load } = await start();
