@@ -1,9 +1,12 @@
 // The shared HTTP listener, through the admin and metrics ports and over real sockets.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFile } from "node:fs/promises";
 import { type IncomingMessage, request } from "node:http";
+import { get as getOverHttps } from "node:https";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { startBed } from "./testing/bed.ts";
 
 const METRICS_PORT = {
@@ -77,6 +80,18 @@ test("any other port serves an unknown Host to programs, but not to browsers, an
   ]);
 });
 
+test("HTTPS is served under any Host, and plain HTTP on the same port is not", async (t) => {
+  const file = (name: string) => fileURLToPath(new URL(`../../tls/src/testdata/${name}`, import.meta.url));
+  const settings = { "admin.portUnification": "true", "ssl.quorum.keyStore.location": file("server.pem") };
+  const { adminPort: port } = (await startBed(t, settings)).admin;
+  const headers = { host: "zk.example.com", "user-agent": "Mozilla/5.0" };
+  const tls = { ca: await readFile(file("ca.pem")), servername: "localhost" };
+  const sent = getOverHttps({ ...tls, host: "127.0.0.1", port, path: "/commands/ruok", headers, agent: false });
+  const [response] = await once(sent, "response");
+  assert.equal(response.resume().statusCode, 200);
+  await assertStatuses(port, [["/commands/ruok", headers, 421]]);
+});
+
 test("a page of another site can run no command that changes something, not even by GET", async (t) => {
   const { admin } = await startBed(t);
   const crossSite = { "sec-fetch-site": "cross-site" };
@@ -87,6 +102,12 @@ test("a page of another site can run no command that changes something, not even
     ["/commands/%73rst", crossSite, 403],
     ["/x/../commands/srst", crossSite, 403],
     ["/commands/stmk?traceMask=306", { referer: "http://evil.example/" }, 403],
+    // Plain HTTP to another machine, from a page with referrerpolicy="no-referrer".
+    ["/commands/srst", { "user-agent": "Mozilla/5.0" }, 403],
+    ["HEAD /commands/crst", { "accept-language": "en" }, 403],
+    ["/commands/ruok", { "user-agent": "Mozilla/5.0" }, 200],
+    ["/commands/srst", { "user-agent": "curl/8.0" }, 200],
+    ["/commands/srst", { "accept-language": "*", "sec-fetch-mode": "cors", "user-agent": "node" }, 200],
     ["/commands/srst", { "sec-fetch-site": "none" }, 200],
     ["/commands/srst", { "sec-fetch-site": "same-origin" }, 200],
     ["/commands/srst", { host: "localhost", referer: "http://localhost/commands" }, 200],

@@ -65,18 +65,21 @@ export class AdminServer {
       );
     });
     if (answer.ok || tolerated.includes(answer.status)) return answer;
-    const { error = null } = (await answer.json().catch(() => ({}))) as { error?: string | null };
+    // Commands explain a refusal in `error`, the HTTP listener in `detail`.
+    const body = (await answer.json().catch(() => null)) as { error?: string | null; detail?: string } | null;
+    const error = body?.error ?? body?.detail ?? null;
     const advice = ADVICE[answer.status] ?? "Its log may tell more.";
     throw new BackupError(`${this.url} refuses (${answer.status}${error === null ? "" : `: ${error}`})`, advice);
   }
 }
 
 const WHO =
-  "Pass --auth-file with a file that holds USER:PASSWORD of the superuser, or of a user that the ACL of / names with all permissions.";
+  "Pass --auth-file with a file that holds USER:PASSWORD of the superuser, or of a user that the ACL of / names with all permissions. A new server has neither: see docs/operate.md#create-a-superuser.";
 const ADVICE: Readonly<Record<number, string>> = {
   400: "--help tells the options.",
   401: WHO,
   403: WHO,
+  421: "Use a name that the server knows: see docs/operate.md#host-names-and-browsers.",
   503: "Ask a member that has a quorum. A backup over HTTP also needs admin.snapshot.enabled=true on that server.",
   429: "Try again later; for snapshots admin.rateLimiterIntervalInMS says how much.",
 };

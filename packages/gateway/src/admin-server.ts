@@ -55,7 +55,7 @@ export class AdminServer {
     const asking = typeof commands === "string" ? askOverHttp(commands, question) : askInProcess(commands, question);
     const { status = 200, data = {} } = await asking;
     if (status === 200 && (data["error"] ?? null) === null) return data;
-    const error = data["error"] ?? `status ${status}`;
+    const error = data["error"] ?? data["detail"] ?? `status ${status}`;
     if (status === 401 || status === 403) throw new Problem(403, `${error}.`, { members: { code: "NOAUTH" } });
     throw new Problem([400, 404, 429, 503].includes(status) ? status : 502, `The admin server says: ${error}.`);
   }

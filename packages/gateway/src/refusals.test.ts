@@ -94,14 +94,17 @@ test("while no server answers, requests are told so", async (t) => {
 });
 
 test("a browser may use an unknown name only over HTTPS through a trusted proxy", async (t) => {
+  const overHttps = { "x-forwarded-proto": "https", "sec-fetch-site": "none" };
   const cases = [
-    [["127.0.0.1"], "https", 200],
-    [["127.0.0.1"], "http", 421],
-    [[], "https", 421],
+    [["127.0.0.1"], overHttps, 200],
+    [["127.0.0.1"], { ...overHttps, "x-forwarded-proto": "http" }, 421],
+    // A plain HTTP page that sets the header itself, in a browser at the proxy's address.
+    [["127.0.0.1"], { "x-forwarded-proto": "https" }, 421],
+    [[], overHttps, 421],
   ] as const;
-  for (const [trustedProxies, protocol, status] of cases) {
+  for (const [trustedProxies, sent, status] of cases) {
     const { gateway } = await openBed(t, { host: "0.0.0.0", trustedProxies });
-    const headers = { host: "zk.example.com", "user-agent": "Mozilla/5.0", "x-forwarded-proto": protocol };
+    const headers = { host: "zk.example.com", "user-agent": "Mozilla/5.0", ...sent };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request({ port: gateway.port, host: "127.0.0.1", path: "/v1/nodes/", headers }, resolve)
         .on("error", reject)

@@ -65,9 +65,31 @@ export function refuseCrossSite(headers: IncomingHttpHeaders, policy: BrowserPol
     : undefined;
 }
 
+/**
+ * CSRF by a GET that changes something. Over plain HTTP to another machine, a browser sends neither `Origin` nor
+ * `Sec-Fetch-Site` with a GET, and a page can suppress `Referer`. A browser that names no sender is therefore refused.
+ */
+export function refuseUnnamedSender(headers: IncomingHttpHeaders): HttpRefusal | undefined {
+  if (namesSender(headers) || !isFromBrowser(headers)) return undefined;
+  const advice = "Follow a link on this server's own pages, or use a program such as curl.";
+  return { status: 403, detail: `The browser did not say which site sent this request. ${advice}` };
+}
+
+/**
+ * Whether the request may have been sent over HTTPS. A page that has rebound its name can set `X-Forwarded-Proto`
+ * itself. It cannot set `Sec-Fetch-Site`, which browsers send to such a name only over HTTPS.
+ */
+export function mayBeHttps(headers: IncomingHttpHeaders): boolean {
+  return "sec-fetch-site" in headers || !isFromBrowser(headers);
+}
+
 /** Whether a page of this very site sent the request. `Sec-Fetch-Site` decides, because a proxy may have changed `Host`. */
 export function isSameOrigin({ "sec-fetch-site": site, origin, host }: IncomingHttpHeaders): boolean {
   return site === undefined ? origin !== undefined && !isForeign(origin, host) : site === "same-origin";
+}
+
+function namesSender(headers: IncomingHttpHeaders): boolean {
+  return "origin" in headers || "referer" in headers || "sec-fetch-site" in headers;
 }
 
 function isForeign(url: string | undefined, host: string | undefined): boolean {
@@ -80,7 +102,7 @@ function isForeign(url: string | undefined, host: string | undefined): boolean {
  * combination that no page can produce.
  */
 function isFromBrowser(headers: IncomingHttpHeaders): boolean {
-  if ("origin" in headers || "referer" in headers || "sec-fetch-site" in headers) return true;
+  if (namesSender(headers)) return true;
   if (/^Mozilla\/(?!.*PowerShell)/.test(headers["user-agent"] ?? "")) return true;
   return "accept-language" in headers && !("sec-fetch-mode" in headers);
 }

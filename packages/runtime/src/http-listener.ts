@@ -13,8 +13,10 @@ import {
   DEFENSIVE_HEADERS,
   type HttpRefusal,
   isKnownHost,
+  mayBeHttps,
   refuseCrossSite,
   refuseUnknownHost,
+  refuseUnnamedSender,
 } from "./http-browser-defences.ts";
 import { clientKeyOf } from "./http-client-key.ts";
 import { ConnectionPool, type ConnectionPoolOptions } from "./http-connection-pool.ts";
@@ -144,13 +146,16 @@ function refusalOf(
 ): HttpRefusal | undefined {
   const { headers, socket, method = "", url = "" } = request;
   // Over HTTPS the browser has checked the name against the certificate.
-  const isHostSafe = "encrypted" in socket || isKnownHost(headers.host, policy) || options.isForwardedHttps?.(request);
+  const isHttps = "encrypted" in socket || (options.isForwardedHttps?.(request) && mayBeHttps(headers));
+  const isHostSafe = isHttps || isKnownHost(headers.host, policy);
   if (!isHostSafe && !options.healthCheckPaths?.includes(url.split("?", 1)[0] ?? "")) {
     const refusal = refuseUnknownHost(headers, policy);
     if (refusal !== undefined) return refusal;
     underUnknownHost.add(request);
   }
-  return SAFE_METHODS.has(method) && !options.changesState?.(request) ? undefined : refuseCrossSite(headers, policy);
+  if (!SAFE_METHODS.has(method)) return refuseCrossSite(headers, policy);
+  if (!options.changesState?.(request)) return undefined;
+  return refuseCrossSite(headers, policy) ?? refuseUnnamedSender(headers);
 }
 
 /** Node starts all pipelined requests at once: a thousand reads of a large node would be a thousand copies of it. */

@@ -56,6 +56,21 @@ test("a certificate is an id: its nodes are its own, and the superuser's", async
   await assert.rejects(bob.create("/x", "", { acl: [acl("x509", "nobody", "r")] }), { name: "InvalidAclError" });
 });
 
+test("a client certificate authenticates a four-letter word only where its scheme is the required one", async (t) => {
+  const anonymous = { caFile: file("ca.pem"), serverName: "localhost" };
+  const bob = { ...anonymous, certFile: file("bob.pem"), keyFile: file("bob.pem") };
+  const cases = [
+    ["x509", bob, /^SessionTracker dump/],
+    ["x509", anonymous, /requires authentication/],
+    ["digest", bob, /requires authentication/],
+  ] as const;
+  for (const [scheme, tls, expected] of cases) {
+    const required = { "enforce.auth.enabled": "true", "enforce.auth.schemes": scheme };
+    const { secureAddress } = await serve(t, { ...required, "ssl.clientAuth": "want" });
+    assert.match(await fourLetterWord(`127.0.0.1:${secureAddress?.port}`, "dump", { tls }), expected);
+  }
+});
+
 test("each port lists its own clients, and conf tells both", async (t) => {
   const server = await serve(t);
   await clientOf(t, server, "bob.pem");

@@ -97,6 +97,8 @@ export const scenes = {
       },
     ],
   },
+  // The stage's server already has a superuser, with this password.
+  "docs/operate.md": { rules: [{ when: /openssl rand -hex 16/, as: "echo secret" }] },
   "docs/performance.md": {
     given: nodes("/team"),
     rules: [{ when: /^npx vivarium bench.*/, as: "$& --seconds 0.1 --only reads,mixed --connections 2" }],

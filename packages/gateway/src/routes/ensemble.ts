@@ -147,7 +147,9 @@ const client = route({
 const end = route({
   ...{ method: "DELETE", address: `${address}/clients/{session}` },
   summary: "Ends somebody's session: its ephemeral nodes and locks go",
-  answers: { 204: { doc: "It ends. For those who may do everything with the node /." } },
+  answers: {
+    204: { doc: "It ends. Needs the superuser, or an identity that the ACL of / names with all permissions." },
+  },
   async run({ zk, servers, admin, parameter, authorization, caller }) {
     const query = { id: parameter("session") };
     await admin.ask({
