@@ -56,10 +56,6 @@ export class LeaderFlow {
     this.#diskStalledSinceMs = null;
   }
 
-  disconnected(link: number): void {
-    this.#control.disconnected(link);
-  }
-
   stop(): void {
     this.#poll?.cancel();
   }

@@ -149,9 +149,7 @@ export class LeaderTerm implements Term {
       work: this.#work,
       input: (input) => {
         this.#driver.input(input);
-        if (input.type !== "disconnected") return;
-        this.#digests.disconnected(input.link);
-        this.#flow.disconnected(input.link);
+        if (input.type === "disconnected") this.#digests.disconnected(input.link);
       },
       isVoter: (link) => this.#leader.learnerOn(link)?.isVoter === true,
       digestLinks,

@@ -204,3 +204,13 @@ for (const { when, isIntroduced } of [
     await ensemble.agree();
   });
 }
+
+test("a write whose copies exceed the leader's budget does not disconnect the leader's idle clients", async () => {
+  const { ensemble, leader } = await start({ settings: { "jute.maxbuffer": 500_000 } });
+  const idle = await ensemble.client(leader);
+  const writer = await ensemble.client(ensemble.member(1));
+  writer.send(setData("/n0", "x".repeat(400_000)));
+  await ensemble.until("the write has ended", () => writer.replies.length > 0 || writer.isClosed);
+  assert.deepEqual([idle.isClosed, leader.peer.facts().budget.shedCountOf("clients")], [false, 0]);
+  await ensemble.agree();
+});

@@ -43,6 +43,11 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
     [0],
   ],
   ["a protected consumer before a tiny one", [{ bytes: 5 }, { bytes: 99, protectedBytes: 99 }], [1]],
+  [
+    "no consumer within the last quarter, however much cannot be shed",
+    [{ bytes: 5 }, { bytes: 40 }, { bytes: 200, isFixed: true }, { bytes: 20 }],
+    [1],
+  ],
   ["never a consumer that cannot be shed", [{ bytes: 200, isFixed: true }], []],
 ];
 

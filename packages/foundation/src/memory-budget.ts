@@ -4,6 +4,12 @@ import { invariant } from "./invariant.ts";
 export const MEMORY_KINDS = ["clients", "admin", "gateway", "replication"] as const;
 export type MemoryKind = (typeof MEMORY_KINDS)[number];
 
+/**
+ * Consumers that can be shed keep this share of the limit, however much the others hold. Otherwise a burst of replication
+ * would disconnect every client, although idle connections free next to nothing.
+ */
+const MIN_SHEDDABLE_SHARE = 1 / 4;
+
 /** Something whose buffers a client or a peer can grow: a connection, an event stream, a learner's queue. */
 export interface MemoryConsumer {
   readonly kind: MemoryKind;
@@ -53,7 +59,7 @@ export interface MemoryAccount {
 export class MemoryBudget {
   /** Called for each consumer that is shed, before its own `shed`. */
   onShed: (consumer: MemoryConsumer, bytes: number) => void = () => {};
-  readonly #ledger: Ledger = { accounts: new Set(), usedBytes: 0, enforce: () => this.#enforce() };
+  readonly #ledger: Ledger = { accounts: new Set(), usedBytes: 0, sheddableBytes: 0, enforce: () => this.#enforce() };
   readonly #shedCounts = new Map<MemoryKind, number>();
   #limitBytes: number;
   #isShedding = false;
@@ -96,11 +102,16 @@ export class MemoryBudget {
     return account;
   }
 
+  get #mustShed(): boolean {
+    const { usedBytes, sheddableBytes } = this.#ledger;
+    return usedBytes > this.#limitBytes && sheddableBytes > MIN_SHEDDABLE_SHARE * this.#limitBytes;
+  }
+
   #enforce(): void {
-    if (this.#ledger.usedBytes <= this.#limitBytes || this.#isShedding) return;
+    if (!this.#mustShed || this.#isShedding) return;
     this.#isShedding = true;
     try {
-      while (this.#ledger.usedBytes > this.#limitBytes) {
+      while (this.#mustShed) {
         const victim = chooseVictim(this.#ledger.accounts);
         if (victim === undefined) return;
         const { consumer, bytes } = victim;
@@ -118,6 +129,7 @@ export class MemoryBudget {
 interface Ledger {
   readonly accounts: Set<Account>;
   usedBytes: number;
+  sheddableBytes: number;
   enforce(): void;
 }
 
@@ -146,6 +158,7 @@ class Account implements MemoryAccount {
     const growthBytes = bytes - this.bytes;
     this.bytes = bytes;
     this.#ledger.usedBytes += growthBytes;
+    if (this.consumer.shed !== undefined) this.#ledger.sheddableBytes += growthBytes;
     if (growthBytes > 0) this.#ledger.enforce();
     return this.isOpen;
   }

@@ -1,3 +1,5 @@
+import { clientKeyOf } from "./http-client-key.ts";
+
 /** A connection that has not said what it wants after this long is idle. A real client needs less, even across the world. */
 export const IDLE_CONNECTION_MS = 1000;
 
@@ -23,7 +25,7 @@ export class FairPool<Entry> {
 
   add(entry: Entry, address: string): void {
     this.delete(entry);
-    const client = clientOf(address);
+    const client = clientKeyOf(address);
     this.#clients.set(entry, client);
     this.#byClient.set(client, (this.#byClient.get(client) ?? new Set<Entry>()).add(entry));
   }
@@ -45,7 +47,7 @@ export class FairPool<Entry> {
   evictFor(address: string, isIdle: (entry: Entry) => boolean): Entry | undefined {
     let largest = new Set<Entry>();
     for (const entries of this.#byClient.values()) if (entries.size > largest.size) largest = entries;
-    const ownCount = this.#byClient.get(clientOf(address))?.size ?? 0;
+    const ownCount = this.#byClient.get(clientKeyOf(address))?.size ?? 0;
     const idle = find(largest, isIdle) ?? find(this.#clients.keys(), isIdle);
     const victim = idle ?? (largest.size > ownCount + 1 ? [...largest].at(-1) : undefined);
     if (victim !== undefined) this.delete(victim);
@@ -56,12 +58,4 @@ export class FairPool<Entry> {
 function find<Entry>(entries: Iterable<Entry>, isWanted: (entry: Entry) => boolean): Entry | undefined {
   for (const entry of entries) if (isWanted(entry)) return entry;
   return undefined;
-}
-
-/** One IPv6 host can use any address of its /64 network. */
-function clientOf(address: string): string {
-  if (!address.includes(":")) return address;
-  const [head = [], tail = []] = address.split("::").map((part) => (part === "" ? [] : part.split(":")));
-  const zeros = Array.from({ length: 8 - head.length - tail.length }, () => "0");
-  return [...head, ...zeros, ...tail].slice(0, 4).join(":");
 }

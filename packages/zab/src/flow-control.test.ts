@@ -52,3 +52,15 @@ for (const { kind, status, shedAtMs } of [
     assert.equal(timesMs.find(isShed), shedAtMs);
   });
 }
+
+test("an observer that never catches up and keeps reconnecting makes writers wait for a tenth of the time", () => {
+  const control = new FlowControl(OPTIONS);
+  const heldSeconds: number[] = [];
+  let link = 1;
+  for (let nowMs = 0; nowMs < 30_000; nowMs += 1000) {
+    const observer = learner(link, 2000, { isVoter: false, progressMs: nowMs });
+    if (control.decide([observer], true, nowMs).holdsCommits) heldSeconds.push(nowMs / 1000);
+    else link++;
+  }
+  assert.deepEqual(heldSeconds, [0, 11, 22]);
+});

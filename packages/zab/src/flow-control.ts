@@ -1,6 +1,6 @@
 import type { LearnerStatus, Link } from "./link-io.ts";
 
-/** A learner that does not vote earns back this share of the time in which writers do not wait for it. */
+/** Learners that do not vote earn back this share of the time in which writers do not wait for them. */
 const CREDIT_REFILL = 0.1;
 
 export interface FlowControlOptions {
@@ -36,19 +36,25 @@ export interface FlowDecision {
  */
 export class FlowControl {
   readonly #options: FlowControlOptions;
-  /** For how much longer commits may be held for a learner, as of `atMs`. */
-  readonly #credits = new Map<Link, { readonly leftMs: number; readonly atMs: number }>();
-  #waitsFor: Link | null = null;
+  readonly #fullCreditMs: number;
+  /**
+   * For how much longer commits may be held for learners that do not vote, from `atMs` on. They share it, because one that
+   * got new credit with each connection could stop all writes by reconnecting.
+   */
+  #credit: { readonly leftMs: number; readonly atMs: number };
+  #waitsForNonVoter = false;
 
   constructor(options: FlowControlOptions) {
     this.#options = options;
+    this.#fullCreditMs = options.initLimit * options.tickTimeMs;
+    this.#credit = { leftMs: this.#fullCreditMs, atMs: Number.NEGATIVE_INFINITY };
   }
 
   /** @param hasHeldCommit whether a proposal has its quorum, and waits only because commits are held */
   decide(learners: readonly LearnerBacklog[], hasHeldCommit: boolean, nowMs: number): FlowDecision {
     const { backlogBytes } = this.#options;
-    if (this.#waitsFor !== null) this.#spendCredit(this.#waitsFor, nowMs);
-    this.#waitsFor = null;
+    if (this.#waitsForNonVoter) this.#spendCredit(nowMs);
+    this.#waitsForNonVoter = false;
     const shed: { link: Link; reason: string }[] = [];
     let totalBytes = learners.reduce((sum, { bytes }) => sum + bytes, 0);
     for (const learner of [...learners].sort((one, other) => other.bytes - one.bytes)) {
@@ -56,8 +62,8 @@ export class FlowControl {
       if (!hasHeldCommit) return { holdsCommits: true, shed };
       const problem = this.#problemOf(learner, nowMs);
       if (problem === null) {
-        this.#waitsFor = learner.link;
-        this.#credits.set(learner.link, { leftMs: this.#creditMs(learner.link, nowMs), atMs: nowMs });
+        this.#waitsForNonVoter = !learner.isVoter;
+        if (this.#waitsForNonVoter) this.#credit = { leftMs: this.#creditMs(nowMs), atMs: nowMs };
         return { holdsCommits: true, shed };
       }
       const reason = `${learner.bytes} bytes are queued for it, the limit for all learners is ${backlogBytes} (replicationMemoryLimit), and ${problem}`;
@@ -67,10 +73,6 @@ export class FlowControl {
     return { holdsCommits: false, shed };
   }
 
-  disconnected(link: Link): void {
-    this.#credits.delete(link);
-  }
-
   /** Why the leader does not wait for this learner; null if it does. */
   #problemOf(learner: LearnerBacklog, nowMs: number): string | null {
     const silentMs = nowMs - learner.progressMs;
@@ -78,18 +80,19 @@ export class FlowControl {
       return `it has made no progress for ${Math.round(silentMs)} ms`;
     }
     // A voter must catch up however long that takes. The leader's own deadlines, initLimit and syncLimit, still apply.
-    if (learner.isVoter || this.#creditMs(learner.link, nowMs) > 0) return null;
-    return "writes have waited for it for initLimit ticks; raise initLimit or the memory limit if this repeats";
+    if (learner.isVoter || this.#creditMs(nowMs) > 0) return null;
+    return "writes have waited for observers for initLimit ticks; raise initLimit or the memory limit if this repeats";
   }
 
-  #creditMs(link: Link, nowMs: number): number {
-    const fullMs = this.#options.initLimit * this.#options.tickTimeMs;
-    const credit = this.#credits.get(link);
-    return credit === undefined ? fullMs : Math.min(fullMs, credit.leftMs + (nowMs - credit.atMs) * CREDIT_REFILL);
+  #creditMs(nowMs: number): number {
+    const { leftMs, atMs } = this.#credit;
+    return nowMs < atMs ? 0 : Math.min(this.#fullCreditMs, leftMs + (nowMs - atMs) * CREDIT_REFILL);
   }
 
-  #spendCredit(link: Link, nowMs: number): void {
-    const credit = this.#credits.get(link);
-    if (credit !== undefined) this.#credits.set(link, { leftMs: credit.leftMs - (nowMs - credit.atMs), atMs: nowMs });
+  /** Used-up credit returns all at once: a sync needs one long wait, and would waste many short ones. */
+  #spendCredit(nowMs: number): void {
+    const leftMs = this.#credit.leftMs - (nowMs - this.#credit.atMs);
+    const fullMs = this.#fullCreditMs;
+    this.#credit = leftMs > 0 ? { leftMs, atMs: nowMs } : { leftMs: fullMs, atMs: nowMs + fullMs / CREDIT_REFILL };
   }
 }

@@ -147,3 +147,15 @@ test("the budget follows a container that is resized", async () => {
   assert.deepEqual([before, budget.limitBytes], [135e6, 270e6]);
   await bed.stop();
 });
+
+test("connections from one IPv6 /64 are added up, so that a larger client elsewhere is not shed for them", async () => {
+  const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES });
+  const good = await bed.client();
+  good.sendBytes(partialFrame());
+  for (let i = 1; i <= ATTACKERS; i++) {
+    (await bed.client({ address: `fd00::${i}` })).sendBytes(partialFrame().subarray(0, 100_000));
+  }
+  await bed.settle();
+  assert.deepEqual([good.isClosed, bed.running.facts().budget.shedCountOf("clients") > 0], [false, true]);
+  await bed.stop();
+});

@@ -1,5 +1,5 @@
 import type { MemoryAccount, MemoryBudget, MemoryConsumer } from "@vivarium/foundation";
-import type { Clock } from "@vivarium/runtime";
+import { type Clock, clientKeyOf } from "@vivarium/runtime";
 import type { ClientConnection } from "./client-connection.ts";
 
 /** The objects of an idle connection and its socket. */
@@ -47,7 +47,7 @@ export class ConnectionMemory implements MemoryConsumer {
     this.#connection = connection;
     this.#host = host;
     // The gateway's connections belong to different callers.
-    this.owner = isInside === true ? `gateway connection ${remotePort}` : remoteAddress;
+    this.owner = isInside === true ? `gateway connection ${remotePort}` : clientKeyOf(remoteAddress);
     this.#isTls = security !== undefined && isInside !== true;
     this.#account = host.memoryBudget.open(this);
   }

@@ -1,4 +1,5 @@
-import type { Clock, Timer } from "@vivarium/runtime";
+import { broken } from "@vivarium/foundation";
+import { type Clock, clientKeyOf, type Timer } from "@vivarium/runtime";
 import type { ClientConnection } from "../clients/client-connection.ts";
 
 /** What any packet counts for besides its size. */
@@ -23,13 +24,13 @@ export interface AuthMeterOptions {
 
 /**
  * Limits the work that `auth` and SASL packets cause, for all connections together. Packets beyond a connection's own
- * allowance share one token bucket, and wait for it in FIFO order. None is refused, and an ordinary login never waits.
+ * allowance share one token bucket, for which the client addresses take turns. None is refused, and an ordinary login never waits.
  */
 export class AuthMeter {
   readonly #options: AuthMeterOptions;
   readonly #allowances = new WeakMap<ClientConnection, { leftBytes: number; untilMs: number }>();
-  /** With the cost of their next packets. */
-  readonly #waiting = new Map<ClientConnection, number>();
+  /** By client address, in the order of their turns: its connections, with the cost of their next packets. */
+  readonly #waiting = new Map<string, Map<ClientConnection, number>>();
   /** Their next packets are paid for. */
   readonly #woken = new WeakSet<ClientConnection>();
   /** Negative while the last packet is not paid off. */
@@ -54,7 +55,8 @@ export class AuthMeter {
       this.#tokens -= cost;
       return true;
     }
-    this.#waiting.set(connection, cost);
+    const client = clientKeyOf(connection.socket.remoteAddress);
+    this.#waiting.set(client, (this.#waiting.get(client) ?? new Map<ClientConnection, number>()).set(connection, cost));
     this.#options.onDelayed();
     this.#wakeLater();
     return false;
@@ -62,7 +64,11 @@ export class AuthMeter {
 
   /** The connection is closed. */
   forget(connection: ClientConnection): void {
-    if (!this.#waiting.delete(connection) || this.#waiting.size > 0) return;
+    const client = clientKeyOf(connection.socket.remoteAddress);
+    const queue = this.#waiting.get(client);
+    queue?.delete(connection);
+    if (queue?.size === 0) this.#waiting.delete(client);
+    if (this.#waiting.size > 0) return;
     this.#timer?.cancel();
     this.#timer = null;
   }
@@ -92,10 +98,13 @@ export class AuthMeter {
     this.#timer = clock.setTimer(delayMs, () => {
       this.#timer = null;
       this.#fill(clock.monotonicMs());
-      for (const [connection, cost] of this.#waiting) {
+      for (const [client, queue] of this.#waiting) {
         if (this.#tokens <= 0) break;
+        const [connection, cost] = queue.entries().next().value ?? broken("an address that waits has a connection");
         this.#tokens -= cost;
-        this.#waiting.delete(connection);
+        queue.delete(connection);
+        this.#waiting.delete(client);
+        if (queue.size > 0) this.#waiting.set(client, queue);
         this.#woken.add(connection);
         this.#options.wake(connection);
       }

@@ -72,3 +72,26 @@ test("an address that opens and abandons sessions is refused further ones, and o
   await bed.client({ address: "10.0.0.8" });
   await bed.stop();
 });
+
+test("a large login waits for one packet of a flooding address, not for all its connections", async () => {
+  const bed = await TestBed.start({ "auth.bytesPerSecond": 100_000 });
+  const request = auth("digest", `user:${"p".repeat(50_000)}`);
+  for (let i = 0; i < 50; i++) (await bed.client()).send(request);
+  const good = await bed.client({ address: "10.0.0.8" });
+  good.send(request);
+  await bed.clock.run(1500);
+  assert.equal(good.replies.length, 1);
+  await bed.stop();
+});
+
+test("the addresses of one IPv6 /64 share one allowance of sessions", async () => {
+  const bed = await TestBed.start({ bufferMemoryLimit: 204_800 });
+  let opened = 0;
+  for (let i = 1; i <= 250; i++) {
+    const client = await bed.connect(`fd00::${i}`);
+    if ((await client.hello()) !== undefined) opened++;
+    client.connection.destroy();
+  }
+  assert.equal(opened, 201);
+  await bed.stop();
+});

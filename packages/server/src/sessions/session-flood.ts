@@ -1,4 +1,5 @@
 import type { MemoryBudget } from "@vivarium/foundation";
+import { clientKeyOf } from "@vivarium/runtime";
 
 /** What a session takes in the tree, the tracker and the expiry queue. */
 const SESSION_BYTES = 512;
@@ -21,7 +22,7 @@ export interface SessionFloodOptions {
  */
 export class SessionFlood {
   readonly #options: SessionFloodOptions;
-  /** Sessions opened in the current period, by address. Counted only while sessions are scarce. */
+  /** Sessions opened in the current period, by address or IPv6 /64. Counted only while sessions are scarce. */
   readonly #opened = new Map<string, number>();
   #periodEndMs = 0;
 
@@ -37,9 +38,10 @@ export class SessionFlood {
       this.#periodEndMs = nowMs + periodMs;
     }
     if (sessionCount() * SESSION_BYTES <= SCARCE_SHARE * budget.limitBytes) return true;
-    const opened = this.#opened.get(address) ?? 0;
+    const client = clientKeyOf(address);
+    const opened = this.#opened.get(client) ?? 0;
     if (opened >= SESSIONS_PER_ADDRESS) return false;
-    this.#opened.set(address, opened + 1);
+    this.#opened.set(client, opened + 1);
     return true;
   }
 }
