@@ -36,7 +36,12 @@ export class PeerHandshakes {
     this.#login = makeLogin(options);
     const stage = (handshake: Handshake) => this.#stage(callerStage({ ...given, handshake, timeoutMs }));
     const speaksTls = config.sslQuorum || config.portUnification;
-    const ids = { members: options.membership.members, allowsUnlisted: config.allowUnlistedServers, log: options.log };
+    const ids = {
+      ownId: config.id,
+      members: options.membership.members,
+      allowsUnlisted: config.allowUnlistedServers,
+      log: options.log,
+    };
     const authenticated = this.#login === undefined ? peers : inTurn(peers, this.#login);
     if (speaksTls) {
       this.election = stage(inTurn(peers, serverIdCheck({ ...ids, port: "election" })));

@@ -11,7 +11,7 @@ test("a greeting and an end that arrive during a slow verification are delivered
   const heard: (number | "end")[] = [];
   let finish: (problem: null) => void = () => {};
   const log = new LogThrottle({ logger: collectLogs().logger, now: () => 0 });
-  const check = serverIdCheck({ port: "election", members: new Map(), allowsUnlisted: true, log });
+  const check = serverIdCheck({ port: "election", ownId: 0, members: new Map(), allowsUnlisted: true, log });
   let accepted: Connection | undefined;
   const accept = (connection: Connection) => {
     accepted = connection;

@@ -9,6 +9,8 @@ import { LoginTalk } from "./login-talk.ts";
 
 export interface ServerIdCheckOptions {
   readonly port: keyof typeof ID_READERS;
+  /** This server's own ID, which no caller may claim. */
+  readonly ownId: number | undefined;
   /** The active and the proposed members. Read for each connection, because they can change. */
   readonly members: ReadonlyMap<number, Member>;
   /** `ssl.quorum.allowUnlistedServers` */
@@ -72,18 +74,22 @@ class ClaimedId extends LoginTalk {
 
   async #verify(serverId: number): Promise<void> {
     const { connection } = this;
-    const { members, allowsUnlisted, verifyServer, log } = this.#options;
+    const { ownId, members, allowsUnlisted, verifyServer, log } = this.#options;
     this.#isVerifying = true;
     connection.pause();
-    const member = members.get(serverId);
-    if (member === undefined && !allowsUnlisted) {
-      const problem = `server ${serverId} is not in the membership, and ssl.quorum.allowUnlistedServers is false`;
+    if (serverId === ownId) {
+      return this.fail(new Error(`it claims to be server ${serverId}, which is this server: check its myid`));
+    }
+    // A line with 0.0.0.0 names no host that a certificate could be compared with, so it counts as unlisted.
+    const addresses = members.get(serverId)?.addresses ?? [];
+    const hosts = addresses.map(({ host }) => host).filter((host) => !isEveryAddress(host));
+    if (hosts.length === 0 && !allowsUnlisted) {
+      const problem = `server ${serverId} is not in the membership with a host, and ssl.quorum.allowUnlistedServers is false`;
       return this.fail(new Error(problem));
     }
-    const hosts = (member?.addresses ?? []).map(({ host }) => host).filter((host) => !isEveryAddress(host));
     const problem = await verifyServer(hosts);
     if (problem !== null) return this.fail(new Error(`it claims to be server ${serverId}, but ${problem}`));
-    if (member === undefined) {
+    if (hosts.length === 0) {
       const fields = { serverId, peer: connection.remoteAddress, subject: connection.security?.certificate?.subject };
       log.warn(
         "accepted a server that is not in the membership; ssl.quorum.allowUnlistedServers=false refuses it",
