@@ -11,6 +11,9 @@ fi
 # As Apache's script does, source these Bash scripts first: they may set JVMFLAGS, ZOOCFG, ZOO_LOG_DIR or limits.
 if [ -z "${VIVARIUM_ENV_FILES_SOURCED:-}" ] && { [ -e "$folder/zookeeper-env.sh" ] || [ -e "$folder/java.env" ]; }; then
   export ZOOCFGDIR="$folder"
+  if [ -e "$folder/../bin/zkEnv.sh" ]; then
+    export ZOOBINDIR="${ZOOBINDIR:-$folder/../bin}" ZOOKEEPER_PREFIX="${ZOOKEEPER_PREFIX:-$folder/..}"
+  fi
   # shellcheck disable=SC2016 # Bash expands them.
   exec bash --norc -c '
     vivarium_command=("$@")

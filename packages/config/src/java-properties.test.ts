@@ -48,6 +48,9 @@ test("a security setting that would be dropped or read differently is refused un
     ["zookeeper.ssl.clientAuth=none", "", /ignores this line/],
     ["zookeeper.ssl.quorum.hostnameVerification=false", "", /ignores this line/],
     ["", "zookeeper.reconfigEnabled=true", /not a system property/, "reconfigEnabled=true"],
+    ["", "zookeeper.observerMasterPort=2191", /not a system property/],
+    ["", "zookeeper.quorumListenOnAllIPs=true", /not a system property/],
+    ["", "zookeeper.dataLogDir=/logs", /not a system property/, "dataLogDir=/logs"],
     [CLIENT_TLS, "javax.net.ssl.trustStore=ca.jks", /cannot apply/, "ssl.trustStore.location=ca.jks"],
     [QUORUM_TLS, "javax.net.ssl.trustStore=ca.jks", /cannot apply/, "ssl.quorum.trustStore.location=ca.jks"],
     [CLIENT_TLS, "com.sun.net.ssl.checkRevocation=true", /Set ssl\.crl or ssl\.ocsp/, "ssl.ocsp=true"],
@@ -68,6 +71,16 @@ test("a security setting that would be dropped or read differently is refused un
   }
   read(CLIENT_TLS, "com.sun.net.ssl.checkRevocation=false");
   read("fips-mode=true", "", "Server { Krb5LoginModule required; };");
+});
+
+test("the Kerberos properties of the Java client are not taken for server lines", () => {
+  assert.deepEqual(read("", "zookeeper.server.principal=zk/host zookeeper.server.realm=EXAMPLE.COM").warnings, []);
+});
+
+test("a system property does not open a plaintext port on a server that has only TLS", () => {
+  const systemProperties = [{ name: "zookeeper.clientPort", value: "2181", source: "JVMFLAGS" }];
+  const text = `dataDir=/zk\n${CLIENT_TLS}`;
+  assert.throws(() => parseConfig({ file: "zoo.cfg", text, systemProperties }), /not a system property/);
 });
 
 test("only a lower-case true removes the realm or host from a principal", () => {

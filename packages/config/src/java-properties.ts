@@ -9,7 +9,7 @@ const PREFIX = "zookeeper.";
 
 /** Properties of Apache's start scripts, logging and client. They are common in JVMFLAGS, and no server reads them. */
 const NOT_FOR_THE_SERVER =
-  /^zookeeper\.(?:log\.|root\.logger|console\.|tracelog\.|auditlog\.|client\.secure$|clientCnxnSocket$|sasl\.client|request\.timeout$)/;
+  /^zookeeper\.(?:log\.|root\.logger|console\.|tracelog\.|auditlog\.|client\.secure$|clientCnxnSocket$|sasl\.client|server\.(?:principal|realm)$|request\.timeout$)/;
 
 const SECURITY_WORDS =
   /ssl|tls|https|auth|sasl|acl|secur|super|kerberos|fips|token\.|audit|^admin\.|4lw|portUnification|PortAddress|reconfig/i;
@@ -31,6 +31,9 @@ function formOf(name: string): string | undefined {
   const found = findSetting(name);
   return found.as === "setting" ? found.setting.form : undefined;
 }
+
+/** Keys of zoo.cfg that would open a port or move the data, if a property that Apache ignores could set them. */
+const PORTS_AND_DIRECTORIES = /^zookeeper\.(?:clientPort|observerMasterPort|quorumListenOnAllIPs|dataLogDir)$/;
 
 /** Values that turn a security check off. */
 const RELAXING: readonly (readonly [name: RegExp, value: RegExp])[] = [
@@ -64,8 +67,9 @@ export function mergeSystemProperties(input: {
   }
   const forServer = systemProperties.filter(({ name }) => isServerProperty(name));
   for (const { name, value } of forServer) {
-    if (formOf(name) !== "zoo.cfg" || !isSecuritySetting(name) || isInFile(name)) continue;
-    const message = "this security setting is not a system property, so Apache ZooKeeper ignores it here";
+    if (formOf(name) !== "zoo.cfg" || isInFile(name)) continue;
+    if (!isSecuritySetting(name) && !PORTS_AND_DIRECTORIES.test(name)) continue;
+    const message = "this setting is not a system property, so Apache ZooKeeper ignores it here";
     errors.push({ ...place(value), message, hint: `Remove it, or move it to zoo.cfg as ${plainName(name)}.` });
   }
   return [...inFile.filter(isIgnoredByApache), ...forServer, ...plainKeys];

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { ConfigError, type ConfigProblem, formatProblem, type ServerConfig } from "@vivarium/config";
 import { loadConfig } from "@vivarium/ensemble";
 import { isEveryAddress } from "@vivarium/runtime";
+import { environmentFilesBeside } from "../environment/environment-files.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
 
 export interface ExaminedConfig extends Diagnosis {
@@ -13,6 +14,14 @@ export interface ExaminedConfig extends Diagnosis {
 
 /** @param isCompared with others, so that it may have been copied from another machine */
 export async function examineConfig(file: string, isCompared: boolean): Promise<ExaminedConfig> {
+  const examined = await examineFile(file, isCompared);
+  const scripts = environmentFilesBeside(file);
+  if (scripts.length === 0) return examined;
+  const note = `${file}: doctor does not run ${scripts.join(" and ")}, so settings from there are missing, and may resolve an error in this file. Check them with: vivarium server ${file} --config-check`;
+  return { ...examined, notes: [...examined.notes, note] };
+}
+
+async function examineFile(file: string, isCompared: boolean): Promise<ExaminedConfig> {
   try {
     const { config, warnings } = await loadConfig({ file, assumesId: isCompared });
     const findings = [...warnings.map((problem) => findingOf(problem, file, "warning")), ...purgeOf(config, file)];

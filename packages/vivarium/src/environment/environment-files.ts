@@ -2,7 +2,7 @@
 // security settings in them, so a server must not start without them.
 
 import { spawnSync } from "node:child_process";
-import { type Stats, statSync } from "node:fs";
+import { existsSync, type Stats, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { ConfigError, type ConfigProblem } from "@vivarium/config";
 import type { Environment } from "./jvm-flags.ts";
@@ -51,7 +51,7 @@ export function evaluateEnvironmentFiles(
   if (first === undefined) return unchanged;
   const { output, stderr, error } = spawnSync("bash", ["--norc", "-c", SCRIPT, "bash", ...files], {
     ...userToRunAs(found, configFile),
-    env: { ...environment, ZOOCFGDIR: dirname(first) },
+    env: { ...installationVariables(dirname(first)), ...environment, ZOOCFGDIR: dirname(first) },
     stdio: ["ignore", "ignore", "pipe", "pipe"],
     encoding: "utf8",
     timeout: TIMEOUT_MS,
@@ -67,10 +67,29 @@ export function evaluateEnvironmentFiles(
       "Correct it, or move its settings to zoo.cfg and remove it.",
     );
   }
+  // Apache may have run the script as another user, who could read the file that it includes.
+  if (printed.includes("Permission denied")) {
+    throw refusal(
+      key,
+      `was denied access to a file, so settings may be missing (${printed})`,
+      "Let the script's owner and the server's user read that file, or remove the line.",
+    );
+  }
   const variables = entries.map((entry) => [entry.slice(0, entry.indexOf("=")), entry.slice(entry.indexOf("=") + 1)]);
   const hint = "Check that no setting was lost.";
   const warning = { file: undefined, line: undefined, key, message: `printed an error (${printed})`, hint };
   return { environment: Object.fromEntries(variables), files, warnings: printed === "" ? [] : [warning] };
+}
+
+/** The variables that Apache's zkEnv.sh sets before it sources the scripts, if its installation is around `directory`. */
+function installationVariables(directory: string): Environment {
+  const bin = resolve(directory, "../bin");
+  return existsSync(resolve(bin, "zkEnv.sh")) ? { ZOOBINDIR: bin, ZOOKEEPER_PREFIX: dirname(bin) } : {};
+}
+
+/** Returns the environment files beside `configFile`, without running them. */
+export function environmentFilesBeside(configFile: string): string[] {
+  return FILE_NAMES.map((name) => resolve(dirname(configFile), name)).filter((path) => existsSync(path));
 }
 
 interface FoundFile {

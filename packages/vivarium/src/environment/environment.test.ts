@@ -3,11 +3,12 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { examineConfig } from "../doctor/examine-config.ts";
 import { doubtsAboutCommand } from "../migration/lost-properties.ts";
 import { evaluateEnvironmentFiles } from "./environment-files.ts";
 import { type Environment, systemPropertiesIn } from "./jvm-flags.ts";
@@ -85,6 +86,30 @@ test("root evaluates an environment file as its owner, who must own zoo.cfg", {
   assert.throws(() => evaluateEnvironmentFiles(file, { PATH }), /is a script of user 1234/);
   chownSync(file, 1234, 1234);
   assert.equal(evaluateEnvironmentFiles(file, { PATH }).environment["RUNS_AS"], "1234");
+});
+
+test("an environment file that may not read the file it includes is refused", posix, (t) => {
+  const file = configWith(t, { "java.env": '. "$ZOOCFGDIR/secure.env"', "secure.env": `JVMFLAGS=${REQUIRE_SASL}` });
+  const directory = dirname(file);
+  chmodSync(directory, 0o755);
+  chmodSync(join(directory, "secure.env"), 0);
+  if (process.getuid?.() === 0) for (const path of [file, join(directory, "java.env")]) chownSync(path, 1234, 1234);
+  assert.throws(() => evaluateEnvironmentFiles(file, { PATH }), /was denied access to a file/);
+});
+
+test("the environment files get the directories of Apache's installation", posix, (t) => {
+  const home = dirname(configWith(t, { vivarium: '#!/bin/sh\necho "$JVMFLAGS"', a: "JVMFLAGS=-Da", b: "JVMFLAGS+=b" }));
+  const conf = join(home, "conf");
+  for (const name of ["bin", "conf"]) mkdirSync(join(home, name));
+  writeFileSync(join(home, "bin/zkEnv.sh"), "");
+  writeFileSync(join(conf, "java.env"), '. "$ZOOBINDIR/../a"; . "$ZOOKEEPER_PREFIX/b"', { mode: 0o644 });
+  assert.equal(evaluateEnvironmentFiles(join(conf, "zoo.cfg"), { PATH }).environment["JVMFLAGS"], "-Dab");
+  assert.equal(run("sh", [zkServer, "--config", conf, "start"], { PATH: `${home}:${PATH}` }).output, "-Dab\n");
+});
+
+test("doctor says that it has not read the environment files", async (t) => {
+  const { notes } = await examineConfig(configWith(t, { "java.env": "exit 1" }), false);
+  assert.match(notes.join(), /does not run .*java\.env.*--config-check/);
 });
 
 test("vivarium server does not ignore a demand for authentication, wherever it is written", posix, (t) => {
