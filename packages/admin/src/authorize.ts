@@ -12,7 +12,7 @@ import type { ServerConfig } from "@vivarium/config";
 import { type Id, Perms } from "@vivarium/protocol";
 import type { PeerCertificate } from "@vivarium/runtime";
 import { requiredSchemes, type ServerInService } from "@vivarium/server";
-import { type Access, type Answer, refused } from "./commands/command.ts";
+import { type Access, type Answer, type Authorized, refused } from "./commands/command.ts";
 
 /** The party that calls a command. Through the gateway it is the gateway's caller, never the gateway. */
 export interface Caller {
@@ -25,12 +25,6 @@ export interface Caller {
   readonly via: "admin port" | "gateway";
   /** The request's `Host`, if it is not a known name of this server. Such a request may come from DNS rebinding. */
   readonly unknownHost?: string | undefined;
-}
-
-/** A caller that may run the command. */
-export interface Authorized {
-  /** Its identities. Empty if the command needs none. */
-  readonly ids: readonly Id[];
 }
 
 /** @param server null while the server is not in service: then only commands that need no identity are authorized */

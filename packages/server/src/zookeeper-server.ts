@@ -15,7 +15,15 @@ import { encode, int, Reader } from "@vivarium/jute";
 import { type Id, OpCode, PathRequest, Perms, type Txn, type Zxid } from "@vivarium/protocol";
 import type { Clock, MemoryGauge, Random } from "@vivarium/runtime";
 import { type Logger, LogThrottle } from "@vivarium/runtime";
-import { type AuthRegistry, type DataTree, NONE, OPEN_ACL_ID, Reads, type WatchEvent } from "@vivarium/tree";
+import {
+  type AuthRegistry,
+  type DataTree,
+  NONE,
+  OPEN_ACL_ID,
+  Reads,
+  type WatchEvent,
+  type Watcher,
+} from "@vivarium/tree";
 import type { ClientConnection } from "./clients/client-connection.ts";
 import type { ClientListener, ClientService } from "./clients/client-listener.ts";
 import { type ConnectionKind, ConnectionThrottle } from "./clients/connection-throttle.ts";
@@ -180,8 +188,8 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     return acl !== undefined && this.auth.checkACL(acl, Perms.READ, authInfo);
   }
 
-  watchBytesOf(connection: ClientConnection): number {
-    return this.tree.watches.heapBytesOf(connection);
+  watchBytesOf(watcher: Watcher): number {
+    return this.tree.watches.heapBytesOf(watcher);
   }
 
   connect(connection: ClientConnection, nowMs: number): void {

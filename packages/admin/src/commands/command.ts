@@ -1,7 +1,8 @@
 /** One admin command: its names, how it is asked, who may, and what it answers. */
+
+import type { Id } from "@vivarium/protocol";
 import type { RunningServer, ServerFacts, ServerInService } from "@vivarium/server";
 import type { Traffic } from "@vivarium/traffic";
-import type { Authorized } from "../authorize.ts";
 import type { RateLimit } from "../rate-limit.ts";
 
 export interface Asked {
@@ -31,6 +32,12 @@ export function refused(status: number, error: string | null): Answer {
 
 /** Keys in the order in which they are told; `command` and `error` follow. */
 export type Data = Readonly<Record<string, unknown>>;
+
+/** A caller that may run the command. */
+export interface Authorized {
+  /** Its identities. Empty if the command needs none. */
+  readonly ids: readonly Id[];
+}
 
 /** What a command exposes and changes. `authorize` derives from this who may run it; commands check nothing themselves. */
 export interface Access {

@@ -23,6 +23,7 @@ import {
   type Network,
   TurnClock,
 } from "@vivarium/runtime";
+import type { Watcher } from "@vivarium/tree";
 import type { ServerStats } from "../figures/server-stats.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
@@ -209,8 +210,8 @@ export class ClientListener implements ConnectionHost {
     return this.service?.mayHear(...asked) ?? false;
   }
 
-  watchBytesOf(connection: ClientConnection): number {
-    return this.service?.watchBytesOf(connection) ?? 0;
+  watchBytesOf(watcher: Watcher): number {
+    return this.service?.watchBytesOf(watcher) ?? 0;
   }
 
   closing(connection: ClientConnection): void {

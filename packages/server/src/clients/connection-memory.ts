@@ -1,6 +1,10 @@
 import type { MemoryAccount, MemoryBudget, MemoryConsumer } from "@vivarium/foundation";
-import { type Clock, clientKeyOf } from "@vivarium/runtime";
-import type { ClientConnection } from "./client-connection.ts";
+import type { Id } from "@vivarium/protocol";
+import { type Clock, type Connection, clientKeyOf } from "@vivarium/runtime";
+import type { Watcher } from "@vivarium/tree";
+import type { ConnectionFigures } from "../figures/connection-figures.ts";
+import type { Intake } from "./intake.ts";
+import type { Outlet } from "./outlet.ts";
 
 /** The objects of an idle connection and its socket. */
 const CONNECTION_BYTES = 4 << 10;
@@ -14,11 +18,22 @@ const STALLED_MS = 250;
 const WORKING_BYTES = 4 << 20;
 const NOT_WAITING = -1;
 
+/** The parts of a client connection that hold memory. */
+interface ChargedConnection extends Watcher {
+  readonly socket: Connection;
+  readonly intake: Intake;
+  readonly outlet: Outlet;
+  readonly figures: ConnectionFigures;
+  readonly authInfo: readonly Id[];
+  readonly provenBytes: number;
+  shed(): void;
+}
+
 export interface ConnectionMemoryHost {
   readonly memoryBudget: MemoryBudget;
   readonly clock: Pick<Clock, "monotonicMs">;
   /** What the watches of this connection take, in bytes. */
-  watchBytesOf(connection: ClientConnection): number;
+  watchBytesOf(watcher: Watcher): number;
 }
 
 /**
@@ -32,7 +47,7 @@ export class ConnectionMemory implements MemoryConsumer {
   readonly owner: string;
   /** What an unfinished SASL exchange holds. */
   saslBytes = 0;
-  readonly #connection: ClientConnection;
+  readonly #connection: ChargedConnection;
   readonly #host: ConnectionMemoryHost;
   readonly #account: MemoryAccount;
   readonly #isTls: boolean;
@@ -42,7 +57,7 @@ export class ConnectionMemory implements MemoryConsumer {
   /** The connection's count of requests when `#inputSinceMs` was set. */
   #received = 0;
 
-  constructor(connection: ClientConnection, host: ConnectionMemoryHost) {
+  constructor(connection: ChargedConnection, host: ConnectionMemoryHost) {
     const { remoteAddress, remotePort, isInside, security } = connection.socket;
     this.#connection = connection;
     this.#host = host;
@@ -90,7 +105,7 @@ export class ConnectionMemory implements MemoryConsumer {
     // TLS holds a second copy of what the socket has not sent.
     const tlsBytes = this.#isTls ? TLS_BYTES + socketBytes : 0;
     const identityBytes = IDENTITY_BYTES * authInfo.length + 2 * provenBytes + this.saslBytes;
-    const bufferBytes = inputBytes + intake.pendingBytes + outlet.out.bytes.length + socketBytes;
+    const bufferBytes = inputBytes + intake.load.memoryBytes + outlet.out.bytes.length + socketBytes;
     this.#account.set(CONNECTION_BYTES + tlsBytes + identityBytes + bufferBytes + this.#watchBytes);
   }
 

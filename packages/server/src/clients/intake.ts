@@ -67,8 +67,6 @@ export class Intake {
   readonly load = new PendingLoad();
   /** Requests with an xid above 0 that are not yet answered. */
   outstanding = 0;
-  /** The memory of the requests that are not yet answered. */
-  pendingBytes = 0;
   /** When the last bytes came, by the monotonic clock: what is read of them later has waited since then. */
   arrivedMs: number;
   /** Set while the connection stands in the list of those whose requests wait for a later turn. */

@@ -2,6 +2,8 @@
 export class PendingLoad {
   /** Its next request is not taken up before nothing is pending. */
   isAwaited = false;
+  /** The memory of the requests that are not yet answered. Each request subtracts its own, so `clear` leaves it. */
+  memoryBytes = 0;
   #largestWriteBytes = 0;
   #weight = 0;
 

@@ -50,7 +50,7 @@ export class RequestThrottle {
   admit(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeAbove) this.#admitLarge(request.size);
     this.#inProcess++;
-    connection.intake.pendingBytes += request.size + REQUEST_BYTES;
+    connection.intake.load.memoryBytes += request.size + REQUEST_BYTES;
     if (request.xid > 0) {
       connection.intake.outstanding++;
       this.outstanding++;
@@ -73,7 +73,7 @@ export class RequestThrottle {
   release(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeAbove) this.#largeBytes -= request.size;
     this.#inProcess--;
-    connection.intake.pendingBytes -= request.size + REQUEST_BYTES;
+    connection.intake.load.memoryBytes -= request.size + REQUEST_BYTES;
     invariant(this.#inProcess >= 0, "a request is answered once");
     if (request.xid > 0) {
       connection.intake.outstanding--;
