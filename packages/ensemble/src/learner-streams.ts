@@ -160,7 +160,7 @@ export class LearnerStreams {
     return this.#streams.entries();
   }
 
-  /** The send queues and incomplete input of all connections. */
+  /** The send queues and input buffers of all connections. */
   get bufferedBytes(): number {
     let bytes = 0;
     for (const stream of this.#streams.values()) bytes += bytesOf(stream);

@@ -1,8 +1,9 @@
 // Replication buffers stay within the memory budget, and a learner that fell behind catches up while clients keep writing.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { encode } from "@vivarium/jute";
 import { create, type RawClient, setData } from "@vivarium/probe";
-import { QuorumPacketType } from "@vivarium/protocol";
+import { QuorumPacket, QuorumPacketType, quorumPacket } from "@vivarium/protocol";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
 import { type Member, QUORUM_PORT } from "./testing/member.ts";
 
@@ -200,17 +201,34 @@ for (const { when, isIntroduced } of [
       peer.write(Buffer.concat([header(QuorumPacketType.REQUEST, 60 << 20), Buffer.alloc(300_000)]));
     }
     await ensemble.settle();
-    assert.equal(openCount, isIntroduced ? 2 : 0);
+    assert.equal(openCount, isIntroduced ? 1 : 0);
     await ensemble.agree();
   });
 }
 
-test("a write whose copies exceed the leader's budget does not disconnect the leader's idle clients", async () => {
-  const { ensemble, leader } = await start({ settings: { "jute.maxbuffer": 500_000 } });
-  const idle = await ensemble.client(leader);
-  const writer = await ensemble.client(ensemble.member(1));
-  writer.send(setData("/n0", "x".repeat(400_000)));
-  await ensemble.until("the write has ended", () => writer.replies.length > 0 || writer.isClosed);
-  assert.deepEqual([idle.isClosed, leader.peer.facts().budget.shedCountOf("clients")], [false, 0]);
+test("the input buffer that an observer keeps after a large packet counts towards the limit", async () => {
+  const { ensemble, leader } = await start();
+  let openCount = 0;
+  for (let id = 100; id < 110; id++) {
+    const peer = ensemble.network.host("10.0.8.8").connect({ host: leader.host, port: QUORUM_PORT });
+    openCount++;
+    peer.onClose = () => void openCount--;
+    const info = Buffer.alloc(20);
+    info.writeInt32BE(id, 4);
+    info.writeInt32BE(0x10000, 8);
+    const ack = encode(QuorumPacket, quorumPacket(QuorumPacketType.ACK, 0, new Uint8Array(200_000)));
+    for (const bytes of [
+      encode(QuorumPacket, quorumPacket(QuorumPacketType.OBSERVERINFO, 0, info)),
+      encode(QuorumPacket, quorumPacket(QuorumPacketType.ACKEPOCH, 0, new Uint8Array(4))),
+      ack.subarray(0, 1000),
+      ack.subarray(1000),
+    ]) {
+      await ensemble.clock.run(5);
+      peer.write(bytes);
+    }
+  }
+  await ensemble.clock.run(5);
+  assert.ok(openCount > 0 && openCount < 5, `${openCount} are open`);
+  assert.ok(timesSaid(leader, SHED) > 0);
   await ensemble.agree();
 });

@@ -14,6 +14,11 @@ export class ByteQueue {
   readonly reader = new Reader(EMPTY);
   #own = EMPTY;
 
+  /** The memory that this queue owns, which it also keeps while it is empty. */
+  get heldBytes(): number {
+    return this.#own.length;
+  }
+
   /** `chunk` must stay as it is until `keep`. */
   append(chunk: Uint8Array): void {
     const { reader } = this;

@@ -32,6 +32,10 @@ export class PacketReader {
     return this.#queue.reader;
   }
 
+  get heldBytes(): number {
+    return this.#queue.heldBytes;
+  }
+
   append(chunk: Uint8Array): void {
     this.#queue.append(chunk);
   }

@@ -128,9 +128,9 @@ export class PacketStream {
     return this.#output.queuedBytes;
   }
 
-  /** Bytes received that do not make a whole packet yet, or wait while the stream is paused. */
+  /** The memory for input: an incomplete packet, what waits while the stream is paused, or the buffer kept from either. */
   get receivedBytes(): number {
-    return this.#input.reader.remaining;
+    return Math.max(this.#input.heldBytes, this.#input.reader.remaining);
   }
 
   /** The number of whole packets received. */
