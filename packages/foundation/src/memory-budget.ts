@@ -1,5 +1,7 @@
 import { invariant } from "./invariant.ts";
 
+const TURNOVER_BYTES = 4 << 20;
+
 /** What holds the memory of an account. Metrics report the budget by these names. */
 export const MEMORY_KINDS = ["clients", "admin", "gateway", "replication"] as const;
 export type MemoryKind = (typeof MEMORY_KINDS)[number];
@@ -59,7 +61,15 @@ export interface MemoryAccount {
 export class MemoryBudget {
   /** Called for each consumer that is shed, before its own `shed`. */
   onShed: (consumer: MemoryConsumer, bytes: number) => void = () => {};
-  readonly #ledger: Ledger = { accounts: new Set(), usedBytes: 0, sheddableBytes: 0, enforce: () => this.#enforce() };
+  /** Called whenever another 4 MiB have been charged, whether or not they were released since. */
+  onTurnover: () => void = () => {};
+  readonly #ledger: Ledger = {
+    accounts: new Set(),
+    usedBytes: 0,
+    sheddableBytes: 0,
+    grown: (bytes) => this.#grown(bytes),
+  };
+  #turnoverBytes = 0;
   readonly #shedCounts = new Map<MemoryKind, number>();
   #limitBytes: number;
   #isShedding = false;
@@ -107,6 +117,14 @@ export class MemoryBudget {
     return usedBytes > this.#limitBytes && sheddableBytes > MIN_SHEDDABLE_SHARE * this.#limitBytes;
   }
 
+  #grown(bytes: number): void {
+    this.#enforce();
+    this.#turnoverBytes += bytes;
+    if (this.#turnoverBytes < TURNOVER_BYTES) return;
+    this.#turnoverBytes = 0;
+    this.onTurnover();
+  }
+
   #enforce(): void {
     if (!this.#mustShed || this.#isShedding) return;
     this.#isShedding = true;
@@ -130,7 +148,7 @@ interface Ledger {
   readonly accounts: Set<Account>;
   usedBytes: number;
   sheddableBytes: number;
-  enforce(): void;
+  grown(bytes: number): void;
 }
 
 class Account implements MemoryAccount {
@@ -159,7 +177,7 @@ class Account implements MemoryAccount {
     this.bytes = bytes;
     this.#ledger.usedBytes += growthBytes;
     if (this.consumer.shed !== undefined) this.#ledger.sheddableBytes += growthBytes;
-    if (growthBytes > 0) this.#ledger.enforce();
+    if (growthBytes > 0) this.#ledger.grown(growthBytes);
     return this.isOpen;
   }
 

@@ -3,7 +3,7 @@ const MIB = 1 << 20;
 /** A share is never smaller, so that a server with a tiny limit still serves requests of the default maximum size. */
 const MIN_BUFFER_BYTES = 32 * MIB;
 /** Left for what cannot be charged: garbage that is not collected yet, and the allocator's overhead. */
-const SLACK_SHARE = 0.2;
+const SLACK_SHARE = 0.25;
 const MAX_SLACK_BYTES = 256 * MIB;
 /** The runtime needs about half of this, so below it nothing is reserved: the tree would have no space at all. */
 const MIN_DATA_BYTES = 128 * MIB;

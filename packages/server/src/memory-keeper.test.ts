@@ -27,3 +27,24 @@ for (const [when, residentBytes, garbageBytes, expected] of [
     assert.equal(collections, expected);
   });
 }
+
+test("garbage is collected within a turn of the event loop that charges and releases much", () => {
+  let allocatedBytes = 0;
+  let peakBytes = 0;
+  const collect = () => {
+    allocatedBytes = 0;
+  };
+  const collector = { allocatedBytes: () => allocatedBytes, collect };
+  const gauge = { ...boundlessMemory, totalBytes: 1e9, residentBytes: () => 400e6, collector };
+  const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
+  const budget = new MemoryBudget();
+  new MemoryKeeper({ config, budget, gauge, clock: new VirtualClock(), log: { warn() {} } }).start();
+  const account = budget.open({ kind: "gateway" });
+  for (let i = 0; i < 200; i++) {
+    allocatedBytes += 1e6;
+    peakBytes = Math.max(peakBytes, allocatedBytes);
+    account.charge(1e6);
+    account.release(1e6);
+  }
+  assert.ok(peakBytes < 30e6, `${peakBytes} bytes of garbage`);
+});

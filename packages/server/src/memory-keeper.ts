@@ -6,6 +6,8 @@ import type { Clock, LogThrottle, MemoryGauge, Timer } from "@vivarium/runtime";
 const GROWTH_BYTES_PER_MS = 1 << 20;
 const MIN_INTERVAL_MS = 20;
 const MAX_INTERVAL_MS = 1000;
+/** With more headroom than this, the timer alone is enough. */
+const NEAR_BYTES = 512 << 20;
 /** Garbage is collected when the allocated memory has grown by this share of the limit, or by the minimum below. */
 const GARBAGE_SHARE = 0.04;
 /** More than V8's young generation, which needs no help. */
@@ -33,6 +35,8 @@ export class MemoryKeeper {
   /** The least that was allocated since the last collection. */
   #liveBytes = 0;
   #restUntilMs = 0;
+  /** How far the process was from the size at which garbage is collected, at the last check. */
+  #headroomBytes = 0;
 
   constructor(options: MemoryKeeperOptions) {
     const { config, budget, gauge, log } = options;
@@ -48,27 +52,39 @@ export class MemoryKeeper {
   }
 
   start(): void {
+    const { budget, gauge } = this.#options;
     // Servers that share a process, as in the simulator, have no memory of their own to keep.
-    if (this.#timer === null && Number.isFinite(this.#options.gauge.totalBytes)) this.#check();
+    if (this.#timer !== null || !Number.isFinite(gauge.totalBytes)) return;
+    // One turn of the event loop can produce more garbage than the slack holds, and no timer fires within it.
+    budget.onTurnover = () => {
+      if (this.#headroomBytes < NEAR_BYTES) this.#checkProcess();
+    };
+    this.#tick();
   }
 
   stop(): void {
     this.#timer?.cancel();
+    this.#options.budget.onTurnover = () => {};
   }
 
-  #check(): void {
+  #tick(): void {
     const { config, budget, gauge, clock } = this.#options;
+    budget.limitBytes = splitMemory(config, gauge.totalBytes).bufferBytes;
+    this.#checkProcess();
+    const delayMs = Math.min(Math.max(this.#headroomBytes / GROWTH_BYTES_PER_MS, MIN_INTERVAL_MS), MAX_INTERVAL_MS);
+    this.#timer = clock.setTimer(Math.floor(delayMs), () => this.#tick(), { background: true });
+  }
+
+  #checkProcess(): void {
+    const { config, gauge } = this.#options;
     const { processBytes, bufferBytes, dataBytes } = splitMemory(config, gauge.totalBytes);
-    budget.limitBytes = bufferBytes;
     const garbageBytes = Math.max(GARBAGE_SHARE * Math.min(processBytes, gauge.totalBytes), MIN_GARBAGE_BYTES);
-    // Starts below the point at which the tree stops growing, so that garbage does not take the tree's memory.
     const residentBytes = gauge.residentBytes();
-    const headroomBytes = dataBytes - garbageBytes - residentBytes;
+    // Starts below the point at which the tree stops growing, so that garbage does not take the tree's memory.
+    this.#headroomBytes = dataBytes - garbageBytes - residentBytes;
     // Once the slack is in use, memory matters more than the time that collections take.
     if (residentBytes > dataBytes + bufferBytes && residentBytes < processBytes) this.#restUntilMs = 0;
-    if (headroomBytes < 0) this.#collectAbove(garbageBytes);
-    const delayMs = Math.min(Math.max(headroomBytes / GROWTH_BYTES_PER_MS, MIN_INTERVAL_MS), MAX_INTERVAL_MS);
-    this.#timer = clock.setTimer(Math.floor(delayMs), () => this.#check(), { background: true });
+    if (this.#headroomBytes < 0) this.#collectAbove(garbageBytes);
   }
 
   #collectAbove(garbageBytes: number): void {

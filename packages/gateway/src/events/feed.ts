@@ -138,6 +138,11 @@ export class Feed {
     if (type === "gap" || type === "deleted") return { type, path };
     try {
       const { data, stat } = await this.#zk.getData(path);
+      if (stat.dataLength > LARGE_DATA_BYTES && stat.dataLength <= MAX_DATA_BYTES) {
+        this.#account.charge(stat.dataLength);
+        await ownTurn();
+        this.#account.release(stat.dataLength);
+      }
       return { type, path, stat: statJson(stat), ...(stat.dataLength > MAX_DATA_BYTES ? {} : dataJson(data)) };
     } catch (error) {
       // What became of it is the next event, or not for this reader.
@@ -184,4 +189,17 @@ export class Feed {
     this.#options.journals.remove(this.#journal);
     this.#wake();
   }
+}
+
+/** Data above this size is encoded in a turn of the event loop of its own. */
+const LARGE_DATA_BYTES = 4096;
+let lastTurn: Promise<unknown> = Promise.resolve();
+
+/**
+ * Resolves for one caller per turn of the event loop, in FIFO order. One write can reach hundreds of feeds, and Node.js
+ * accepts only one connection per turn, so encoding all their events at once would lock out new clients.
+ */
+function ownTurn(): Promise<unknown> {
+  lastTurn = lastTurn.then(() => new Promise(setImmediate));
+  return lastTurn;
 }
