@@ -53,7 +53,7 @@ const zkCli = {
       if (refused.test(shell.text)) return "refused";
       await shell.type(
         `create ${path} x auth:me:cdrwa`,
-        /Created|Session closed because client failed to authenticate|Not connected/,
+        /Created|Session closed because client failed to authenticate|Not connected|KeeperErrorCode = AuthFailed/,
       );
       if (!shell.text.includes("Created")) return "refused";
       await shell.type(`getAcl ${path}`, OWNER);
