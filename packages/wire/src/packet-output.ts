@@ -13,9 +13,9 @@ const FIRST_OUTPUT_BYTES = 4096;
 /** A buffer that has grown beyond this is given back once it is sent; a busy turn's proposals fit. */
 const KEPT_OUTPUT_BYTES = 2 << 20;
 /** Once this much has gathered it is written, or queued as one chunk. So a long queue costs its size and little more. */
-const CHUNK_BYTES = 256 << 10;
+const CHUNK_BYTES = 1 << 20;
 /** Sent chunks are kept for reuse up to this size. The others are freed at once: the garbage collector comes too late. */
-const SPARE_BYTES = 2 << 20;
+const SPARE_BYTES = 3 << 20;
 
 interface Chunk {
   readonly memory: Uint8Array;
