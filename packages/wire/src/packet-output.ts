@@ -107,7 +107,7 @@ export class PacketOutput {
     const out = this.#out;
     if (out.length === 0) return;
     if (this.#handOver(out.written(), out.bytes) && out.bytes.length <= KEPT_OUTPUT_BYTES) out.reset();
-    else this.#out = new Writer(0, Math.min(Math.max(out.length, FIRST_OUTPUT_BYTES), CHUNK_BYTES), this.#spare);
+    else this.#out = new Writer(0, Math.min(out.bytes.length, CHUNK_BYTES), this.#spare);
   }
 
   /** @returns whether the operating system has taken all bytes, so that `memory`, which holds them, may be overwritten */
