@@ -13,7 +13,7 @@ export {
   type MemoryConsumer,
   type MemoryKind,
 } from "./memory-budget.ts";
-export { limitInBytes, type MemorySplit, splitMemory } from "./memory-split.ts";
+export { bufferLimitAt, limitInBytes, type MemorySplit, splitMemory } from "./memory-split.ts";
 export { nearestName } from "./nearest-name.ts";
 export { freed, poisonFreedMemory } from "./poison.ts";
 export { escapeControls, escapeControlsInLines, redactUrl, redactUrlsIn } from "./safe-text.ts";

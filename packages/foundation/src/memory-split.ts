@@ -3,7 +3,7 @@ const MIB = 1 << 20;
 /** A share is never smaller, so that a server with a tiny limit still serves requests of the default maximum size. */
 const MIN_BUFFER_BYTES = 32 * MIB;
 /** Left for what cannot be charged: garbage that is not collected yet, and the allocator's overhead. */
-const SLACK_SHARE = 0.25;
+const SLACK_SHARE = 0.375;
 const MAX_SLACK_BYTES = 256 * MIB;
 /** The runtime needs about half of this, so below it nothing is reserved: the tree would have no space at all. */
 const MIN_DATA_BYTES = 128 * MIB;
@@ -16,6 +16,17 @@ export interface MemorySplit {
   readonly bufferBytes: number;
   /** What the process may hold besides those buffers before the tree stops growing. */
   readonly dataBytes: number;
+}
+
+/**
+ * The limit of the memory budget for a process of this size. Uncharged memory, such as the allocator's fragmentation,
+ * grows with the buffers in use. Once it fills half of the slack, the budget shrinks by the excess, to half at most.
+ */
+export function bufferLimitAt({ processBytes, bufferBytes, dataBytes }: MemorySplit, residentBytes: number): number {
+  if (!Number.isFinite(processBytes + bufferBytes)) return bufferBytes;
+  const slackBytes = Math.max(0, processBytes - dataBytes - bufferBytes);
+  const excessBytes = Math.max(0, residentBytes - dataBytes - bufferBytes - slackBytes / 2);
+  return Math.floor(Math.max(bufferBytes - excessBytes, bufferBytes / 2, Math.min(bufferBytes, MIN_BUFFER_BYTES)));
 }
 
 /** A limit that is given in bytes, or up to 1 as a share of `allBytes`; infinite for 0, which is no limit. */

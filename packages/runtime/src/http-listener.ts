@@ -7,6 +7,7 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from "n
 import type { AddressInfo, Socket } from "node:net";
 import { hostname } from "node:os";
 import type { Duplex } from "node:stream";
+import { acceptPriority } from "./accept-priority.ts";
 import { descriptorOf, lastDescriptorFor } from "./file-descriptors.ts";
 import {
   type BrowserPolicy,
@@ -114,7 +115,10 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
     socket.destroy();
   });
   options.tls?.layUnder(server);
-  server.on("connection", (socket: Socket) => connections.accept(socket));
+  server.on("connection", (socket: Socket) => {
+    acceptPriority.accepted();
+    connections.accept(socket);
+  });
 
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);

@@ -1,4 +1,5 @@
 /** The Clock of the operating system. */
+import { acceptPriority } from "./accept-priority.ts";
 import type { Clock, Timer, TimerOptions } from "./clock.ts";
 
 export class NodeClock implements Clock {
@@ -15,7 +16,7 @@ export class NodeClock implements Clock {
   }
 
   defer(callback: () => void): void {
-    setImmediate(callback);
+    acceptPriority.defer(callback);
   }
 }
 

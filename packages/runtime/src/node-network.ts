@@ -4,6 +4,7 @@
  */
 import net from "node:net";
 import { availableParallelism } from "node:os";
+import { acceptPriority } from "./accept-priority.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { descriptorOf, lastDescriptorFor } from "./file-descriptors.ts";
 import { lendRecords } from "./lent-records.ts";
@@ -53,6 +54,7 @@ export class NodeNetwork implements Network {
     const server = net.createServer(
       { allowHalfOpen: true, noDelay: true, keepAlive, pauseOnConnect: lends },
       (socket) => {
+        acceptPriority.accepted();
         if (descriptorOf(socket) > lastDescriptor) return onError(refused(socket));
         onConnection(lends ? lendingConnection(socket, poll) : new NodeConnection(socket));
       },

@@ -48,3 +48,17 @@ test("garbage is collected within a turn of the event loop that charges and rele
   }
   assert.ok(peakBytes < 30e6, `${peakBytes} bytes of garbage`);
 });
+
+for (const [residentBytes, limitBytes] of [
+  [400e6, 75e6],
+  [420e6, 61.25e6],
+  [490e6, 37.5e6],
+] as const) {
+  test(`a process of ${residentBytes} bytes with a limit of 500 MB has a budget of ${limitBytes} bytes`, () => {
+    const gauge = { ...boundlessMemory, totalBytes: 1e9, residentBytes: () => residentBytes };
+    const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
+    const budget = new MemoryBudget();
+    new MemoryKeeper({ config, budget, gauge, clock: new VirtualClock(), log: { warn() {} } }).start();
+    assert.equal(budget.limitBytes, limitBytes);
+  });
+}

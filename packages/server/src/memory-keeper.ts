@@ -1,5 +1,5 @@
 import type { ServerConfig } from "@vivarium/config";
-import { type MemoryBudget, splitMemory } from "@vivarium/foundation";
+import { bufferLimitAt, type MemoryBudget, splitMemory } from "@vivarium/foundation";
 import type { Clock, LogThrottle, MemoryGauge, Timer } from "@vivarium/runtime";
 
 /** How fast the process is assumed to grow at worst. The next check comes before it could have reached its threshold. */
@@ -69,8 +69,8 @@ export class MemoryKeeper {
 
   #tick(): void {
     const { config, budget, gauge, clock } = this.#options;
-    budget.limitBytes = splitMemory(config, gauge.totalBytes).bufferBytes;
     this.#checkProcess();
+    budget.limitBytes = bufferLimitAt(splitMemory(config, gauge.totalBytes), gauge.residentBytes());
     const delayMs = Math.min(Math.max(this.#headroomBytes / GROWTH_BYTES_PER_MS, MIN_INTERVAL_MS), MAX_INTERVAL_MS);
     this.#timer = clock.setTimer(Math.floor(delayMs), () => this.#tick(), { background: true });
   }

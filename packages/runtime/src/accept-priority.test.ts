@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { AcceptPriority } from "./accept-priority.ts";
+
+const WORK_MS = 40;
+const ACCEPT_MS = 0.25;
+
+/** Models an event loop that accepts one connection per turn, beside work that defers itself without end. */
+function drain(backlog: number) {
+  let nowMs = 0;
+  let workMs = 0;
+  const due: (() => void)[] = [];
+  const priority = new AcceptPriority({ monotonicMs: () => nowMs, nextTurn: (callback) => due.push(callback) });
+  const work = () => {
+    nowMs += WORK_MS;
+    workMs += WORK_MS;
+    priority.defer(work);
+  };
+  priority.defer(work);
+  for (let accepted = 0; accepted < backlog; accepted++) {
+    nowMs += ACCEPT_MS;
+    priority.accepted();
+    for (const callback of due.splice(0)) callback();
+  }
+  return { nowMs, workMs };
+}
+
+test("a backlog of connections does not wait for one long turn each", () => {
+  assert.ok(drain(400).workMs <= 5 * WORK_MS);
+});
+
+test("a flood of connections leaves about half of the time to other work", () => {
+  const { nowMs, workMs } = drain(100_000);
+  assert.ok(workMs / nowMs > 0.45);
+});
+
+test("deferred work keeps its order, and runs once no connection waits", () => {
+  const due: (() => void)[] = [];
+  const ran: number[] = [];
+  const priority = new AcceptPriority({ monotonicMs: () => 0, nextTurn: (callback) => due.push(callback) });
+  priority.accepted();
+  for (let turn = 0; turn < 5; turn++) {
+    priority.defer(() => ran.push(turn));
+    for (const callback of due.splice(0)) callback();
+  }
+  assert.deepEqual(ran, [0, 1, 2, 3, 4]);
+});

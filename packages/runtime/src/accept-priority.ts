@@ -1,0 +1,65 @@
+/** Deferred work never waits longer than this for a burst of connections. */
+const MAX_HOLD_MS = 50;
+
+/** The parts of the event loop that {@link AcceptPriority} needs. */
+export interface EventLoop {
+  monotonicMs(): number;
+  /** Calls back after the next poll for I/O, in the order of the calls, as `setImmediate` does. */
+  nextTurn(callback: () => void): void;
+}
+
+/**
+ * Lets a busy process empty its listen backlogs. Node.js accepts one connection per listener and turn of the event loop.
+ * If deferred work makes each turn take 50 ms, a health check behind 400 other connections would wait for 20 seconds.
+ *
+ * While every turn accepts a connection, deferred work is therefore held back, which keeps the turns short. A hold lasts
+ * at most as long as the time since the previous one, so a flood of connections gets no more than half of the time.
+ */
+export class AcceptPriority {
+  readonly #loop: EventLoop;
+  /** The work that is held back; null if there is no hold. */
+  #held: (() => void)[] | null = null;
+  #hasAccepted = false;
+  #releasedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(loop: EventLoop) {
+    this.#loop = loop;
+  }
+
+  /** Runs the callback in a later turn. Callbacks run in the order of the calls. */
+  defer(callback: () => void): void {
+    if (this.#held === null) this.#loop.nextTurn(callback);
+    else this.#held.push(callback);
+  }
+
+  /** A listener has accepted a connection, so more may be waiting. */
+  accepted(): void {
+    this.#hasAccepted = true;
+    if (this.#held !== null) return;
+    const held: (() => void)[] = [];
+    this.#held = held;
+    // The hold is timed from the end of this turn, which still runs the work that was deferred before.
+    this.#loop.nextTurn(() => {
+      const nowMs = this.#loop.monotonicMs();
+      this.#holdUntil(nowMs + Math.min(nowMs - this.#releasedMs, MAX_HOLD_MS), held);
+    });
+  }
+
+  #holdUntil(deadlineMs: number, held: readonly (() => void)[]): void {
+    const nowMs = this.#loop.monotonicMs();
+    if (this.#hasAccepted && nowMs < deadlineMs) {
+      this.#hasAccepted = false;
+      this.#loop.nextTurn(() => this.#holdUntil(deadlineMs, held));
+      return;
+    }
+    this.#held = null;
+    this.#releasedMs = nowMs;
+    for (const callback of held) this.#loop.nextTurn(callback);
+  }
+}
+
+/** One for the whole process, because all its listeners and servers share the event loop. */
+export const acceptPriority = new AcceptPriority({
+  monotonicMs: () => performance.now(),
+  nextTurn: (callback) => setImmediate(callback),
+});
