@@ -3,18 +3,20 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";
 
-const USAGE = "usage: npm run abuse -- [--seconds 600] [--limit-mb 512] [--ensemble]";
+const USAGE = "usage: npm run abuse -- [--seconds 600] [--limit-mb 512] [--deadline-seconds 10] [--ensemble]";
 const { values } = parseArgs({
   options: {
     seconds: { type: "string", default: "600" },
     "limit-mb": { type: "string", default: "512" },
+    "deadline-seconds": { type: "string", default: "10" },
     ensemble: { type: "boolean", default: false },
     help: { type: "boolean" },
   },
 });
 const seconds = Number(values.seconds);
 const limitMb = Number(values["limit-mb"]);
-if (values.help || !(seconds > 0 && limitMb > 0)) {
+const deadlineMs = 1000 * Number(values["deadline-seconds"]);
+if (values.help || !(seconds > 0 && deadlineMs > 0 && limitMb > 0)) {
   console.log(USAGE);
   process.exit(values.help ? 0 : 2);
 }
@@ -27,6 +29,7 @@ try {
   const report = await abuseTrial({
     seconds,
     limitBytes: limitMb * 2 ** 20,
+    deadlineMs,
     isEnsemble: values.ensemble,
     onProgress: (line) => console.log(`  ${line}`),
   });

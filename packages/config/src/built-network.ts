@@ -151,7 +151,7 @@ export const requestSettings = {
     form: "property",
     kind: bytesOrShare,
     default: "90%",
-    doc: "The memory that the whole process may hold. `bufferMemoryLimit` and 37.5% (at most 256 MiB) for garbage are reserved; when the rest is used, writes that make the tree grow are refused with QUOTAEXCEEDED. A share is one of the machine's memory, or of the control group's (cgroup) where that is less. 0: no limit. Vivarium's own.",
+    doc: "The memory that the whole process may hold. `bufferMemoryLimit` and 45% (at most 256 MiB) for garbage are reserved; when the rest is used, writes that make the tree grow are refused with QUOTAEXCEEDED. A share is one of the machine's memory, or of the control group's (cgroup) where that is less. 0: no limit. Vivarium's own.",
   }),
   bufferMemoryLimit: built("bufferMemoryLimit", {
     form: "property",

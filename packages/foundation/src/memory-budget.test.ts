@@ -89,13 +89,13 @@ test("releasing more than was charged breaks an invariant", () => {
 
 const MIB = 1 << 20;
 for (const [memoryLimit, bufferMemoryLimit, totalMib, expectedMib] of [
-  [500 * MIB, 0.15, 8000, [500, 75, 237.5]],
-  [0.5, 0.15, 1000, [500, 75, 237.5]],
-  [2000 * MIB, 0.15, 500, [2000, 75, 237.5]],
+  [500 * MIB, 0.15, 8000, [500, 75, 200]],
+  [0.5, 0.15, 1000, [500, 75, 200]],
+  [2000 * MIB, 0.15, 500, [2000, 75, 200]],
   [0.5, 100 * MIB, 20000, [10000, 100, 9644]],
   [100 * MIB, 0.15, 8000, [100, 32, 100]],
   [0, 0.15, 1000, [Infinity, 150, Infinity]],
-  [500 * MIB, 0, 1000, [500, Infinity, 312.5]],
+  [500 * MIB, 0, 1000, [500, Infinity, 275]],
   [0.9, 0.15, Infinity, [Infinity, Infinity, Infinity]],
 ] as const) {
   test(`memoryLimit=${memoryLimit} and bufferMemoryLimit=${bufferMemoryLimit} divide ${totalMib} MiB`, () => {

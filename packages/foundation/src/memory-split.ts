@@ -2,8 +2,11 @@ const MIB = 1 << 20;
 
 /** A share is never smaller, so that a server with a tiny limit still serves requests of the default maximum size. */
 const MIN_BUFFER_BYTES = 32 * MIB;
-/** Left for what cannot be charged: garbage that is not collected yet, and the allocator's overhead. */
-const SLACK_SHARE = 0.375;
+/**
+ * Left for what cannot be charged: garbage that is not collected yet, and the allocator's fragmentation. Under
+ * `npm run abuse` these take about 200 MiB whatever the size of the tree, so the share only matters for small limits.
+ */
+const SLACK_SHARE = 0.45;
 const MAX_SLACK_BYTES = 256 * MIB;
 /** The runtime needs about half of this, so below it nothing is reserved: the tree would have no space at all. */
 const MIN_DATA_BYTES = 128 * MIB;

@@ -50,8 +50,8 @@ test("garbage is collected within a turn of the event loop that charges and rele
 });
 
 for (const [residentBytes, limitBytes] of [
-  [400e6, 75e6],
-  [420e6, 61.25e6],
+  [380e6, 75e6],
+  [400e6, 62.5e6],
   [490e6, 37.5e6],
 ] as const) {
   test(`a process of ${residentBytes} bytes with a limit of 500 MB has a budget of ${limitBytes} bytes`, () => {

@@ -26,8 +26,6 @@ import {
   type Target,
 } from "./abuses.ts";
 
-/** A well-behaved client that waits longer than this has lost service. */
-const ANSWER_DEADLINE_MS = 10_000;
 /** Longer than syncLimit, so the leader both queues for the follower and has to sync it again. */
 const FOLLOWER_STALL_MS = 15_000;
 const FOLLOWER_RUN_MS = 5000;
@@ -38,6 +36,8 @@ const MAX_LOG_LINES_PER_SECOND = 25;
 export interface AbuseOptions {
   readonly seconds: number;
   readonly limitBytes: number;
+  /** A well-behaved client that waits longer than this has lost service. */
+  readonly deadlineMs: number;
   /** Attack the leader of three members, one of which is stalled. */
   readonly isEnsemble: boolean;
   onProgress?(line: string): void;
@@ -116,7 +116,7 @@ async function startCluster(home: string, options: AbuseOptions, started: Server
 }
 
 async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOptions): Promise<AbuseReport> {
-  const { seconds, limitBytes, isEnsemble, onProgress } = options;
+  const { seconds, limitBytes, deadlineMs, isEnsemble, onProgress } = options;
   const [server] = servers;
   const caller = await Caller.connect({ port: target.port });
   const over = new AbortController();
@@ -131,11 +131,15 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
     const attackers = allAbuses().map((abuse, i) => {
       return { abuse, attacker: new Attacker(target, abuse.sharesAddress ? "127.0.0.1" : `127.0.1.${i + 1}`) };
     });
-    const clients = wellBehavedClients(caller, target).map((client) => ({ ...client, rounds: 0, longestMs: 0 }));
+    const clients = wellBehavedClients(caller, target, deadlineMs).map((client) => ({
+      ...client,
+      rounds: 0,
+      longestMs: 0,
+    }));
     const stalled = isEnsemble ? servers.slice(-1) : [];
     const rounds: (() => Promise<unknown>)[] = [
       ...attackers.map(({ abuse, attacker }) => abuseRound(abuse, attacker, over.signal)),
-      ...clients.map((client) => () => serve(client)),
+      ...clients.map((client) => () => serve(client, deadlineMs)),
       ...stalled.map((follower) => () => stall(follower, over.signal)),
       async () => sleep(200, peaks()),
       async () => {
@@ -152,7 +156,7 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
 
     const idle = attackers.find(({ attacker }) => attacker.connections === 0);
     if (idle !== undefined) throw new Error(`the abuse "${idle.abuse.name}" never reached the server`);
-    const counts = (await metricsOf(target)).matchAll(/^zk_memory_budget_\w+_shed_count\t(\d+)$/gm);
+    const counts = (await metricsOf(target, deadlineMs)).matchAll(/^zk_memory_budget_\w+_shed_count\t(\d+)$/gm);
     const shed = [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
     if (shed === 0)
       throw new Error("the memory budget was never exhausted, so this run proves nothing; run it for longer");
@@ -199,7 +203,11 @@ interface WellBehavedClient {
   round(): Promise<unknown>;
 }
 
-function wellBehavedClients(caller: Caller, { port, adminPort, gatewayPort }: Target): WellBehavedClient[] {
+function wellBehavedClients(
+  caller: Caller,
+  { port, adminPort, gatewayPort }: Target,
+  deadlineMs: number,
+): WellBehavedClient[] {
   const data = new Uint8Array(FILL_BYTES);
   const login = { Authorization: `Basic ${btoa("alice:secret")}` };
   return [
@@ -216,7 +224,7 @@ function wellBehavedClients(caller: Caller, { port, adminPort, gatewayPort }: Ta
     {
       name: "new session with a login",
       async round() {
-        const fresh = await Caller.connect({ port, sessionTimeoutMs: ANSWER_DEADLINE_MS });
+        const fresh = await Caller.connect({ port, sessionTimeoutMs: deadlineMs });
         try {
           // An auth reply carries no zxid, so it has to come before the others.
           for (const request of [auth("digest", "alice:secret"), getData("/good")]) await expectOk(fresh, request);
@@ -241,11 +249,14 @@ async function expectHttpOk(url: string, headers: Record<string, string>): Promi
   if (!response.ok) throw new Error(`status ${response.status}: ${text}`);
 }
 
-async function serve(client: WellBehavedClient & { rounds: number; longestMs: number }): Promise<void> {
+async function serve(
+  client: WellBehavedClient & { rounds: number; longestMs: number },
+  deadlineMs: number,
+): Promise<void> {
   const startMs = performance.now();
   let timer: NodeJS.Timeout | undefined;
   const deadline = new Promise((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer within ${ANSWER_DEADLINE_MS} ms`)), ANSWER_DEADLINE_MS);
+    timer = setTimeout(() => reject(new Error(`no answer within ${deadlineMs} ms`)), deadlineMs);
   });
   try {
     await Promise.race([client.round(), deadline]);
@@ -290,8 +301,8 @@ function peakOf(server: ServerProcess, limitBytes: number): number {
 }
 
 /** Asks until the server has worked off the connections that the last rounds left. */
-async function metricsOf({ port }: Target): Promise<string> {
-  const untilMs = performance.now() + ANSWER_DEADLINE_MS;
+async function metricsOf({ port }: Target, deadlineMs: number): Promise<string> {
+  const untilMs = performance.now() + deadlineMs;
   for (;;) {
     try {
       return await fourLetterWord(port, "mntr");
