@@ -103,3 +103,13 @@ for (const [memoryLimit, bufferMemoryLimit, totalMib, expectedMib] of [
     assert.deepEqual([processBytes / MIB, bufferBytes / MIB, dataBytes / MIB], expectedMib);
   });
 }
+
+test("an established consumer outlives a crowd of newer ones that are each a little smaller", () => {
+  const budget = new MemoryBudget(100);
+  const open = () => budget.open({ kind: "clients", owner: "one address", shed() {} });
+  const established = open();
+  established.charge(6);
+  for (let i = 0; i < 200; i++) open().charge(2);
+  assert.equal(established.isOpen, true);
+  assert.equal(budget.usedBytes, 100);
+});

@@ -196,7 +196,12 @@ function chooseVictim(accounts: Iterable<Account>): Account | undefined {
   const stalled = candidates.filter(({ consumer }) => consumer.isProgressing?.() !== true);
   // A few idle connections must not be closed in place of a busy one that holds nearly everything.
   const isStalledSignificant = 4 * sumOf(stalled) >= sumOf(candidates);
-  return largest(isStalledSignificant ? stalled : candidates, ({ bytes }) => bytes);
+  const finalists = isStalledSignificant ? stalled : candidates;
+  const victim = largest(finalists, ({ bytes }) => bytes);
+  if (victim === undefined || 8 * victim.bytes > sumOf(sheddable)) return victim;
+  // In a crowd, a client that reads one large node can be the largest. An attacker that is shed has to reconnect, so
+  // the newest consumer of a similar size is the more likely one.
+  return finalists.findLast(({ bytes }) => 4 * bytes >= victim.bytes);
 }
 
 function ofLargestOwner(accounts: readonly Account[]): Account[] {

@@ -32,7 +32,8 @@ async function start(lines = "") {
   const [config, clock, random] = [configOf(lines), new VirtualClock(), new SeededRandom(1)];
   const { logger, records } = collectLogs();
   const network = new MemoryNetwork({ clock });
-  const traffic = new Traffic({ config, clock, random, logger });
+  // Its own random stream keeps the samples independent of what else the server draws.
+  const traffic = new Traffic({ config, clock, random: new SeededRandom(1), logger });
   const ports = portsOf({ clock, random, disk: new MemoryDisk({ clock, random }), network: network.host("10.0.0.1") });
   const server = await clock.runUntil(
     started(new StandaloneServer({ config, logger, ports: traffic.watching(ports) })),

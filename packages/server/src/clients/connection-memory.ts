@@ -13,7 +13,8 @@ const TLS_BYTES = 48 << 10;
 /** The objects of one identity, without its text. */
 const IDENTITY_BYTES = 128;
 /** Output that the client does not read, or a request that it does not finish, counts as stalled after this time. */
-const STALLED_MS = 250;
+// It has to be longer than a slow turn of the server's own event loop.
+const STALLED_MS = 1000;
 /** What a connection needs for one request of the default maximum size, its reply, and output up to the high-water mark. */
 const WORKING_BYTES = 4 << 20;
 const NOT_WAITING = -1;
