@@ -113,3 +113,10 @@ test("an established consumer outlives a crowd of newer ones that are each a lit
   assert.equal(established.isOpen, true);
   assert.equal(budget.usedBytes, 100);
 });
+
+test("a small new consumer is not shed in place of a crowd of older ones", () => {
+  const budget = new MemoryBudget(400);
+  const open = () => budget.open({ kind: "clients", owner: "one address", shed() {} });
+  for (let i = 0; i < 100; i++) open().charge(4);
+  assert.equal(open().charge(1), true);
+});

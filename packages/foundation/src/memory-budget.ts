@@ -200,8 +200,9 @@ function chooseVictim(accounts: Iterable<Account>): Account | undefined {
   const victim = largest(finalists, ({ bytes }) => bytes);
   if (victim === undefined || 8 * victim.bytes > sumOf(sheddable)) return victim;
   // In a crowd, a client that reads one large node can be the largest. An attacker that is shed has to reconnect, so
-  // the newest consumer of a similar size is the more likely one.
-  return finalists.findLast(({ bytes }) => 4 * bytes >= victim.bytes);
+  // the newest consumer of a similar size is the more likely one. Small ones are not worth disconnecting.
+  const minBytes = Math.max(victim.bytes / 4, sumOf(sheddable) / 64);
+  return finalists.findLast(({ bytes }) => bytes >= minBytes) ?? victim;
 }
 
 function ofLargestOwner(accounts: readonly Account[]): Account[] {

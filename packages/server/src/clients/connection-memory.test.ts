@@ -83,7 +83,7 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
     assert.match(await bed.word("mntr"), new RegExp(`zk_memory_budget_clients_shed_count\t${shed}\n`));
     assert.match(bed.said("warn")[0] ?? "", /memory budget is exhausted/);
     bed.disk.syncDelayMs = 0;
-    await bed.clock.run(500);
+    await bed.clock.run(1100);
     assert.equal(await good.outcome(getData("/small")), "OK");
 
     for (const client of [good, ...attackers]) client.connection.destroy();
