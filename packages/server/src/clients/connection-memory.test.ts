@@ -83,7 +83,7 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
     assert.match(await bed.word("mntr"), new RegExp(`zk_memory_budget_clients_shed_count\t${shed}\n`));
     assert.match(bed.said("warn")[0] ?? "", /memory budget is exhausted/);
     bed.disk.syncDelayMs = 0;
-    await bed.clock.run(1100);
+    await bed.clock.run(500);
     assert.equal(await good.outcome(getData("/small")), "OK");
 
     for (const client of [good, ...attackers]) client.connection.destroy();
@@ -99,7 +99,7 @@ test("a client in the middle of the largest request outlives smaller ones that h
   for (let i = 0; i < 40; i++) {
     (await bed.client({ address: `10.0.1.${i}` })).sendBytes(partialFrame().subarray(0, 100_000));
   }
-  await bed.clock.run(1000);
+  await bed.clock.run(1100);
   good.send(watchAll(times(15_000, (i) => `/w${i}`)));
   good.sendBytes(partialFrame());
   await bed.settle();
