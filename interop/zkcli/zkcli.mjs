@@ -72,7 +72,7 @@ await typed("sync, config, version", [
   ["sync /zkcli", /Sync is OK/],
   ["config", prompt],
   ["reconfig -remove 1", /Reconfig is disabled/i],
-  ["version", /3\.9\.5/],
+  ["version", /CLI version: 3\.9\.\d+/],
 ]);
 await checks.check("reconnect with the same session", async () => {
   shell.forget();
