@@ -15,11 +15,15 @@ function pairs(text, separator, vague = /^$/) {
   );
 }
 
+/** Vivarium escapes control characters in paths, and Apache does not. This undoes the escaping. */
+const withControlCharacters = (text) =>
+  text.replace(/\\u([0-9a-f]{4})/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
+
 /** Lines without indent, each with the indented ones behind it. */
 function blocks(text, nameOfHead, nameOfItem) {
   const result = {};
   let items = [];
-  const all = text.split("\n");
+  const all = withControlCharacters(text).split("\n");
   for (const [i, line] of all.entries()) {
     if (line.startsWith("\t")) items.push(nameOfItem(line.slice(1)));
     // An empty line is the end, or a path: "" can be watched.
