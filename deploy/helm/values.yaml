@@ -11,7 +11,7 @@ storage:
   # Empty: the cluster's default. Each write waits for this disk.
   className: ""
 
-# The server stays below 90 % of the limit (memoryLimit). Up to 60 % of that is reserved for buffers; see docs/memory.md.
+# memoryLimit defaults to 90 % of this limit. Up to 60 % of that is reserved for buffers and garbage; see docs/memory.md.
 resources:
   requests: { cpu: 250m, memory: 1Gi }
   limits: { memory: 1Gi }

@@ -115,7 +115,7 @@ export const requestSettings = {
     form: "property",
     kind: integer({ min: 1, unit: "bytes" }),
     default: "16777216",
-    doc: "While large writes (above 16 KiB) of so many bytes are under way from this server, the next ones wait their turn. At most an eighth of `bufferMemoryLimit` is used. Vivarium's own.",
+    doc: "Limits the total size of the large writes (above 16 KiB) that this server has in flight. Further large writes wait. The effective limit is at most an eighth of `bufferMemoryLimit`. Vivarium's own.",
   }),
   maxUnflushedBytes: built("maxUnflushedBytes", {
     form: "property",

@@ -7,7 +7,7 @@
  *   turn        LateQueue                 until a turn of the event loop has had time for what it has sent
  *   proof       Identification            until it is known whether an auth packet proves what it says
  *   rate        TrafficWatch              until its rate allows for another request
- *   weight      RequestDispatcher         until there is room for its next request, a heavy write or a metered login
+ *   weight      RequestDispatcher         until the limits admit its next request, large write or login
  *   shed        ClientConnection          for good: the memory budget has dropped the connection
  *
  * A closed connection is read whatever the reasons, for its client's end comes after all else that was sent.
