@@ -47,6 +47,12 @@ async function transactionsOf(log) {
   ];
 }
 
+/**
+ * Apache recounts quota usage when it loads a snapshot, while `vivarium snapshot` prints what the file holds. The two
+ * differ when a write arrived while the snapshot was being taken.
+ */
+const comparableData = (path, data) => (path.endsWith("/zookeeper_stats") ? "(quota usage)" : data);
+
 async function nodes(snapshot) {
   const theirs = (await apache("SnapshotFormatter", "-d", snapshot))
     .split(/^----$/m)
@@ -58,13 +64,15 @@ async function nodes(snapshot) {
       const field = (name) => new RegExp(`^ {2}${name} = (.*)$`, "m").exec(text)?.[1];
       const zxids = ["cZxid", "mZxid", "pZxid", "ephemeralOwner"].map((name) => BigInt(field(name)));
       const times = ["ctime", "mtime"].map((name) => Date.parse(field(name)) / 1000);
-      return [path, ...zxids, ...times, ...["cversion", "dataVersion", "aclVersion", "data"].map(field)].join(" ");
+      const versions = ["cversion", "dataVersion", "aclVersion"].map(field);
+      return [path, ...zxids, ...times, ...versions, comparableData(path, field("data"))].join(" ");
     }),
     own.map(({ path, data, encoding, ...stat }) => {
       const zxids = [stat.czxid, stat.mzxid, stat.pzxid, stat.ephemeralOwner].map(BigInt);
       const times = [stat.ctime, stat.mtime].map((ms) => Math.floor(ms / 1000));
-      const base64 = encoding ?? Buffer.from(data ?? "").toString("base64");
-      return [path, ...zxids, ...times, stat.cversion, stat.version, stat.aversion, encoding ? data : base64].join(" ");
+      const base64 = encoding ? data : Buffer.from(data ?? "").toString("base64");
+      const versions = [stat.cversion, stat.version, stat.aversion];
+      return [path, ...zxids, ...times, ...versions, comparableData(path, base64)].join(" ");
     }),
   ];
 }
