@@ -15,7 +15,9 @@ import type { SessionEvent } from "./session-event.ts";
 import { type MachineOptions, type MachinePort, SessionMachine } from "./session-machine.ts";
 import { type Guarded, guard, unguard } from "./stall-guard.ts";
 
-const OUTPUT_BYTES = 64 * 1024;
+/** A new output buffer is sized from the last write, within these bounds, so that an idle client holds little memory. */
+const MIN_OUTPUT_BYTES = 1024;
+const MAX_OUTPUT_BYTES = 64 * 1024;
 /** After a burst the output's memory is given back. */
 const OUTPUT_KEPT_BYTES = 1024 * 1024;
 
@@ -278,6 +280,7 @@ export class Driver implements MachinePort, Guarded {
   /** Gives the output fresh memory: the old still belongs to the network. */
   #useOutput(): void {
     const { output } = this.machine;
-    output.moveTo(Buffer.allocUnsafeSlow(OUTPUT_BYTES));
+    const bytes = Math.min(Math.max(2 * output.length, MIN_OUTPUT_BYTES), MAX_OUTPUT_BYTES);
+    output.moveTo(Buffer.allocUnsafeSlow(bytes));
   }
 }

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryNetwork, VirtualClock } from "@vivarium/runtime";
+import { ZooKeeper } from "./index.ts";
+import { ScriptedServer } from "./testing/scripted-server.ts";
+
+// The gateway keeps up to 1,000 idle clients inside a server's process, outside its memory budget.
+test("an idle client sends its pings from a small buffer", async () => {
+  const clock = new VirtualClock();
+  const network = new MemoryNetwork({ clock });
+  await ScriptedServer.start({ network, timeoutMs: 6000 });
+  const host = network.host("10.0.1.1");
+  const bufferSizes: number[] = [];
+  const zk = new ZooKeeper("10.0.0.1:2181", {
+    clock,
+    network: {
+      connect(options) {
+        const connection = host.connect(options);
+        const write = connection.write.bind(connection);
+        connection.write = (bytes) => {
+          bufferSizes.push(bytes.buffer.byteLength);
+          return write(bytes);
+        };
+        return connection;
+      },
+    },
+  });
+  await clock.run(10_000);
+  assert.ok(bufferSizes.length > 3);
+  assert.deepEqual(new Set(bufferSizes), new Set([1024]));
+  await Promise.all([zk.close(), clock.run(100)]);
+});
