@@ -8,6 +8,7 @@ interface Holder {
   owner?: string;
   protectedBytes?: number;
   isProgressing?: boolean;
+  isEstablished?: boolean;
   isFixed?: boolean;
 }
 
@@ -33,6 +34,16 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
     ],
     [1],
   ],
+  ["a new owner before a larger, established one", [{ bytes: 70, isEstablished: true }, { bytes: 40 }], [1]],
+  [
+    "an owner's new consumer before its larger, established one",
+    [
+      { bytes: 70, owner: "a", isEstablished: true },
+      { bytes: 40, owner: "a" },
+    ],
+    [1],
+  ],
+  ["an established consumer that is far larger", [{ bytes: 90, isEstablished: true }, { bytes: 20 }], [0]],
   ["an unprotected consumer first", [{ bytes: 70, protectedBytes: 70 }, { bytes: 40 }], [1]],
   [
     "a protected consumer if no other is left",
@@ -55,8 +66,15 @@ for (const [title, holders, expected] of CASES) {
   test(`an exhausted budget sheds ${title}`, () => {
     const budget = new MemoryBudget(100);
     const shed: number[] = [];
-    for (const [i, { bytes, owner, protectedBytes, isProgressing = false, isFixed }] of holders.entries()) {
-      const consumer = { kind: "clients", owner, protectedBytes, isProgressing: () => isProgressing } as const;
+    for (const [i, holder] of holders.entries()) {
+      const { bytes, owner, protectedBytes, isFixed } = holder;
+      const consumer = {
+        kind: "clients",
+        owner,
+        protectedBytes,
+        isProgressing: () => holder.isProgressing === true,
+        isEstablished: () => holder.isEstablished === true,
+      } as const;
       const isOpen = budget.open(isFixed ? consumer : { ...consumer, shed: () => shed.push(i) }).charge(bytes);
       assert.equal(isOpen, !shed.includes(i));
     }
@@ -103,20 +121,3 @@ for (const [memoryLimit, bufferMemoryLimit, totalMib, expectedMib] of [
     assert.deepEqual([processBytes / MIB, bufferBytes / MIB, dataBytes / MIB], expectedMib);
   });
 }
-
-test("an established consumer outlives a crowd of newer ones that are each a little smaller", () => {
-  const budget = new MemoryBudget(100);
-  const open = () => budget.open({ kind: "clients", owner: "one address", shed() {} });
-  const established = open();
-  established.charge(6);
-  for (let i = 0; i < 200; i++) open().charge(2);
-  assert.equal(established.isOpen, true);
-  assert.equal(budget.usedBytes, 100);
-});
-
-test("a small new consumer is not shed in place of a crowd of older ones", () => {
-  const budget = new MemoryBudget(400);
-  const open = () => budget.open({ kind: "clients", owner: "one address", shed() {} });
-  for (let i = 0; i < 100; i++) open().charge(4);
-  assert.equal(open().charge(1), true);
-});

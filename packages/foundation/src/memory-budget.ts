@@ -12,6 +12,12 @@ export type MemoryKind = (typeof MEMORY_KINDS)[number];
  */
 const MIN_SHEDDABLE_SHARE = 1 / 4;
 
+/**
+ * When the budget chooses what to shed, the bytes of an established consumer count for this much. An attacker that is
+ * shed has to reconnect, so its consumers are new, while a client that reads one large node may briefly be the largest.
+ */
+const ESTABLISHED_WEIGHT = 1 / 4;
+
 /** Something whose buffers a client or a peer can grow: a connection, an event stream, a learner's queue. */
 export interface MemoryConsumer {
   readonly kind: MemoryKind;
@@ -27,6 +33,8 @@ export interface MemoryConsumer {
    * Asked only when the budget is exhausted. Default: it is not.
    */
   isProgressing?(): boolean;
+  /** Whether it has existed for a while without being shed. Its bytes then count for a quarter. Default: it has not. */
+  isEstablished?(): boolean;
   /**
    * Drops its buffers, usually by closing the connection. The account is already closed. It is called from inside the
    * `charge` or `set` of any account, so it must defer whatever is not safe to re-enter.
@@ -196,13 +204,11 @@ function chooseVictim(accounts: Iterable<Account>): Account | undefined {
   const stalled = candidates.filter(({ consumer }) => consumer.isProgressing?.() !== true);
   // A few idle connections must not be closed in place of a busy one that holds nearly everything.
   const isStalledSignificant = 4 * sumOf(stalled) >= sumOf(candidates);
-  const finalists = isStalledSignificant ? stalled : candidates;
-  const victim = largest(finalists, ({ bytes }) => bytes);
-  if (victim === undefined || 8 * victim.bytes > sumOf(sheddable)) return victim;
-  // In a crowd, a client that reads one large node can be the largest. An attacker that is shed has to reconnect, so
-  // the newest consumer of a similar size is the more likely one. Small ones are not worth disconnecting.
-  const minBytes = Math.max(victim.bytes / 4, sumOf(sheddable) / 64);
-  return finalists.findLast(({ bytes }) => bytes >= minBytes) ?? victim;
+  return largest(isStalledSignificant ? stalled : candidates, weightOf);
+}
+
+function weightOf({ consumer, bytes }: Account): number {
+  return consumer.isEstablished?.() === true ? ESTABLISHED_WEIGHT * bytes : bytes;
 }
 
 function ofLargestOwner(accounts: readonly Account[]): Account[] {
@@ -213,7 +219,7 @@ function ofLargestOwner(accounts: readonly Account[]): Account[] {
     if (owned === undefined) byOwner.set(owner, [account]);
     else owned.push(account);
   }
-  return largest(byOwner.values(), sumOf) ?? [];
+  return largest(byOwner.values(), (owned) => owned.reduce((sum, account) => sum + weightOf(account), 0)) ?? [];
 }
 
 function sumOf(accounts: readonly Account[]): number {

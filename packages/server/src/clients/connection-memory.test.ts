@@ -107,6 +107,25 @@ test("a client in the middle of the largest request outlives smaller ones that h
   await bed.stop();
 });
 
+for (const [ageMs, isShed] of [
+  [0, true],
+  [10_000, false],
+] as const) {
+  test(`the largest connection of an address is ${isShed ? "shed" : "spared"} at an age of ${ageMs} ms`, async () => {
+    const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES, maxClientCnxns: 0 });
+    const largest = await bed.client();
+    for (let ms = 0; ms < ageMs; ms += 1000) {
+      await largest.call(exists("/"));
+      await bed.clock.run(1000);
+    }
+    largest.sendBytes(partialFrame());
+    for (let i = 0; i < 20; i++) (await bed.client()).sendBytes(partialFrame().subarray(0, 400_000));
+    await bed.settle();
+    assert.deepEqual([largest.isClosed, bed.running.facts().budget.shedCountOf("clients") > 0], [isShed, true]);
+    await bed.stop();
+  });
+}
+
 test("watches that have fired are no longer charged", async () => {
   const bed = await TestBed.start();
   const { budget } = bed.running.facts();

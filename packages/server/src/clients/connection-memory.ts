@@ -17,6 +17,8 @@ const IDENTITY_BYTES = 128;
 const STALLED_MS = 1000;
 /** What a connection needs for one request of the default maximum size, its reply, and output up to the high-water mark. */
 const WORKING_BYTES = 4 << 20;
+/** A connection counts as established once it has been open for this long. */
+const ESTABLISHED_MS = 10_000;
 const NOT_WAITING = -1;
 
 /** The parts of a client connection that hold memory. */
@@ -52,6 +54,7 @@ export class ConnectionMemory implements MemoryConsumer {
   readonly #host: ConnectionMemoryHost;
   readonly #account: MemoryAccount;
   readonly #isTls: boolean;
+  readonly #openedMs: number;
   #watchBytes = 0;
   #inputSinceMs = NOT_WAITING;
   #outputSinceMs = NOT_WAITING;
@@ -65,6 +68,7 @@ export class ConnectionMemory implements MemoryConsumer {
     // The gateway's connections belong to different callers.
     this.owner = isInside === true ? `gateway connection ${remotePort}` : clientKeyOf(remoteAddress);
     this.#isTls = security !== undefined && isInside !== true;
+    this.#openedMs = host.clock.monotonicMs();
     this.#account = host.memoryBudget.open(this);
   }
 
@@ -84,6 +88,10 @@ export class ConnectionMemory implements MemoryConsumer {
     if (isOld(this.#outputSinceMs) && socket.bufferedBytes > 0) return false;
     // Input that the server is holding back is not the client's fault.
     return !isOld(this.#inputSinceMs) || intake.isLate || intake.reading.isThrottled;
+  }
+
+  isEstablished(): boolean {
+    return this.#host.clock.monotonicMs() - this.#openedMs >= ESTABLISHED_MS;
   }
 
   shed(): void {
