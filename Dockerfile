@@ -4,8 +4,8 @@ ARG BASE=docker.io/library/node:24-bookworm-slim
 FROM ${BASE} AS build
 WORKDIR /src
 COPY . .
-RUN npm ci --no-audit --no-fund && npx tsc -b packages/vivarium packages/console && node scripts/bundle.mjs \
-    && rm packages/vivarium/bundle/*.map
+RUN npm ci --no-audit --no-fund && npx tsc -b packages/cli packages/console && node scripts/bundle.mjs \
+    && rm packages/cli/bundle/*.map
 
 FROM ${BASE}
 ENV ZOO_CONF_DIR=/conf ZOO_DATA_DIR=/data ZOO_DATA_LOG_DIR=/datalog ZOO_LOG_DIR=/logs
@@ -16,9 +16,9 @@ RUN apt-get update && apt-get install -y --no-install-recommends netcat-openbsd 
     && install -d -o zookeeper -g root -m 770 /data /datalog /logs \
     && ln -s /opt/vivarium/bin/vivarium.js /usr/local/bin/vivarium
 WORKDIR /opt/vivarium
-COPY LICENSE packages/vivarium/package.json ./
-COPY packages/vivarium/bin deploy/bin bin/
-COPY --from=build /src/packages/vivarium/bundle bundle/
+COPY LICENSE packages/cli/package.json ./
+COPY packages/cli/bin deploy/bin bin/
+COPY --from=build /src/packages/cli/bundle bundle/
 COPY deploy/docker-entrypoint.sh /
 ENV PATH=/opt/vivarium/bin:$PATH
 VOLUME ["/data", "/datalog", "/logs"]

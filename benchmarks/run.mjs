@@ -39,7 +39,7 @@ our client beside the two of npm, on one server. --write-docs: puts the table in
 
 const { values } = parseArgs({ options });
 if (values.clients) {
-  const { benchClients } = await import("./bench-clients.mjs");
+  const { benchClients } = await import("./clients/run.mjs");
   await benchClients({
     turns: Number(values.turns ?? 3),
     ops: Number(values.ops ?? 20_000),
@@ -47,9 +47,9 @@ if (values.clients) {
     writesDocs: values["write-docs"] ?? false,
   });
 } else {
-  const { setup } = await import("./setup.mjs");
+  const { setup } = await import("../scripts/setup.mjs");
   setup();
-  const { benchServers, parts } = await import("./bench/servers.mjs");
+  const { benchServers, parts } = await import("./drivers/servers.mjs");
   if (values.help) console.log(help(parts));
   else await benchServers(values);
 }

@@ -22,7 +22,7 @@ if (values.help || !(seconds > 0 && deadlineMs > 0 && limitMb > 0)) {
 }
 
 setup();
-const { abuseTrial } = await import("../packages/trials/dist/index.js");
+const { abuseTrial } = await import("../tests/fault-injection/dist/index.js");
 
 console.log(`abuse: ${seconds} s against ${values.ensemble ? "a leader" : "a standalone server"} with ${limitMb} MB`);
 try {

@@ -24,7 +24,7 @@ if (values.help || (values.reconfig && !values.ensemble)) {
 
 setup();
 const { backupCrashTrial, crashTrial, ensembleCrashTrial, reconfigCrashTrial } = await import(
-  "../packages/trials/dist/index.js"
+  "../tests/fault-injection/dist/index.js"
 );
 
 const rounds = Number(values.rounds ?? (values.ensemble || values.backup ? 100 : 200));

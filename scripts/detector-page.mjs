@@ -16,10 +16,10 @@ if (values.help) {
 }
 
 setup();
-const { drawCurves, FAILOVER_MARGINS_MS, replaceBetweenMarks } = await import("../packages/bench/dist/index.js");
-const { makeDetector, Vigil } = await import("../packages/detector/dist/index.js");
-const { NETWORKS, trace } = await import("../packages/detector/dist/testing/networks.js");
-const { qualityOf } = await import("../packages/detector/dist/testing/quality.js");
+const { drawCurves, FAILOVER_MARGINS_MS, replaceBetweenMarks } = await import("../benchmarks/dist/comparison/index.js");
+const { makeDetector, Vigil } = await import("../packages/core/dist/failure-detector/index.js");
+const { NETWORKS, trace } = await import("../packages/core/dist/failure-detector/testing/networks.js");
+const { qualityOf } = await import("../packages/core/dist/failure-detector/testing/quality.js");
 
 /** A day of pings between two servers with tickTime=2000. */
 const TRACE = { intervalMs: 1000, count: 86_400, seed: 702 };

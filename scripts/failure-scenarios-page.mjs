@@ -113,7 +113,7 @@ function storyIn(lines, steps) {
 const brief = (line) => line.replace(/ (host|znodes|error|problem)=.*/, " …");
 
 setup();
-const { formatLine, runSeed } = await import("../packages/simulator/dist/index.js");
+const { formatLine, runSeed } = await import("../tests/simulation/dist/index.js");
 
 async function transcriptOf(heading, { fault, steps }) {
   for (let seed = 1; seed <= MAX_SEED; seed++) {

@@ -21,7 +21,7 @@ if (values.help) {
 }
 
 setup();
-const { fuzzTrial, SUBJECTS } = await import("../packages/trials/dist/index.js");
+const { fuzzTrial, SUBJECTS } = await import("../tests/fault-injection/dist/index.js");
 
 const frames = Number(values.frames);
 const subjects = values.only?.split(",");

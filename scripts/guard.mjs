@@ -13,14 +13,14 @@ const { values } = parseArgs({
 
 setup();
 const { asCode, besideBudgets, budgets, compare, figures, HEAP_MEASURED_ON_NODE, measureAll, workloads } = await import(
-  "../packages/guard/dist/index.js"
+  "../benchmarks/dist/budgets/index.js"
 );
 
 if (values.help) {
   console.log(`usage: npm run guard -- [--only WORD] [--budget]
 What a request costs, counted: the same numbers in each run, however busy the machine is.
   --only WORD  only the workloads whose name contains it; may be given several times
-  --budget     prints the rows of packages/guard/src/budgets.ts as they would have to be now
+  --budget     prints the rows of benchmarks/src/budgets/budgets.ts as they would have to be now
 
 ${figures.map(({ name, about, per }) => `  ${name.padEnd(13)} ${about}, per ${per === 1 ? "request" : `${per} requests (${name}/k)`}`).join("\n")}`);
   process.exit(0);

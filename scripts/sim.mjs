@@ -45,7 +45,7 @@ if (values.help) {
 
 setup();
 const { DETECTORS, describeTally, FAULTS, isWorkload, MEMBERS, runBatch, runSeed, story, WORLD_SIZES } = await import(
-  "../packages/simulator/dist/index.js"
+  "../tests/simulation/dist/index.js"
 );
 
 const PROGRESS_MS = 10_000;

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { forNode } from "./bundle.mjs";
 import { root, setup } from "./setup.mjs";
 
-const room = join(root, "packages", "vivarium");
+const room = join(root, "packages", "cli");
 const { version } = JSON.parse(readFileSync(join(room, "package.json"), "utf8"));
 
 const contents = `#!/usr/bin/env node

@@ -17,7 +17,7 @@ const settings = [
 ];
 const trial = isTrial ? settings.flatMap((setting) => ["--set", setting]) : [];
 
-const command = join(root, "packages", "vivarium", "bin", "vivarium.js");
+const command = join(root, "packages", "cli", "bin", "vivarium.js");
 const server = spawn(process.execPath, [command, "server", ...trial, ...words], { cwd: root, stdio: "inherit" });
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => server.kill(signal));
 server.on("exit", (code, signal) => process.exit(code ?? (signal === null ? 1 : 0)));

@@ -28,7 +28,10 @@ function testsOf(name) {
 const files = readdirSync(join(root, "packages"))
   .filter((name) => existsSync(join(root, "packages", name, "dist")))
   .flatMap(testsOf)
-  .concat(join("interop", "differential", "comparer.test.mjs"), join("interop", "lib", "data-dir.test.mjs"))
+  .concat(
+    join("tests", "interop", "differential", "comparer.test.mjs"),
+    join("tests", "interop", "lib", "data-dir.test.mjs"),
+  )
   .concat(join("scripts", "docs", "pages.test.mjs"), join("scripts", "docs", "tutorial.test.mjs"))
   .concat(join("scripts", "constant-bindings.test.mjs"))
   .filter((path) => words.length === 0 || words.some((word) => path.includes(word.replaceAll("/", sep))))

@@ -47,7 +47,7 @@ const rules = [
     says: "left unfinished: do it now, or write an issue",
     files: text,
     find: lines(/\b(TODO|FIXME|XXX|HACK)\b/),
-    refuses: ["packages/tree/src/a.ts", "// TODO later"],
+    refuses: ["packages/server/src/tree/a.ts", "// TODO later"],
   },
   {
     says: "a path of somebody's machine",
@@ -65,7 +65,7 @@ const rules = [
     says: "a test that runs alone or not at all: .only and .skip do not stay",
     files: (path) => path.endsWith(".test.ts") || path.endsWith(".test.mjs"),
     find: lines(/\b(test|it|describe|suite)\.(only|skip|todo)\b|\bonly: true\b/),
-    refuses: ["packages/tree/src/a.test.ts", 'test.only("a", () => {});'],
+    refuses: ["packages/server/src/tree/a.test.ts", 'test.only("a", () => {});'],
   },
   {
     says: "past a room's door: import @vivarium/<room>, which is its src/index.ts",
@@ -77,7 +77,7 @@ const rules = [
       );
       return lines(climbs)(content);
     },
-    refuses: ["packages/tree/src/auth/a.ts", 'import { a } from "../../../server/src/a.ts";'],
+    refuses: ["packages/server/src/tree/auth/a.ts", 'import { a } from "../../../server/src/a.ts";'],
   },
   {
     says: "a room that this one knows only through another's door (ARCHITECTURE.md): import what that door exports",
@@ -86,13 +86,13 @@ const rules = [
       const seen = seenOnly.get(path.split("/")[1]) ?? [];
       return seen.length === 0 ? [] : lines(new RegExp(`["']@vivarium/(${seen.join("|")})["']`))(content);
     },
-    refuses: ["packages/recipes/src/a.ts", 'import type { Stat } from "@vivarium/protocol";'],
+    refuses: ["packages/recipes/src/a.ts", 'import type { Stat } from "@vivarium/core/protocol";'],
   },
   {
     says: "an import for its side effect, which the compiler does not check",
     files: roomSource,
     find: lines(/^import ["']/),
-    refuses: ["packages/tree/src/a.ts", 'import "@vivarium/server";'],
+    refuses: ["packages/server/src/tree/a.ts", 'import "@vivarium/server";'],
   },
   {
     says: "a file that is named here and does not exist",
@@ -118,7 +118,7 @@ const rules = [
     find: lines(
       /^\s*(await )?using \w+ =|\bPromise\.withResolvers\b|\bArray\.fromAsync\b|\bimport\.meta\.(dirname|filename)\b/,
     ),
-    refuses: ["packages/tree/src/a.ts", "  using file = open();"],
+    refuses: ["packages/server/src/tree/a.ts", "  using file = open();"],
   },
 ];
 

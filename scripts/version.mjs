@@ -22,7 +22,7 @@ const dependencies = /(?<="@vivarium\/[\w-]+": ")[^"]+/g;
 for (const room of readdirSync(join(root, "packages")))
   replaceIn(`packages/${room}/package.json`, dependencies, /(?<="version": ")[^"]+/);
 replaceIn("package-lock.json", dependencies, /(?<="packages\/[\w-]+": \{[^{}]*"version": ")[^"]+/g);
-replaceIn("packages/server/src/version.ts", /(?<=VIVARIUM_VERSION = ")[^"]+/);
+replaceIn("packages/server/src/service/version.ts", /(?<=VIVARIUM_VERSION = ")[^"]+/);
 replaceIn("deploy/helm/Chart.yaml", /(?<=^version: ).+/m, /(?<=^appVersion: ")[^"]+/m);
 for (const path of ["deploy/helm/values.yaml", "docs/deploy.md"]) replaceIn(path, /(?<=vivarium:)\d[\w.-]+/g);
 console.log(`All packages are ${version}.`);

@@ -6,10 +6,10 @@ import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { promisify } from "node:util";
-import { clients } from "../interop/clients.mjs";
-import { startApache } from "../interop/lib/apache.mjs";
-import { startVivarium } from "../interop/lib/vivarium.mjs";
-import { root, setup } from "./setup.mjs";
+import { root, setup } from "../../scripts/setup.mjs";
+import { clients } from "../../tests/interop/clients.mjs";
+import { startApache } from "../../tests/interop/lib/apache.mjs";
+import { startVivarium } from "../../tests/interop/lib/vivarium.mjs";
 
 const ours = "@vivarium/client";
 const names = ["vivarium", "node-zookeeper-client", "zookeeper"];
@@ -21,7 +21,7 @@ const median = (numbers) => numbers.toSorted((a, b) => a - b)[Math.floor(numbers
 const flags = ["--expose-gc", "--min-semi-space-size=256", "--max-semi-space-size=256"];
 
 async function measure(name, hostPort, ops) {
-  const worker = join(root, "scripts", "bench-clients", "worker.mjs");
+  const worker = join(root, "benchmarks", "clients", "worker.mjs");
   const { stdout } = await run(process.execPath, [...flags, worker, name, hostPort, String(ops)]);
   return JSON.parse(stdout.trim().split("\n").at(-1));
 }
@@ -97,7 +97,7 @@ export async function benchClients({ turns, ops, serverName, writesDocs }) {
   console.log(lost.length === 0 ? "Ours is ahead in every figure." : lost.join("\n"));
   if (writesDocs) {
     const page = join(root, "docs", "client.md");
-    const { replaceBetweenMarks } = await import("../packages/bench/dist/index.js");
+    const { replaceBetweenMarks } = await import("../dist/comparison/index.js");
     writeFileSync(page, replaceBetweenMarks(readFileSync(page, "utf8"), `${table}\n\n${about}`));
     console.log(`wrote ${page}`);
   }

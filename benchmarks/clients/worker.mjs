@@ -8,7 +8,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 const [name, server, opsText] = process.argv.slice(2);
 const ops = Number(opsText);
 const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
-const require = createRequire(pathToFileURL(join(root, "interop", ".cache", "npm", "package.json")));
+const require = createRequire(pathToFileURL(join(root, "tests", "interop", ".cache", "npm", "package.json")));
 const path = "/bench-clients";
 const data = Buffer.alloc(1024, 7);
 

@@ -1,9 +1,9 @@
 // The part "console": what its first view weighs, when it can be used, and how a huge directory scrolls, in Chromium.
 import { gzipSync } from "node:zlib";
-import { openBrowser } from "../../interop/lib/browser.mjs";
-import { putMany } from "../../interop/lib/gateway.mjs";
-import { sleep } from "../../interop/lib/net.mjs";
-import { kilobytes, milliseconds } from "../../packages/load/dist/index.js";
+import { kilobytes, milliseconds } from "../../packages/cli/dist/load-generator/index.js";
+import { openBrowser } from "../../tests/interop/lib/browser.mjs";
+import { putMany } from "../../tests/interop/lib/gateway.mjs";
+import { sleep } from "../../tests/interop/lib/net.mjs";
 import { withGateway } from "./http.mjs";
 
 const CHILDREN = 300_000;

@@ -6,16 +6,16 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { recipePartners } from "../../interop/clients.mjs";
-import { javaArgs, startApache } from "../../interop/lib/apache.mjs";
-import { must } from "../../interop/lib/command.mjs";
-import { startEnsemble } from "../../interop/lib/ensemble.mjs";
-import { freePort } from "../../interop/lib/net.mjs";
-import { cached } from "../../interop/lib/paths.mjs";
-import { ServerProcess } from "../../interop/lib/server-process.mjs";
-import { startVivarium } from "../../interop/lib/vivarium.mjs";
-import { zkShellProgram } from "../../interop/shell/zk-shell.mjs";
-import { root, run } from "../setup.mjs";
+import { root, run } from "../../scripts/setup.mjs";
+import { recipePartners } from "../../tests/interop/clients.mjs";
+import { javaArgs, startApache } from "../../tests/interop/lib/apache.mjs";
+import { must } from "../../tests/interop/lib/command.mjs";
+import { startEnsemble } from "../../tests/interop/lib/ensemble.mjs";
+import { freePort } from "../../tests/interop/lib/net.mjs";
+import { cached } from "../../tests/interop/lib/paths.mjs";
+import { ServerProcess } from "../../tests/interop/lib/server-process.mjs";
+import { startVivarium } from "../../tests/interop/lib/vivarium.mjs";
+import { zkShellProgram } from "../../tests/interop/shell/zk-shell.mjs";
 
 // Both run with the same zoo.cfg: no limit on clients of one address, for all of ours come from one.
 const config = { maxClientCnxns: 0, tickTime: 2000 };
@@ -47,7 +47,7 @@ function withStalls(server, reader) {
   };
 }
 
-/** Words for scripts/bench/recipes-worker.mjs and RecipeSpeed.java. */
+/** Words for benchmarks/drivers/recipes-worker.mjs and RecipeSpeed.java. */
 const recipeArgs = (task, { port }, { seconds, crowd, batch }) =>
   [`127.0.0.1:${port}`, task, seconds, crowd, batch].map(String);
 
@@ -56,7 +56,7 @@ const figuresOf = ({ stdout }) => JSON.parse(stdout.trim().split("\n").at(-1));
 const ourRecipes =
   (checkout) =>
   async (...task) => {
-    const worker = join(root, "scripts", "bench", "recipes-worker.mjs");
+    const worker = join(root, "benchmarks", "drivers", "recipes-worker.mjs");
     return figuresOf(await must(process.execPath, ["--expose-gc", worker, checkout, ...recipeArgs(...task)]));
   };
 
@@ -74,13 +74,13 @@ async function unheard(command, args) {
 }
 
 const ourLister = (checkout) => (file) =>
-  unheard(process.execPath, [join(checkout, "packages", "vivarium", "bin", "vivarium.js"), "log", "dump", file]);
+  unheard(process.execPath, [join(checkout, "packages", "cli", "bin", "vivarium.js"), "log", "dump", file]);
 
 const apachesLister = async (file) =>
   unheard("java", await javaArgs("org.apache.zookeeper.server.persistence.TxnLogToolkit", [file], { jvm: [] }));
 
 const ourShell = (checkout) => async (hosts) => {
-  const bin = join(checkout, "packages", "vivarium", "bin", "vivarium.js");
+  const bin = join(checkout, "packages", "cli", "bin", "vivarium.js");
   const command = (...words) => [process.execPath, bin, "shell", hosts, ...words];
   return {
     command,
@@ -149,11 +149,9 @@ export const vivarium = ({ stallReader, name = "Vivarium", role = "ours", checko
     runRecipe: ourRecipes(checkout),
     listLog: ourLister(checkout),
     backUp: (url, folder) =>
-      must(
-        process.execPath,
-        [join(checkout, "packages", "vivarium", "bin", "vivarium.js"), "backup", url, "--to", folder],
-        { env: { ...process.env, VIVARIUM_AUTH: "bench:" } },
-      ),
+      must(process.execPath, [join(checkout, "packages", "cli", "bin", "vivarium.js"), "backup", url, "--to", folder], {
+        env: { ...process.env, VIVARIUM_AUTH: "bench:" },
+      }),
     shell: ourShell(checkout),
   });
 
@@ -174,14 +172,14 @@ export const apache = () =>
     shell: theirShells,
   });
 
-/** Framing and nothing behind it: see packages/bench/src/bare-server.ts. */
+/** Framing and nothing behind it: see benchmarks/src/comparison/bare-server.ts. */
 export const bare = ({ stallReader }) => ({
   name: "bare Node.js",
   role: "bare",
   remove,
   async start(dataDir = makeDirectory()) {
     const port = await freePort();
-    const main = join(root, "packages", "bench", "dist", "bare-main.js");
+    const main = join(root, "benchmarks", "dist", "comparison", "bare-main.js");
     const reader = stallReader(join(dataDir, "stall"));
     const args = [...reader.nodeFlags, main, String(port), join(dataDir, "log"), String(VALUE_BYTES)];
     const env = { ...process.env, ...reader.env };
@@ -206,7 +204,7 @@ export function checkoutOf(commit) {
   const git = (...args) => execFileSync("git", args, { cwd: root, encoding: "utf8" }).trim();
   const hash = git("rev-parse", "--short=12", `${commit}^{commit}`);
   const checkout = join(root, ".cache", "bench", `commit-${hash}`);
-  if (!existsSync(join(checkout, "packages", "vivarium", "dist", "main.js"))) {
+  if (!existsSync(join(checkout, "packages", "cli", "dist", "main.js"))) {
     console.log(`bench: building ${hash}`);
     mkdirSync(join(root, ".cache", "bench"), { recursive: true });
     if (!existsSync(checkout)) git("worktree", "add", "--detach", "--force", checkout, hash);

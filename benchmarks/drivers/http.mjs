@@ -3,11 +3,11 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { must, needPrograms } from "../../interop/lib/command.mjs";
-import { put } from "../../interop/lib/gateway.mjs";
-import { freePort, sleep, until } from "../../interop/lib/net.mjs";
-import { ServerProcess } from "../../interop/lib/server-process.mjs";
-import { milliseconds, opsPerSecond } from "../../packages/load/dist/index.js";
+import { milliseconds, opsPerSecond } from "../../packages/cli/dist/load-generator/index.js";
+import { must, needPrograms } from "../../tests/interop/lib/command.mjs";
+import { put } from "../../tests/interop/lib/gateway.mjs";
+import { freePort, sleep, until } from "../../tests/interop/lib/net.mjs";
+import { ServerProcess } from "../../tests/interop/lib/server-process.mjs";
 
 const SIZE_BYTES = 1024;
 const CONNECTIONS = 64;

@@ -1,4 +1,4 @@
-// Our recipes at one task of `npm run bench -- --only recipes`, in a process of their own, as interop/java/src/RecipeSpeed.java does
+// Our recipes at one task of `npm run bench -- --only recipes`, in a process of their own, as tests/interop/java/src/RecipeSpeed.java does
 // it with Curator's: `node recipes-worker.mjs CHECKOUT HOST:PORT TASK SECONDS CROWD BATCH` prints its figures as JSON.
 import { join } from "node:path";
 import process from "node:process";

@@ -4,6 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
+import { root } from "../../scripts/setup.mjs";
 import {
   buildZkload,
   drawPlot,
@@ -18,8 +19,7 @@ import {
   scales,
   stallReader,
   table,
-} from "../../packages/bench/dist/index.js";
-import { root } from "../setup.mjs";
+} from "../dist/comparison/index.js";
 import { console_ } from "./console.mjs";
 import { apache, bare, checkoutOf, common, forgetCheckout, vivarium } from "./contenders.mjs";
 import { http } from "./http.mjs";

@@ -7,7 +7,7 @@ import process from "node:process";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import * as client from "@vivarium/client";
-import { ErrorCode } from "@vivarium/protocol";
+import { ErrorCode } from "@vivarium/core/protocol";
 import { TestServer } from "@vivarium/testkit";
 import { commandsOf } from "./commands/shown.mjs";
 import { newStage } from "./commands/stage.mjs";

@@ -24,7 +24,7 @@ function program(type) {
   const lines = example.replace('process.argv[2] ?? "127.0.0.1:2181"', "server.connectString").split("\n");
   const isImport = (line) => line.startsWith("import ");
   // So that the declarations of these are compiled too, and their code is loaded.
-  const others = ['export { Mutex } from "@vivarium/recipes";', 'export { TreeCache } from "@vivarium/caches";'];
+  const others = ['export { Mutex } from "@vivarium/recipes";', 'export { TreeCache } from "@vivarium/recipes";'];
   const imports = [...lines.filter(isImport), 'import { TestServer } from "@vivarium/testkit";', ...others];
   const body = [
     "const server = await TestServer.start();",

@@ -1,10 +1,10 @@
-// `node interop/apache.mjs start --port P --data-dir D [--set name=value ...]`
+// `node tests/interop/apache.mjs start --port P --data-dir D [--set name=value ...]`
 // One Apache ZooKeeper 3.9.6 in the foreground, for experiments.
 
 import { parseArgs } from "node:util";
 import { startApache } from "./lib/apache.mjs";
 
-const usage = `usage: node interop/apache.mjs start [--port P] [--data-dir D] [--data-log-dir D] [--log-level L] [--set name=value ...]
+const usage = `usage: node tests/interop/apache.mjs start [--port P] [--data-dir D] [--data-log-dir D] [--log-level L] [--set name=value ...]
   --set zookeeper.x=y, znode.x=y and jute.x=y become Java system properties; any other name a line of zoo.cfg.
   --log-level trace | debug | info | warn | error (default warn)`;
 

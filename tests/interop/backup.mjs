@@ -16,7 +16,7 @@ import { startVivarium } from "./lib/vivarium.mjs";
 import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
 
 const properties = { ...superProperties, ...everythingProperties };
-const program = join(repoDir, "packages", "vivarium", "bin", "vivarium.js");
+const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 
 /** Everything, and then no session is left whose end would change the tree between two looks at it. */
 async function writeAll(server, options) {

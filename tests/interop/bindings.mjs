@@ -2,7 +2,7 @@
 
 import { cpSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { blocksOf, read, sectionsOf } from "../scripts/docs/pages.mjs";
+import { blocksOf, read, sectionsOf } from "../../scripts/docs/pages.mjs";
 import { clients } from "./clients.mjs";
 import { apacheHome, startApache } from "./lib/apache.mjs";
 import { aptSource, must, needPrograms } from "./lib/command.mjs";

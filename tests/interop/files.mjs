@@ -11,7 +11,7 @@ import { startVivarium } from "./lib/vivarium.mjs";
 import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
 
 const servers = { apache: startApache, vivarium: startVivarium };
-const program = join(repoDir, "packages", "vivarium", "bin", "vivarium.js");
+const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 
 const apache = async (tool, ...args) =>
   (

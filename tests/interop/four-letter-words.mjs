@@ -53,7 +53,7 @@ const isOurs = (name) => ownMetrics.includes(name) || name.startsWith("zk_op_cou
 /** Apache's figures that have a reason not to be here (docs/metrics.md). */
 async function excusedNames() {
   // Not at the top: in a fresh clone it is built only after this file was loaded.
-  const { notHere } = await import("../packages/server/dist/figures/not-here.js");
+  const { notHere } = await import("../../packages/server/dist/metrics/not-here.js");
   return new RegExp(
     `^zk_((avg|min|max|cnt|sum|p\\d+)_)?(\\w+_)??(${notHere.flatMap(({ names }) => names).join("|")})$`,
   );

@@ -2,7 +2,7 @@
  * The server's end of a client's connection, without a client: the guard feeds it bytes and counts the packets that come
  * back, so that all that is measured is the server. Everything is taken at once, as by a socket that is never full.
  */
-import type { Clock, Connection } from "@vivarium/runtime";
+import type { Clock, Connection } from "@vivarium/core/runtime";
 import type { Counts } from "./counts.ts";
 
 const ERR_OFFSET = 16;

@@ -2,7 +2,7 @@
  * What servers ask of the outside world, counted on its way: the ports of a server, each with a counter in front of it.
  * What stands behind them (memory, a turn loop) is not counted.
  */
-import type { Clock, Disk, DiskFile, OpenMode, Timer } from "@vivarium/runtime";
+import type { Clock, Disk, DiskFile, OpenMode, Timer } from "@vivarium/core/runtime";
 
 export const noCounts = () => ({
   /** Writes to sockets, of clients and of other servers. */

@@ -1,5 +1,5 @@
 /** Requests as the bytes that a client sends. */
-import { type Codec, Writer } from "@vivarium/jute";
+import { type Codec, Writer } from "@vivarium/core/jute";
 import {
   ConnectRequest,
   CreateMode,
@@ -10,7 +10,7 @@ import {
   SetDataRequest,
   SpecialXid,
   WatchedPathRequest,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 
 const SESSION_TIMEOUT_MS = 40_000;
 const PASSWORD_BYTES = 16;

@@ -5,10 +5,11 @@
  *   rounds ─► ClientWire ─► server ─► CountedClock, countedDisk, ClientWire      (all add to one Counts)
  *                             └─► other servers, over a MemoryNetwork
  */
-import { parseConfig } from "@vivarium/config";
-import { loadMembership, startServer } from "@vivarium/ensemble";
-import { MemoryDisk, MemoryNetwork, type Network, SeededRandom, silentLogger } from "@vivarium/runtime";
-import type { RunningServer, ServerPorts } from "@vivarium/server";
+
+import { MemoryDisk, MemoryNetwork, type Network, SeededRandom, silentLogger } from "@vivarium/core/runtime";
+import { parseConfig } from "@vivarium/server/internal/config";
+import { loadMembership, startServer } from "@vivarium/server/internal/ensemble";
+import type { RunningServer, ServerPorts } from "@vivarium/server/internal/service";
 import { ClientWire } from "./client-wire.ts";
 import { CopyMeter } from "./copy-meter.ts";
 import { CountedClock, countedDisk, noCounts } from "./counts.ts";

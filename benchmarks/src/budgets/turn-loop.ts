@@ -4,7 +4,7 @@
  *
  * Time passes only by turns, or, for who wants to wait, jumps to the next timer when there is nothing else to do.
  */
-import type { Clock, Timer } from "@vivarium/runtime";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 
 /** Odd on purpose: real times have fractions, and V8 keeps whole numbers in less memory than others. */
 const TURN_MS = 0.27;

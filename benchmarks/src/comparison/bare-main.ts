@@ -1,5 +1,5 @@
 /** The bare server as a process of its own: `node bare-main.js PORT FILE VALUE_BYTES`. */
-import { NodeDisk, NodeNetwork } from "@vivarium/runtime";
+import { NodeDisk, NodeNetwork } from "@vivarium/core/runtime";
 import { BareServer } from "./bare-server.ts";
 
 const [port = "0", file = "bare.log", valueBytes = "1024"] = process.argv.slice(2);

@@ -2,9 +2,16 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { closeSessions, createMany, dataOf, drive, openSessions, readsAndWrites } from "@vivarium/load";
-import { GetDataResponse, OpCode, SetDataRequest, WatchedPathRequest } from "@vivarium/protocol";
-import { MemoryDisk, NodeClock, NodeNetwork, OpenMode, SeededRandom } from "@vivarium/runtime";
+import { GetDataResponse, OpCode, SetDataRequest, WatchedPathRequest } from "@vivarium/core/protocol";
+import { MemoryDisk, NodeClock, NodeNetwork, OpenMode, SeededRandom } from "@vivarium/core/runtime";
+import {
+  closeSessions,
+  createMany,
+  dataOf,
+  drive,
+  openSessions,
+  readsAndWrites,
+} from "../../../packages/cli/dist/load-generator/index.js";
 import { BareServer } from "./bare-server.ts";
 
 const network = new NodeNetwork();

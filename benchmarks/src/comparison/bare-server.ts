@@ -8,9 +8,16 @@
  * Input is lent and output gathered as in our server, for these are ways to use Node.js and not ZooKeeper's business.
  * Replies keep the order of the requests, because every client insists on it: what comes behind a write waits for it.
  */
-import { FrameBuffer, Writer } from "@vivarium/jute";
-import { OpCode, SpecialXid, STAT_BYTES } from "@vivarium/protocol";
-import { type Connection, type Disk, type DiskFile, type Listener, type Network, OpenMode } from "@vivarium/runtime";
+import { FrameBuffer, Writer } from "@vivarium/core/jute";
+import { OpCode, SpecialXid, STAT_BYTES } from "@vivarium/core/protocol";
+import {
+  type Connection,
+  type Disk,
+  type DiskFile,
+  type Listener,
+  type Network,
+  OpenMode,
+} from "@vivarium/core/runtime";
 
 const MAX_FRAME_BYTES = 1 << 21;
 const SESSION_TIMEOUT_MS = 30_000;

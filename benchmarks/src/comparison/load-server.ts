@@ -1,5 +1,10 @@
 /** One load in a part: by the independent generator, or by ours where that one cannot. Both say when they were the limit. */
-import { type DriveResult, drive, type Traffic, withSessions } from "@vivarium/load";
+import {
+  type DriveResult,
+  drive,
+  type Traffic,
+  withSessions,
+} from "../../../packages/cli/dist/load-generator/index.js";
 import type { Stage } from "./part.ts";
 import { hostsOf, network } from "./server-view.ts";
 import { type Load, type LoadResult, runLoad } from "./zkload.ts";

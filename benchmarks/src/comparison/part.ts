@@ -1,5 +1,5 @@
 /** A part of the bench: one kind of run, what it needs, and what it tells. */
-import type { Figure } from "@vivarium/load";
+import type { Figure } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Contender, Role } from "./contender.ts";
 
 /** How large a run is; the quick one is smaller in everything. */

@@ -1,5 +1,5 @@
 /** All that a run of the bench found, as it is kept in a file. */
-import type { Figure, Unit } from "@vivarium/load";
+import type { Figure, Unit } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Contender, Role } from "./contender.ts";
 import type { Line, Scale } from "./part.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { opsPerSecond } from "@vivarium/load";
+import { opsPerSecond } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Contender, Role } from "./contender.ts";
 import { everyTurn, oneTurn, type Part, type Stage, scales } from "./part.ts";
 import { ResultsCollector } from "./results.ts";

@@ -2,7 +2,7 @@
  * The runs: for each part the contenders in turns (A B A B), so that what changes on the machine meanwhile changes for
  * both.
  */
-import type { Figure } from "@vivarium/load";
+import type { Figure } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Contender } from "./contender.ts";
 import type { Part, Scale, Stage } from "./part.ts";
 import { Progress } from "./progress.ts";

@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
-import { LoadSession, makeNode, type ServerProcessView } from "@vivarium/load";
-import { NodeNetwork } from "@vivarium/runtime";
+import { NodeNetwork } from "@vivarium/core/runtime";
+import { LoadSession, makeNode, type ServerProcessView } from "../../../packages/cli/dist/load-generator/index.js";
 
 export const network = new NodeNetwork();
 export const HOST = "127.0.0.1";

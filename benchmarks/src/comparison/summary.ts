@@ -1,5 +1,5 @@
 /** Medians, spreads and ratios of what was measured, beside the goals, as rows of a table. */
-import type { Unit } from "@vivarium/load";
+import type { Unit } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Role } from "./contender.ts";
 import { type Goal, goalsOf } from "./goals.ts";
 import type { Results } from "./results.ts";

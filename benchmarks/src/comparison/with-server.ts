@@ -1,5 +1,5 @@
 /** A server for one run: started, waited for, looked at, stopped, and its directory taken away. */
-import { milliseconds } from "@vivarium/load";
+import { milliseconds } from "../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer, Settings } from "./contender.ts";
 import type { Stage } from "./part.ts";
 import { untilServing } from "./server-view.ts";

@@ -10,7 +10,7 @@ import { spread } from "./spread.ts";
 
 const run = promisify(execFile);
 const SAMPLE_MS = 100;
-const SOURCE = fileURLToPath(new URL("../zkload.c", import.meta.url));
+const SOURCE = fileURLToPath(new URL("../../zkload.c", import.meta.url));
 
 /** Two programs, so that only who measures TLS needs OpenSSL's headers. */
 const builds = {

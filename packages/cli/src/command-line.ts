@@ -4,7 +4,7 @@
 // the help says comes from one list of OptionSpec, so that help and behaviour agree.
 
 import { parseArgs } from "node:util";
-import { nearestName } from "@vivarium/foundation";
+import { nearestName } from "@vivarium/core/base";
 import { ExitCode } from "./exit-code.ts";
 import type { Terminal } from "./terminal.ts";
 

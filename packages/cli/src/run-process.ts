@@ -1,12 +1,12 @@
 // The command as a process: its words, its streams, its faults and its exit code.
 
+import type { StartServer } from "./commands/server-command.ts";
 import { ExitCode } from "./exit-code.ts";
 import { type RunOptions, run } from "./run.ts";
-import type { StartServer } from "./server-command.ts";
 import { processTerminal } from "./terminal.ts";
 
 const startServer: StartServer = async (options) => {
-  const server = await (await import("./start-whole-server.ts")).startWholeServer(options);
+  const server = await (await import("./commands/start-whole-server.ts")).startWholeServer(options);
   // For `vivarium start`, and for process managers such as pm2; either may have gone by now.
   process.send?.("ready", () => {});
   return server;

@@ -3,9 +3,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ConfigError, type ServerConfig } from "@vivarium/config";
+import { ConfigError, type ServerConfig } from "@vivarium/server/internal/config";
+import type { ServerHandle, StartServer } from "./commands/server-command.ts";
 import { run } from "./run.ts";
-import type { ServerHandle, StartServer } from "./server-command.ts";
 import { FakeTerminal } from "./testing/fake-terminal.ts";
 
 /** Runs the command with a server that starts, and stops when it is told to; `start` may replace it. */

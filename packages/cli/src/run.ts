@@ -1,9 +1,9 @@
 // The command's first word picks what it does, and only that is loaded: a shell has no use for a server, nor the other way
 // round, and both are to be there at once.
 
-import { nearestName } from "@vivarium/foundation";
+import { nearestName } from "@vivarium/core/base";
+import type { StartServer } from "./commands/server-command.ts";
 import { ExitCode } from "./exit-code.ts";
-import type { StartServer } from "./server-command.ts";
 import { guardedTerminal, type Terminal } from "./terminal.ts";
 
 export interface RunOptions {
@@ -106,108 +106,108 @@ export async function run(options: RunOptions): Promise<number> {
 async function server(options: RunOptions, words: readonly string[]): Promise<number> {
   // As who comes from zkServer.sh will write it.
   if (["start", "stop", "restart", "status"].includes(words[0] ?? "")) return run({ ...options, words });
-  const { serverCommand } = await import("./server-command.ts");
+  const { serverCommand } = await import("./commands/server-command.ts");
   return serverCommand({ ...options, words });
 }
 
 function service(verb: "start" | "stop" | "restart"): Command {
   return async (options, words) =>
-    (await import("./service/service-command.ts")).serviceCommand(verb, { ...options, words });
+    (await import("./commands/service/service-command.ts")).serviceCommand(verb, { ...options, words });
 }
 
 async function status({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { statusCommand } = await import("./service/status-command.ts");
+  const { statusCommand } = await import("./commands/service/status-command.ts");
   return statusCommand({ words, terminal });
 }
 
 async function top({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { topCommand } = await import("./top-command.ts");
+  const { topCommand } = await import("./commands/top-command.ts");
   return topCommand({ words, terminal });
 }
 
 async function ensemble(options: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { ensembleCommand } = await import("./try-out/ensemble-command.ts");
+  const { ensembleCommand } = await import("./commands/local-ensemble/ensemble-command.ts");
   return ensembleCommand({ ...options, words });
 }
 
 async function member({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { memberCommand } = await import("./members/member-command.ts");
+  const { memberCommand } = await import("./commands/members/member-command.ts");
   return memberCommand({ words, terminal });
 }
 
 async function gateway({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { gatewayCommand } = await import("./gateway-command.ts");
+  const { gatewayCommand } = await import("./commands/gateway-command.ts");
   return gatewayCommand({ words, terminal });
 }
 
 async function recover({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { recoverCommand } = await import("./members/recover-command.ts");
+  const { recoverCommand } = await import("./commands/members/recover-command.ts");
   return recoverCommand({ words, terminal });
 }
 
 async function repair({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { repairCommand } = await import("./members/repair-command.ts");
+  const { repairCommand } = await import("./commands/members/repair-command.ts");
   return repairCommand({ words, terminal });
 }
 
 async function backup({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { backupCommand } = await import("./backups/backup-command.ts");
+  const { backupCommand } = await import("./commands/backup/backup-command.ts");
   return backupCommand({ words, terminal, output: process.stdout });
 }
 
 async function restore({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { restoreCommand } = await import("./backups/restore-command.ts");
+  const { restoreCommand } = await import("./commands/backup/restore-command.ts");
   return restoreCommand({ words, terminal });
 }
 
 async function purge({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { purgeCommand } = await import("./files/purge-command.ts");
+  const { purgeCommand } = await import("./commands/files/purge-command.ts");
   return purgeCommand({ words, terminal });
 }
 
 async function doctor({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { doctorCommand } = await import("./doctor/doctor-command.ts");
+  const { doctorCommand } = await import("./commands/doctor/doctor-command.ts");
   return doctorCommand({ words, terminal });
 }
 
 async function upgradeCheck({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { upgradeCheckCommand } = await import("./files/upgrade-check.ts");
+  const { upgradeCheckCommand } = await import("./commands/files/upgrade-check.ts");
   return upgradeCheckCommand({ words, terminal });
 }
 
 async function log({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { logCommand } = await import("./files/log-command.ts");
+  const { logCommand } = await import("./commands/files/log-command.ts");
   return logCommand({ words, terminal });
 }
 
 async function snapshot({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { snapshotCommand } = await import("./files/snapshot-command.ts");
+  const { snapshotCommand } = await import("./commands/files/snapshot-command.ts");
   return snapshotCommand({ words, terminal });
 }
 
 async function migrate({ terminal, program }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { migrateCommand } = await import("./migration/migrate-command.ts");
+  const { migrateCommand } = await import("./commands/migration/migrate-command.ts");
   return migrateCommand({ words, terminal, program });
 }
 
 async function bench({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { benchCommand } = await import("./bench-command.ts");
+  const { benchCommand } = await import("./commands/bench-command.ts");
   return benchCommand({ words, terminal });
 }
 
 async function acl({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { aclCommand } = await import("./access/acl-command.ts");
+  const { aclCommand } = await import("./commands/acl/acl-command.ts");
   return aclCommand({ words, terminal });
 }
 
 async function hashPassword({ terminal }: RunOptions, words: readonly string[]): Promise<ExitCode> {
-  const { hashPasswordCommand } = await import("./hash-password-command.ts");
+  const { hashPasswordCommand } = await import("./commands/hash-password-command.ts");
   return hashPasswordCommand({ words, terminal, input: process.stdin });
 }
 
 /** A shell reads and writes the process's own streams: it may be at a terminal, whose keys it takes one by one. */
 async function shell({ terminal }: RunOptions, words: readonly string[]): Promise<number> {
-  const { runShell } = await import("@vivarium/shell");
+  const { runShell } = await import("./shell/index.ts");
   const { stdin, stdout, stderr } = process;
   const { onStopSignal } = terminal;
   return runShell({ words, input: stdin, output: stdout, errors: stderr, onStopSignal });

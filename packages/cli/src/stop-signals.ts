@@ -3,7 +3,7 @@
 //
 // While the server is still starting nothing has been acknowledged to anybody, so that the process may simply end.
 
-import type { Logger } from "@vivarium/runtime";
+import type { Logger } from "@vivarium/core/runtime";
 import { ExitCode } from "./exit-code.ts";
 import type { Terminal } from "./terminal.ts";
 

@@ -1,6 +1,6 @@
 // What a command sees of the process it runs in; tests put their own in its place.
 
-import { escapeControlsInLines, redactUrlsIn } from "@vivarium/foundation";
+import { escapeControlsInLines, redactUrlsIn } from "@vivarium/core/base";
 
 export interface Terminal {
   /** What the command was asked for: help, versions, the greeting. */

@@ -1,6 +1,6 @@
 /** Helpers for access control lists. The ready-made ones are ZooKeeper's own: OPEN_ACL_UNSAFE and its neighbours. */
 import { createHash } from "node:crypto";
-import { type ACL, ANYONE, Perms, permsOf } from "@vivarium/protocol";
+import { type ACL, ANYONE, Perms, permsOf } from "@vivarium/core/protocol";
 import { ClientOptionError } from "./errors.ts";
 
 /** The sum of Perms that letters of "cdrwa" stand for. */

@@ -2,7 +2,15 @@
  * Looks at what callers give before anything reaches the wire. A request that was refused here has failed already, and
  * is not sent: so its error takes the same way to the caller as any other.
  */
-import { type ACL, type CreateMode, ErrorCode, isCreateMode, isTtl, MAX_TTL_MS, pathProblem } from "@vivarium/protocol";
+import {
+  type ACL,
+  type CreateMode,
+  ErrorCode,
+  isCreateMode,
+  isTtl,
+  MAX_TTL_MS,
+  pathProblem,
+} from "@vivarium/core/protocol";
 import type { DataCodec } from "./codec.ts";
 import { requestError } from "./errors.ts";
 import type { Data, Request } from "./request.ts";

@@ -1,5 +1,5 @@
 /** How long to wait before the next round of attempts: doubling, with full jitter, so that clients do not come in step. */
-import type { Random } from "@vivarium/runtime";
+import type { Random } from "@vivarium/core/runtime";
 
 /** The waits between rounds of attempts to reach a server: doubling, with jitter. */
 export interface BackoffOptions {

@@ -1,5 +1,5 @@
 /** What each kind of call can be told, beside its deadline and its signal. */
-import type { ACL, CreateMode } from "@vivarium/protocol";
+import type { ACL, CreateMode } from "@vivarium/core/protocol";
 import type { WatchListener } from "./watch-event.ts";
 
 /** What every call can be told: when to give up. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { Stat } from "@vivarium/protocol";
+import { Stat } from "@vivarium/core/protocol";
 import { AbortError, NoNodeError, RequestTimeoutError } from "./index.ts";
 import { startBench } from "./testing/bench.ts";
 import { type ScriptedServer, someStat } from "./testing/scripted-server.ts";

@@ -3,8 +3,8 @@
  * @see ConnectStringParser, and DnsSrvHostProvider of ZooKeeper 3.10
  */
 
-import { redactUrl } from "@vivarium/foundation";
-import { pathProblem } from "@vivarium/protocol";
+import { redactUrl } from "@vivarium/core/base";
+import { pathProblem } from "@vivarium/core/protocol";
 import { ClientOptionError } from "./errors.ts";
 
 /** Where a server listens for clients. */

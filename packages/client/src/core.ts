@@ -2,7 +2,7 @@
  * What all views of one client share: the session, its driver, its listeners. A view adds a chroot to the paths and
  * nothing else.
  */
-import { CONFIG_PATH, ErrorCode } from "@vivarium/protocol";
+import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
 import { limitsProblem, refuse } from "./arguments.ts";
 import type { CallOptions } from "./call-options.ts";
 import { type ConnectTarget, type Host, hostText } from "./connect-string.ts";

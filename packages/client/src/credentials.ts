@@ -2,9 +2,9 @@
  * The identities that a connection has to prove: each connection anew, in the order they were given. A server that
  * refuses one closes the connection, and so would every other, so a refusal is final.
  */
-import { Fifo } from "@vivarium/foundation";
-import type { Writer } from "@vivarium/jute";
-import { AuthPacket, ErrorCode, OpCode, SpecialXid } from "@vivarium/protocol";
+import { Fifo } from "@vivarium/core/base";
+import type { Writer } from "@vivarium/core/jute";
+import { AuthPacket, ErrorCode, OpCode, SpecialXid } from "@vivarium/core/protocol";
 import { AuthFailedError } from "./errors.ts";
 import { rejectInCallersStack } from "./request.ts";
 

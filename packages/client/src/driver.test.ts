@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryNetwork, VirtualClock } from "@vivarium/runtime";
+import { MemoryNetwork, VirtualClock } from "@vivarium/core/runtime";
 import { ZooKeeper } from "./index.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 

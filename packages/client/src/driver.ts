@@ -4,7 +4,7 @@
  * Everything that a turn produces lies in the machine's output and leaves when the turn's promise continuations have
  * run, so that a thousand calls, or the thousand continuations of a thousand answers, become one write.
  */
-import type { Clock, Connection, Network, Timer } from "@vivarium/runtime";
+import type { Clock, Connection, Network, Timer } from "@vivarium/core/runtime";
 import type { Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
 import { Login } from "./login.ts";

@@ -8,7 +8,7 @@
  * ensemble. The user's own list always stays, last in preference to nothing: what the servers call themselves need not
  * be reachable from here (containers, address translation). @see QuorumPeer.QuorumServer
  */
-import { type Member, parseServerLine } from "@vivarium/protocol";
+import { type Member, parseServerLine } from "@vivarium/core/protocol";
 import { type Host, hostText } from "./connect-string.ts";
 
 const WILDCARDS = new Set(["0.0.0.0", "::", "0:0:0:0:0:0:0:0", "*", ""]);

@@ -1,5 +1,5 @@
 /** The members of an ensemble, read out of the text of /zookeeper/config. */
-import { ErrorCode, type Member, parseMembership, type Stat } from "@vivarium/protocol";
+import { ErrorCode, type Member, parseMembership, type Stat } from "@vivarium/core/protocol";
 import { requestError } from "./errors.ts";
 import type { GetDataResult } from "./operations.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { type TestContext, test } from "node:test";
-import { makeZxid, parseMembership } from "@vivarium/protocol";
+import { makeZxid, parseMembership } from "@vivarium/core/protocol";
 import { viewMembers } from "./ensemble-view.ts";
 
 async function answering(t: TestContext, answer: string): Promise<number> {

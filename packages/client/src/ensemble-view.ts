@@ -2,7 +2,7 @@
  * An ensemble as its members tell of themselves. The membership comes from /zookeeper/config, and needs a quorum; what a
  * server does comes from its word `srvr`, which every server answers, so that there is something to see without one too.
  */
-import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/protocol";
+import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 import { hostText, parseConnectString } from "./connect-string.ts";
 import type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
 import { fourLetterWord } from "./four-letter-word.ts";

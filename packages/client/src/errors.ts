@@ -3,7 +3,7 @@
  * a few that only a client can know. Every error carries the operation, its path and whether the change it asked for
  * may have been made all the same: that is what decides if a retry is safe.
  */
-import { ErrorCode, errorName, ZooKeeperError } from "@vivarium/protocol";
+import { ErrorCode, errorName, ZooKeeperError } from "@vivarium/core/protocol";
 
 /** What an error knows beside its code. */
 export interface ErrorContext {

@@ -8,7 +8,7 @@
  * Invariants: an answer belongs to the first request in flight, anything else is a ProtocolError; a watch event is
  * delivered before the answer behind it is; everything is written to `output`, which the driver sends once per turn.
  */
-import { FrameBuffer, ProtocolError, Reader, Writer } from "@vivarium/jute";
+import { FrameBuffer, ProtocolError, Reader, Writer } from "@vivarium/core/jute";
 import {
   ConnectRequest,
   ConnectResponse,
@@ -21,7 +21,7 @@ import {
   SpecialXid,
   TRACES_BYTE,
   type Zxid,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { type Counters, noCounts } from "./counters.ts";
 import { authFailed, type Credential, Credentials } from "./credentials.ts";
 import { ReplyTooLargeError } from "./errors.ts";

@@ -3,7 +3,7 @@
  * node the client finds out by itself: this read goes out right behind the setWatches packet, before any call of the
  * user's, so that the consumer hears of a change before it can read it.
  */
-import type { Stat } from "@vivarium/protocol";
+import type { Stat } from "@vivarium/core/protocol";
 import { operations } from "./operations.ts";
 import { type ErrorSource, Request } from "./request.ts";
 import type { PersistentWatcher } from "./watch-registry.ts";

@@ -1,6 +1,6 @@
 /** What nearly everyone writes anew around a client: parents made on the way, subtrees listed and deleted. */
-import { batches } from "@vivarium/foundation";
-import type { ACL, CreateMode, Stat } from "@vivarium/protocol";
+import { batches } from "@vivarium/core/base";
+import type { ACL, CreateMode, Stat } from "@vivarium/core/protocol";
 import type { CallOptions } from "./call-options.ts";
 import { childPath } from "./child-path.ts";
 import { NodeExistsError, NoNodeError, NotEmptyError, RequestError } from "./errors.ts";

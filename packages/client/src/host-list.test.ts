@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SeededRandom } from "@vivarium/runtime";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { Backoff } from "./backoff.ts";
 import { HostList } from "./host-list.ts";
 

@@ -4,7 +4,7 @@
  * A round is one attempt at each server. A new list is taken over without leaving more clients than need be on the
  * servers that were there before. @see StaticHostProvider, ZOOKEEPER-1355
  */
-import type { Random } from "@vivarium/runtime";
+import type { Random } from "@vivarium/core/runtime";
 import { type Host, hostText } from "./connect-string.ts";
 
 const PROBABILITY_STEPS = 0x1_0000_0000;

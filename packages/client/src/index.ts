@@ -1,5 +1,5 @@
 /** The TypeScript client for ZooKeeper. */
-export type { DetectorChoice } from "@vivarium/detector";
+export type { DetectorChoice } from "@vivarium/core/failure-detector";
 export {
   type ACL,
   ANYONE,
@@ -13,8 +13,8 @@ export {
   READ_ACL_UNSAFE,
   type Stat,
   ZooKeeperError,
-} from "@vivarium/protocol";
-export type { Clock, Random, Timer } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+export type { Clock, Random, Timer } from "@vivarium/core/runtime";
 export { acl, digestAcl, digestId, ipAcl, parsePerms, worldAcl } from "./acl.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type * from "./call-options.ts";

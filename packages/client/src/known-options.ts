@@ -1,5 +1,5 @@
 /** Options that nobody knows are refused, so that a name from another client, or a misspelt one, is not obeyed by silence. */
-import { nearestName } from "@vivarium/foundation";
+import { nearestName } from "@vivarium/core/base";
 import type {
   AddWatchOptions,
   CallOptions,

@@ -2,8 +2,8 @@
  * Logging in by SASL: each connection anew, before anything else is said on it. What the server's tokens are answered is for
  * the mechanism of `@vivarium/sasl` to say; Kerberos has to ask others for it, so that an answer may take its time.
  */
-import type { Random } from "@vivarium/runtime";
-import { DigestMd5Client, Kerberos, type SaslClient, SaslError, ScramClient } from "@vivarium/sasl";
+import type { Random } from "@vivarium/core/runtime";
+import { DigestMd5Client, Kerberos, type SaslClient, SaslError, ScramClient } from "@vivarium/core/sasl";
 
 /** Who logs in, and how. */
 export type SaslOptions = PasswordLogin | TicketLogin;

@@ -4,7 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 import type tls from "node:tls";
-import type { Connection, ConnectOptions, Network } from "@vivarium/runtime";
+import type { Connection, ConnectOptions, Network } from "@vivarium/core/runtime";
 
 /** Who is trusted and who we are. Files are read at each attempt to connect, so renewed ones are used. */
 export interface TlsOptions {

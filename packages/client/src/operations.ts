@@ -2,7 +2,7 @@
  * Each operation of the client wire: how a request's arguments are written after the RequestHeader, and what a good
  * reply becomes. Bad replies never reach `decode`.
  */
-import { type Reader, vector, type Writer } from "@vivarium/jute";
+import { type Reader, vector, type Writer } from "@vivarium/core/jute";
 import {
   ACL,
   type ACL as Acl,
@@ -16,7 +16,7 @@ import {
   OpCode,
   type Stat,
   WhoAmIResponse,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import type { Data, Operation, Request } from "./request.ts";
 import { readStat } from "./stat.ts";
 

@@ -1,7 +1,7 @@
 /** Everything a client can be told, its defaults, and what is refused. */
-import { choiceProblem, type DetectorChoice } from "@vivarium/detector";
-import type { ACL } from "@vivarium/protocol";
-import { type Clock, type Network, NodeClock, NodeNetwork, NodeRandom, type Random } from "@vivarium/runtime";
+import { choiceProblem, type DetectorChoice } from "@vivarium/core/failure-detector";
+import type { ACL } from "@vivarium/core/protocol";
+import { type Clock, type Network, NodeClock, NodeNetwork, NodeRandom, type Random } from "@vivarium/core/runtime";
 import { identityProblem } from "./arguments.ts";
 import type { BackoffOptions } from "./backoff.ts";
 import type { IdentityProof } from "./credentials.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader, Writer } from "@vivarium/jute";
-import { SetWatches2 } from "@vivarium/protocol";
+import { Reader, Writer } from "@vivarium/core/jute";
+import { SetWatches2 } from "@vivarium/core/protocol";
 import fc from "fast-check";
 import { digestAcl, digestId, parsePerms } from "./acl.ts";
 import { ClientOptionError } from "./errors.ts";

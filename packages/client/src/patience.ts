@@ -1,6 +1,6 @@
 /** How long somebody is willing to wait: until a signal fires or a deadline passes, by the client's clock. */
-import { ErrorCode } from "@vivarium/protocol";
-import type { Clock, Timer } from "@vivarium/runtime";
+import { ErrorCode } from "@vivarium/core/protocol";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 import { AbortError, RequestTimeoutError } from "./errors.ts";
 import type { ZooKeeper } from "./zookeeper.ts";
 

@@ -1,5 +1,5 @@
 /** Sets persistent watches and takes them off again, here and at the server. */
-import { ErrorCode, WatcherType } from "@vivarium/protocol";
+import { ErrorCode, WatcherType } from "@vivarium/core/protocol";
 import type { AddWatchOptions } from "./call-options.ts";
 import type { Core } from "./core.ts";
 import { BadArgumentsError, MarshallingError, requestError } from "./errors.ts";

@@ -2,9 +2,9 @@
  * The setWatches packets that follow a reconnect. A server refuses packets above its jute.maxbuffer, and a session with
  * very many watches could then never be resumed (ZOOKEEPER-706), so they are cut into chunks.
  */
-import type { Writer } from "@vivarium/jute";
-import { utf8Length } from "@vivarium/jute";
-import { OpCode, SetWatches, SetWatches2, SpecialXid } from "@vivarium/protocol";
+import type { Writer } from "@vivarium/core/jute";
+import { utf8Length } from "@vivarium/core/jute";
+import { OpCode, SetWatches, SetWatches2, SpecialXid } from "@vivarium/core/protocol";
 import type { RearmLists } from "./watch-registry.ts";
 
 export const REARM_CHUNK_BYTES = 128 * 1024;

@@ -1,8 +1,8 @@
 /** Identities that end, such as tokens: a fresh proof for each connection, and on one that stands before the end. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader } from "@vivarium/jute";
-import { AuthPacket } from "@vivarium/protocol";
+import { Reader } from "@vivarium/core/jute";
+import { AuthPacket } from "@vivarium/core/protocol";
 import { endOfToken } from "./renewal.ts";
 import { startBench } from "./testing/bench.ts";
 import type { ScriptedServer } from "./testing/scripted-server.ts";

@@ -2,7 +2,7 @@
  * Identities whose proof is asked for anew, because it ends: tokens. That is done before each connection, and on one that
  * stands when three quarters of the time of a JSON Web Token are over, so that the server never sees its end.
  */
-import type { Clock, Timer } from "@vivarium/runtime";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { Credential } from "./credentials.ts";
 
 export interface RenewalOptions {

@@ -2,7 +2,7 @@
  * The errors of requests that were refused. Where a code alone leaves people guessing, they name the node that is missing,
  * or the setting that forbids.
  */
-import { ErrorCode } from "@vivarium/protocol";
+import { ErrorCode } from "@vivarium/core/protocol";
 import { BadArgumentsError, requestError } from "./errors.ts";
 import type { Request } from "./request.ts";
 

@@ -5,8 +5,8 @@
  * Both queues are bounded: no more than `maxInFlight` are sent without an answer (the server stops reading from a client
  * that passes its globalOutstandingLimit), no more than `maxQueued` wait.
  */
-import { Fifo } from "@vivarium/foundation";
-import { ErrorCode } from "@vivarium/protocol";
+import { Fifo } from "@vivarium/core/base";
+import { ErrorCode } from "@vivarium/core/protocol";
 import { ConnectionLossError, QueueFullError, RequestTimeoutError } from "./errors.ts";
 import type { Request } from "./request.ts";
 

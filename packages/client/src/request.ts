@@ -2,7 +2,7 @@
  * One call on its way: the arguments as the caller gave them, where it is (waiting, sent, settled) and the one promise
  * that the caller holds. Operations read the arguments when the request is encoded; the session machine moves it.
  */
-import type { Reader, Writer } from "@vivarium/jute";
+import type { Reader, Writer } from "@vivarium/core/jute";
 
 /** What a node's data may be given as: bytes, text (sent as UTF-8), or null, which is not the same as empty. */
 export type Data = Uint8Array | string | null;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Writer } from "@vivarium/jute";
-import { Stat } from "@vivarium/protocol";
+import type { Writer } from "@vivarium/core/jute";
+import { Stat } from "@vivarium/core/protocol";
 import {
   AbortError,
   BadArgumentsError,

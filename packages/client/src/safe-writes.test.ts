@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader } from "@vivarium/jute";
-import { Stat as StatCodec } from "@vivarium/protocol";
+import { Reader } from "@vivarium/core/jute";
+import { Stat as StatCodec } from "@vivarium/core/protocol";
 import { CreateMode, RequestTimeoutError, SessionExpiredError } from "./index.ts";
 import { type Bench, startBench } from "./testing/bench.ts";
 import { type Received, someStat } from "./testing/scripted-server.ts";

@@ -9,7 +9,7 @@
  * - guaranteed delete: goes on after its call has failed, until the node is gone or cannot be deleted, also in the session
  *   that follows an expired one.
  */
-import type { Stat } from "@vivarium/protocol";
+import type { Stat } from "@vivarium/core/protocol";
 import { childPath } from "./child-path.ts";
 import {
   BadVersionError,

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader } from "@vivarium/jute";
-import { ErrorCode, SaslToken } from "@vivarium/protocol";
-import { SeededRandom } from "@vivarium/runtime";
-import { Accounts, DigestMd5Server, SaslError, type SaslServer, ScramServer } from "@vivarium/sasl";
+import { Reader } from "@vivarium/core/jute";
+import { ErrorCode, SaslToken } from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { Accounts, DigestMd5Server, SaslError, type SaslServer, ScramServer } from "@vivarium/core/sasl";
 import { AuthFailedError, ClientOptionError, type SaslOptions, ZooKeeper } from "./index.ts";
 import { startBench } from "./testing/bench.ts";
 import type { ScriptedServer, ServerConnection } from "./testing/scripted-server.ts";

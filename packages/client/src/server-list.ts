@@ -3,7 +3,7 @@
  * round of attempts, and, when asked for, the ensemble's own configuration.
  */
 import { resolveSrv } from "node:dns/promises";
-import type { Clock, Timer } from "@vivarium/runtime";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ConnectTarget, Host } from "./connect-string.ts";
 import { clientHosts, mergeHosts, sameHosts } from "./ensemble-config.ts";
 import type { SessionEvent } from "./session-event.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Stat } from "@vivarium/protocol";
-import { type MemoryNetwork, SeededRandom } from "@vivarium/runtime";
+import { Stat } from "@vivarium/core/protocol";
+import { type MemoryNetwork, SeededRandom } from "@vivarium/core/runtime";
 import { ZooKeeper } from "./index.ts";
 import { startBench } from "./testing/bench.ts";
 import { ScriptedServer, someStat } from "./testing/scripted-server.ts";

@@ -7,7 +7,7 @@
  * without sending, another server after two thirds without receiving, and the session counts as expired after four
  * thirds, when any server would have expired it.
  */
-import { type DetectorChoice, Vigil } from "@vivarium/detector";
+import { type DetectorChoice, Vigil } from "@vivarium/core/failure-detector";
 
 /** Bounds of the waits between attempts to save a session. Apache's client waits for up to a second, too. */
 const LONGEST_WAIT_MS = 1000;

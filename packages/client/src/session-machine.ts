@@ -11,11 +11,11 @@
  * Invariants: at most one connection; after `over` no output; `maybeExpired` is told before any answer that came later
  * and before any request is taken that was made later, also when this process was stopped meanwhile.
  */
-import type { DetectorChoice } from "@vivarium/detector";
-import type { Writer } from "@vivarium/jute";
-import { ErrorCode, zxidHex } from "@vivarium/protocol";
-import type { Random } from "@vivarium/runtime";
-import { FIPS_MODE_ADVICE } from "@vivarium/sasl";
+import type { DetectorChoice } from "@vivarium/core/failure-detector";
+import type { Writer } from "@vivarium/core/jute";
+import { ErrorCode, zxidHex } from "@vivarium/core/protocol";
+import type { Random } from "@vivarium/core/runtime";
+import { FIPS_MODE_ADVICE } from "@vivarium/core/sasl";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
 import { type Host, hostText } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";

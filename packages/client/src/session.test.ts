@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/runtime";
+import { MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import {
   AbortError,
   ClosedError,

@@ -1,6 +1,6 @@
 /** A span for each call, by the program's own OpenTelemetry tracer: this package needs none. */
-import type { Writer } from "@vivarium/jute";
-import { TRACE_CONTEXT_OP } from "@vivarium/protocol";
+import type { Writer } from "@vivarium/core/jute";
+import { TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
 import type { Request } from "./request.ts";
 
 /** What is needed of a tracer: `trace.getTracer("name")` of `@opentelemetry/api` is one. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryNetwork, NodeClock, SeededRandom } from "@vivarium/runtime";
+import { MemoryNetwork, NodeClock, SeededRandom } from "@vivarium/core/runtime";
 import { connect } from "./index.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 

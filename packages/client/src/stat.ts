@@ -1,6 +1,6 @@
 /** The Stat of a reply, read field by field: the generic record codec is too slow for every single read. */
-import type { Reader } from "@vivarium/jute";
-import type { Stat } from "@vivarium/protocol";
+import type { Reader } from "@vivarium/core/jute";
+import type { Stat } from "@vivarium/core/protocol";
 
 export function readStat(reader: Reader): Stat {
   const czxid = reader.number();

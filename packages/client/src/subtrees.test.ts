@@ -1,8 +1,8 @@
 /** Deleting a subtree that others change meanwhile, with a server that keeps only paths. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader } from "@vivarium/jute";
-import { ErrorCode, MultiRequest, MultiResponse, OpCode, Stat } from "@vivarium/protocol";
+import { Reader } from "@vivarium/core/jute";
+import { ErrorCode, MultiRequest, MultiResponse, OpCode, Stat } from "@vivarium/core/protocol";
 import { startBench } from "./testing/bench.ts";
 import { type ScriptedServer, someStat } from "./testing/scripted-server.ts";
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import tls from "node:tls";
 import { fileURLToPath } from "node:url";
-import { FrameBuffer, Reader, Writer } from "@vivarium/jute";
+import { FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
 import { ConnectionLossError, connect, ZooKeeper } from "./index.ts";
 
 const pem = (name: string): string => fileURLToPath(new URL(`../src/testdata/${name}.pem`, import.meta.url));

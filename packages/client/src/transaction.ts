@@ -13,7 +13,7 @@ import {
   type MultiResult,
   OpCode,
   type Stat,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { createProblem, encoded, type MaybeCodec, versionProblem } from "./arguments.ts";
 import type { CallOptions, MultiCreateOptions } from "./call-options.ts";
 import type { CodecError, DataCodec } from "./codec.ts";

@@ -1,6 +1,6 @@
 /** What must not compile. The file runs nothing: an expectation that is not met fails the build. */
 import { test } from "node:test";
-import type { Stat } from "@vivarium/protocol";
+import type { Stat } from "@vivarium/core/protocol";
 import {
   CreateMode,
   type CreateResult,

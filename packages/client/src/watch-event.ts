@@ -1,5 +1,5 @@
 /** What a watch tells, and how the wire's numbers become it. */
-import { EventType } from "@vivarium/protocol";
+import { EventType } from "@vivarium/core/protocol";
 
 /** Something happened to a node. */
 export interface NodeEvent {

@@ -5,7 +5,7 @@
  * connection, so after every reconnect `rearm` says all of them again.
  * @see ZKWatchManager, DataTree.setWatches
  */
-import { AddWatchMode, type Stat } from "@vivarium/protocol";
+import { AddWatchMode, type Stat } from "@vivarium/core/protocol";
 import type { NodeEvent } from "./watch-event.ts";
 
 /** One who waits for events; `deliver` must not throw. */

@@ -2,8 +2,8 @@
  * What the consumer of watches holds. A `Watch` is a persistent one: an async iterable (or a listener) that is removed,
  * at the server too, when its consumer leaves. A one-shot watch is only a listener.
  */
-import { Fifo } from "@vivarium/foundation";
-import type { Stat } from "@vivarium/protocol";
+import { Fifo } from "@vivarium/core/base";
+import type { Stat } from "@vivarium/core/protocol";
 import { withoutChroot } from "./operations.ts";
 import type { GapEvent, LostEvent, NodeEvent, WatchEvent, WatchListener } from "./watch-event.ts";
 import type { PersistentWatcher, Watcher } from "./watch-registry.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader } from "@vivarium/jute";
-import { EventType, SetWatches, SetWatches2, Stat } from "@vivarium/protocol";
+import { Reader } from "@vivarium/core/jute";
+import { EventType, SetWatches, SetWatches2, Stat } from "@vivarium/core/protocol";
 import { type LostEvent, SessionExpiredError, type WatchEvent } from "./index.ts";
 import { startBench } from "./testing/bench.ts";
 import { type Received, someStat } from "./testing/scripted-server.ts";

@@ -16,8 +16,8 @@ import {
   OPEN_ACL_UNSAFE,
   type Stat,
   WatcherType,
-} from "@vivarium/protocol";
-import type { Clock, Random } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import type { Clock, Random } from "@vivarium/core/runtime";
 import {
   aclProblem,
   createProblem,

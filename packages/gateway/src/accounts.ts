@@ -5,7 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
-import { clientKeyOf, type Guest, type InsideNetwork } from "@vivarium/runtime";
+import { clientKeyOf, type Guest, type InsideNetwork } from "@vivarium/core/runtime";
 import { type FeedPool, Feeds } from "./events/feeds.ts";
 import { type EvictionPolicy, FairPool } from "./fair-pool.ts";
 import { type Caller, guestOf, UNKNOWN_ADDRESS } from "./port/callers.ts";

@@ -1,4 +1,4 @@
-import type { Guest, PeerCertificate } from "@vivarium/runtime";
+import type { Guest, PeerCertificate } from "@vivarium/core/runtime";
 import { type Identity, identityOf } from "./accounts.ts";
 import { Problem } from "./problem.ts";
 

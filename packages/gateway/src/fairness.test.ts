@@ -1,7 +1,7 @@
 // One address must not take a whole pool of the gateway.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { MemoryBudget } from "@vivarium/runtime";
+import { MemoryBudget } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { Account } from "./accounts.ts";
 import { FeedPool } from "./events/feeds.ts";

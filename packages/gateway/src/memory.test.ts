@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
-import { MemoryBudget } from "@vivarium/runtime";
+import { MemoryBudget } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { type FeedLimits, FeedPool, Feeds } from "./events/feeds.ts";
 import { SignIns } from "./sign-ins.ts";

@@ -3,7 +3,7 @@ import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import type { ClientOptions } from "@vivarium/client";
-import { type Logger, LogThrottle, listenForHttp, MemoryBudget, type Security } from "@vivarium/runtime";
+import { type Logger, LogThrottle, listenForHttp, MemoryBudget, type Security } from "@vivarium/core/runtime";
 import { Accounts, type Inside } from "./accounts.ts";
 import { AdminServer, type RunAdminCommand } from "./admin-server.ts";
 import type { ConsoleOptions } from "./console.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { collectLogs } from "@vivarium/runtime";
+import { collectLogs } from "@vivarium/core/runtime";
 import { type Bed, openBed, refusalOf } from "./testing/bed.ts";
 
 async function openSession({ ask }: Bed, timeoutMs = 30_000): Promise<string> {

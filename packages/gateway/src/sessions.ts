@@ -4,8 +4,8 @@
  */
 import { randomUUID } from "node:crypto";
 import { NoAuthError } from "@vivarium/client";
+import type { Timer } from "@vivarium/core/runtime";
 import type { Handle } from "@vivarium/recipes";
-import type { Timer } from "@vivarium/runtime";
 import type { Account } from "./accounts.ts";
 import { FairPool } from "./fair-pool.ts";
 import { Problem } from "./problem.ts";

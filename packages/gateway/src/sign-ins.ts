@@ -3,7 +3,7 @@
  * what it stands for stays here, in memory. Who knows user and password needs none of this: `Authorization` does.
  */
 import { randomBytes } from "node:crypto";
-import type { MemoryAccount, MemoryBudget } from "@vivarium/runtime";
+import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
 import { parse, serialize } from "hono/utils/cookie";
 import { FairPool } from "./fair-pool.ts";
 import { Problem } from "./problem.ts";

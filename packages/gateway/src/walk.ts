@@ -1,6 +1,6 @@
 /** All below a node, a page at a time, at a cost for the servers that grows with the page and not with the tree. */
 import { NoAuthError, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
-import type { Timer } from "@vivarium/runtime";
+import type { Timer } from "@vivarium/core/runtime";
 import { childOf } from "./node-address.ts";
 
 export interface Walk {

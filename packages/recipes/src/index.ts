@@ -2,11 +2,12 @@
  * What programs use ZooKeeper for, safe by construction. One folder a subject, one file a recipe; README.md says how they are
  * built and how a new one is added.
  */
-export * from "@vivarium/caches";
+
 export type { WaitOptions } from "@vivarium/client";
 export { Barrier } from "./barriers/barrier.ts";
 export { CountdownLatch, LatchDeletedError } from "./barriers/countdown-latch.ts";
 export { DoubleBarrier, type DoubleBarrierOptions, type Inside } from "./barriers/double-barrier.ts";
+export * from "./caches/index.ts";
 export { Configuration, type ConfigurationOptions, type Rollout } from "./configuration/configuration.ts";
 export { FeatureFlags, type Flag } from "./configuration/feature-flags.ts";
 export type { ContestOptions } from "./core/contest.ts";

@@ -14,7 +14,7 @@ import {
   type ListenOptions,
   MemoryNetwork,
   type Network,
-} from "@vivarium/runtime";
+} from "@vivarium/core/runtime";
 import { FaultyConnection } from "./faulty-connection.ts";
 
 /** Where clients of the back door come from, so that limits per address do not mix them with the test's own. */

@@ -4,9 +4,9 @@
  * Requests and replies are only looked at, to find the ones that are to be lost; what passes is what came. A connection
  * that speaks no ZooKeeper, such as a four-letter word, passes unseen.
  */
-import { FrameBuffer, ProtocolError } from "@vivarium/jute";
-import { OpCode } from "@vivarium/protocol";
-import { type Clock, type Connection, type StartTls, startTls } from "@vivarium/runtime";
+import { FrameBuffer, ProtocolError } from "@vivarium/core/jute";
+import { OpCode } from "@vivarium/core/protocol";
+import { type Clock, type Connection, type StartTls, startTls } from "@vivarium/core/runtime";
 import { Gate } from "./gate.ts";
 
 /** Above any length that a request can have, and below every four-letter word read as a number. */

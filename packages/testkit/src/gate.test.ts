@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VirtualClock } from "@vivarium/runtime";
+import { VirtualClock } from "@vivarium/core/runtime";
 import fc from "fast-check";
 import { Gate } from "./gate.ts";
 

@@ -2,7 +2,7 @@
  * A queue of actions on their way: in order, each at its time at the earliest, and none while the gate is shut. With
  * nothing before it and no delay, an action happens at once, within the call.
  */
-import type { Clock, Timer } from "@vivarium/runtime";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 
 interface Waiting {
   readonly atMs: number;

@@ -1,5 +1,5 @@
 /** What tests have left behind on a server. */
-import type { ServerInService } from "@vivarium/server";
+import type { ServerInService } from "@vivarium/server/internal/service";
 import { BACK_DOOR_ADDRESS } from "./fault-network.ts";
 
 /** What was not given back. Sessions and sockets of clients that the test server itself will close are not among it. */

@@ -2,7 +2,7 @@
  * The time of one server's life. When the server is killed its timers end with it, so that nothing of it happens later
  * and nothing stays open.
  */
-import type { Clock, Timer, TimerOptions } from "@vivarium/runtime";
+import type { Clock, Timer, TimerOptions } from "@vivarium/core/runtime";
 
 export class MortalClock implements Clock {
   readonly #clock: Clock;

@@ -2,7 +2,7 @@
  * The files of one server's life. When the server is killed, no operation answers any more, files are closed and locks
  * released; what was under way is waited for, so that it cannot disturb the next life.
  */
-import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "@vivarium/runtime";
+import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "@vivarium/core/runtime";
 
 export class MortalDisk implements Disk {
   readonly #disk: Disk;

@@ -1,5 +1,5 @@
 /** The operations on which a fault can be ordered, by the names that the client's methods have. */
-import { OpCode } from "@vivarium/protocol";
+import { OpCode } from "@vivarium/core/protocol";
 
 /** What each name stands for on the wire: a client may use any of these for it. */
 const TYPES = {

@@ -1,6 +1,7 @@
 /** From what a test asks for to the configuration of a server. */
-import { ConfigError, type Override, parseConfig, type ServerConfig } from "@vivarium/config";
-import type { Logger } from "@vivarium/runtime";
+
+import type { Logger } from "@vivarium/core/runtime";
+import { ConfigError, type Override, parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 
 export interface TestServerOptions {
   /** As in zoo.cfg, or names of zookeeper.* properties: { tickTime: 500, extendedTypesEnabled: true }. */

@@ -2,8 +2,8 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FileMode } from "@vivarium/runtime";
-import { selfSigned } from "@vivarium/tls";
+import { FileMode } from "@vivarium/core/runtime";
+import { selfSigned } from "@vivarium/server/internal/tls";
 
 export class TestCertificate {
   readonly #own = selfSigned();

@@ -2,7 +2,7 @@
  * Time that stands still until a test moves it, while everything that is due now still happens by itself: replies
  * arrive and disks answer, but no session grows older.
  */
-import { type Timer, VirtualClock } from "@vivarium/runtime";
+import { type Timer, VirtualClock } from "@vivarium/core/runtime";
 
 export class TestClock extends VirtualClock {
   #pump: NodeJS.Immediate | null = null;

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { ConnectionLossError, connect } from "@vivarium/client";
-import { ConfigError } from "@vivarium/config";
+import { ConfigError } from "@vivarium/server/internal/config";
 import { TestServer, type TestServerOptions } from "./index.ts";
 import { serverTest } from "./node-test.ts";
 

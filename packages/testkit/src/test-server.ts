@@ -10,7 +10,6 @@
  * assert.deepEqual(zk.dump(), { "/config": "v1" });
  */
 import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
-import { startServer } from "@vivarium/ensemble";
 import {
   type Clock,
   MemoryDisk,
@@ -23,8 +22,9 @@ import {
   type Random,
   SeededRandom,
   silentLogger,
-} from "@vivarium/runtime";
-import type { RunningServer } from "@vivarium/server";
+} from "@vivarium/core/runtime";
+import { startServer } from "@vivarium/server/internal/ensemble";
+import type { RunningServer } from "@vivarium/server/internal/service";
 import { FaultNetwork } from "./fault-network.ts";
 import { describeLeaks, findLeaks, type Leaks, sessionText } from "./leaks.ts";
 import { MortalClock } from "./mortal-clock.ts";

@@ -1,6 +1,6 @@
 /** The tree of a running server as plain data, read in this process: no session, no watch, no trace on the server. */
-import type { ACL, Stat } from "@vivarium/protocol";
-import type { ServerInService } from "@vivarium/server";
+import type { ACL, Stat } from "@vivarium/core/protocol";
+import type { ServerInService } from "@vivarium/server/internal/service";
 
 /** Data by path, in the order of the paths' parts: text where the bytes are UTF-8, otherwise the bytes. */
 export type Dump = Record<string, string | Uint8Array | null>;

@@ -42,18 +42,18 @@ const scripts = (...names) =>
 const settings = (...lines) => `printf '%s\\n' ${lines.join(" ")} >>zoo.cfg`;
 const ensembleOfOne = `mkdir data; echo 1 >data/myid
   ${settings("initLimit=10", "syncLimit=5", "standaloneEnabled=false", "server.1=zk1:2888:3888")}`;
-const shownCommands = "packages/vivarium/src/shown-commands.test.ts";
+const shownCommands = "packages/cli/src/commands/shown-commands.test.ts";
 
 /** @type {Record<string, Scene>} */
 export const scenes = {
   "CONTRIBUTING.md": { rules: [{ when: /^npm run fix/, not: "it changes the checkout" }] },
-  "docs/backup.md": { testedBy: "packages/vivarium/src/backups/backup-page.test.ts" },
-  "docs/bindings.md": { testedBy: "interop/bindings.mjs" },
+  "docs/backup.md": { testedBy: "packages/cli/src/commands/backup/backup-page.test.ts" },
+  "docs/bindings.md": { testedBy: "tests/interop/bindings.mjs" },
   "docs/compatibility.md": {
-    rules: [{ when: /^node interop/, not: "it needs Java; npm run interop runs fewer seeds" }],
+    rules: [{ when: /^node tests/interop/, not: "it needs Java; npm run interop runs fewer seeds" }],
   },
   "docs/deploy.md": {
-    testedBy: "packages/vivarium/src/service/service-command.test.ts",
+    testedBy: "packages/cli/src/commands/service/service-command.test.ts",
     rules: [
       { when: /^(useradd|cp|systemctl|docker|helm) /, not: "it changes the machine, or needs Docker or a cluster" },
     ],
@@ -82,18 +82,18 @@ export const scenes = {
     ],
   },
   "docs/membership.md": {
-    testedBy: "packages/vivarium/src/membership-page.test.ts",
+    testedBy: "packages/cli/src/commands/membership-page.test.ts",
     rules: [{ when: /learner_master/, not: "it needs an observer of followers; the tests of the room admin ask it" }],
   },
   "docs/memory.md": {
-    rules: [{ when: /(.*) packages\/…/, as: '(cd "$CHECKOUT"; $1 packages/vivarium/bin/vivarium.js help)' }],
+    rules: [{ when: /(.*) packages\/…/, as: '(cd "$CHECKOUT"; $1 packages/cli/bin/vivarium.js help)' }],
   },
   "docs/migrate.md": {
     before: ensembleOfOne,
     rules: [
       {
         when: /vivarium migrate|zkServer|^kill/,
-        not: "it needs Apache's servers; interop/membership/migrate.mjs does it",
+        not: "it needs Apache's servers; tests/interop/membership/migrate.mjs does it",
       },
     ],
   },

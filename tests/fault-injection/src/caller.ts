@@ -4,10 +4,10 @@
  * nothing of what it has heard, for trials are long.
  */
 import { connect as connectTls, type SecureContextOptions } from "node:tls";
-import { type Codec, encode } from "@vivarium/jute";
-import { type Packet, RawClient, type Reply, type Request, requestFrame } from "@vivarium/probe";
-import { OpCode } from "@vivarium/protocol";
-import { type Connection, NodeNetwork, startTls } from "@vivarium/runtime";
+import { type Codec, encode } from "@vivarium/core/jute";
+import { OpCode } from "@vivarium/core/protocol";
+import { type Connection, NodeNetwork, startTls } from "@vivarium/core/runtime";
+import { type Packet, RawClient, type Reply, type Request, requestFrame } from "@vivarium/test-support";
 
 const network = new NodeNetwork();
 

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { CreateMode, CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/protocol";
+import { CreateMode, CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
 import { Caller } from "./caller.ts";
 import { freePort, ServerProcess } from "./server-process.ts";
 import { Stranger } from "./stranger.ts";

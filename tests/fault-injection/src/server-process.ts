@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { Caller } from "./caller.ts";
 
 /** The file behind `vivarium`. */
-export const COMMAND = fileURLToPath(new URL("../../vivarium/bin/vivarium.js", import.meta.url));
+export const COMMAND = fileURLToPath(new URL("../../../packages/cli/bin/vivarium.js", import.meta.url));
 const KEPT_OUTPUT = 100_000;
 const START_DEADLINE_MS = 30_000;
 

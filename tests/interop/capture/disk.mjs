@@ -1,4 +1,4 @@
-// `node interop/capture/disk.mjs` writes packages/storage/src/testdata/apache-3.9.5: data directories written by a
+// `node tests/interop/capture/disk.mjs` writes packages/server/src/storage/testdata/apache-3.9.5: data directories written by a
 // real Apache ZooKeeper 3.9.5, each with what it must contain. Run by hand; the result is committed.
 
 import { createHash } from "node:crypto";
@@ -14,7 +14,7 @@ import { RawClient } from "../lib/raw-client.mjs";
 import { everythingProperties, writeEverything } from "../lib/write-everything.mjs";
 import { javaArgs, startApache } from "./recorded-release.mjs";
 
-const target = join(repoDir, "packages", "storage", "src", "testdata", "apache-3.9.5");
+const target = join(repoDir, "packages", "server", "src", "storage", "testdata", "apache-3.9.5");
 const small = { "zookeeper.preAllocSize": 16 };
 const properties = { ...superProperties, ...everythingProperties, ...small };
 

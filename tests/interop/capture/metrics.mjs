@@ -1,4 +1,4 @@
-// `node interop/capture/metrics.mjs` writes packages/server/src/testdata/apache-3.9.5-metrics.txt: what an Apache ZooKeeper
+// `node tests/interop/capture/metrics.mjs` writes packages/server/src/service/testdata/apache-3.9.5-metrics.txt: what an Apache ZooKeeper
 // 3.9.5 with its Prometheus provider calls its metrics, of which kind they are, and with which labels. Asked of a leader,
 // a follower and an observer that have something to tell. Run by hand; the result is committed.
 
@@ -10,7 +10,7 @@ import { RawClient } from "../lib/raw-client.mjs";
 import { className, metricsOf } from "../operations/metrics.mjs";
 import { startApacheEnsemble } from "./recorded-release.mjs";
 
-const target = join(repoDir, "packages", "server", "src", "testdata", "apache-3.9.5-metrics.txt");
+const target = join(repoDir, "packages", "server", "src", "service", "testdata", "apache-3.9.5-metrics.txt");
 
 /** Requests that make metrics with a key appear: a namespace, a quota. */
 async function work(port) {

@@ -1,4 +1,4 @@
-// `node interop/capture/quorum.mjs` writes packages/protocol/src/testdata/quorum-3.9.5.json: what real Apache ZooKeeper
+// `node tests/interop/capture/quorum.mjs` writes packages/core/src/protocol/testdata/quorum-3.9.5.json: what real Apache ZooKeeper
 // 3.9.5 servers say to each other on their election and quorum ports. Run by hand; the result is committed.
 
 import { writeFileSync } from "node:fs";
@@ -11,7 +11,7 @@ import { DirectionDecoder } from "../lib/quorum-decoder.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
 import { startEnsemble } from "./recorded-release.mjs";
 
-const target = join(repoDir, "packages", "protocol", "src", "testdata", "quorum-3.9.5.json");
+const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "quorum-3.9.5.json");
 
 /** More of the same in one direction of a connection, beyond this, is left out: a stream stays readable without them. */
 const maxAlike = { PING: 2, notification: 6 };

@@ -1,4 +1,4 @@
-// `node interop/capture/wire-clients.mjs` writes packages/protocol/src/testdata/wire-clients-3.9.5.json: what the foreign
+// `node tests/interop/capture/wire-clients.mjs` writes packages/core/src/protocol/testdata/wire-clients-3.9.5.json: what the foreign
 // clients themselves send to Apache ZooKeeper 3.9.5 and get back, a few frames of each kind. Run by hand; committed.
 
 import { rmSync, writeFileSync } from "node:fs";
@@ -12,7 +12,7 @@ import { opName } from "../lib/records.mjs";
 import { everythingProperties } from "../lib/write-everything.mjs";
 import { startApache } from "./recorded-release.mjs";
 
-const target = join(repoDir, "packages", "protocol", "src", "testdata", "wire-clients-3.9.5.json");
+const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "wire-clients-3.9.5.json");
 const perKind = 2;
 const longestBytes = 1200;
 

@@ -1,4 +1,4 @@
-// `node interop/capture/wire.mjs` writes packages/protocol/src/testdata/wire-3.9.5.json: one of everything that
+// `node tests/interop/capture/wire.mjs` writes packages/core/src/protocol/testdata/wire-3.9.5.json: one of everything that
 // crosses the client port of a real Apache ZooKeeper 3.9.5. Run by hand; the result is committed.
 
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { RawClient } from "../lib/raw-client.mjs";
 import { openAcl } from "../lib/records.mjs";
 import { startApache } from "./recorded-release.mjs";
 
-const target = join(repoDir, "packages", "protocol", "src", "testdata", "wire-3.9.5.json");
+const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "wire-3.9.5.json");
 const readOnlyAcl = [{ perms: 1, scheme: "world", id: "anyone" }];
 const digestAcl = [{ perms: 31, scheme: "digest", id: "alice:iUnL3cVsuiT3jpPP1j1E6U6uaaU=" }];
 

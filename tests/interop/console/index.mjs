@@ -1,6 +1,6 @@
 // The console in a real browser, Debian's Chromium: each thing that people do there, in front of Apache's server and of ours.
 // All steps run with `--only console` or `--long`, on Apache's server only with `--long`. `--verbose` leaves a picture of every
-// page in interop/.cache/console. STEPS=words runs only those whose titles match.
+// page in tests/interop/.cache/console. STEPS=words runs only those whose titles match.
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,4 +1,4 @@
-// `node --test interop/differential/*.test.mjs`, also a part of `npm test`: does the differential test see a difference
+// `node --test tests/interop/differential/*.test.mjs`, also a part of `npm test`: does the differential test see a difference
 // where there is one, and none where there is none? Needs only Node.
 
 import assert from "node:assert/strict";
@@ -184,7 +184,7 @@ test("watches are read from the words whatever the order in which they are told"
 });
 
 test("every accepted difference is explained in docs/compatibility.md, and nothing else is", () => {
-  const page = readFileSync(new URL("../../docs/compatibility.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/compatibility.md", import.meta.url), "utf8");
   const [, section = ""] = /^## Differences we mean\n(.*?)^## /ms.exec(page) ?? [];
   const explained = [...section.matchAll(/^\| `([a-z0-9-]+)` /gm)].map(([, name]) => name);
   assert.deepEqual(explained.sort(), accepted.map(({ name }) => name).sort());

@@ -27,7 +27,7 @@ export function describe({ play: { name, steps, again }, names, difference, cont
   lines.push(`> ${index}: ${brief(step)}`);
   lines.push(`  at ${at}: ${names[0]} ${brief(left ?? null)}`, `  at ${at}: ${names[1]} ${brief(right ?? null)}`);
   lines.push(`  ${names[0]}: ${brief(around(answers[0], at))}`, `  ${names[1]}: ${brief(around(answers[1], at))}`);
-  const command = `node interop/differential/run.mjs ${again} --against ${names.join(",")}`;
+  const command = `node tests/interop/differential/run.mjs ${again} --against ${names.join(",")}`;
   lines.push(`  again:  ${command}`, `  shrink: ${command} --shrink`);
   return lines.join("\n");
 }

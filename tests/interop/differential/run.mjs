@@ -1,4 +1,4 @@
-// `node interop/differential/run.mjs --seeds 50 --ops 2000`: the same operations to Apache's server and to ours, and
+// `node tests/interop/differential/run.mjs --seeds 50 --ops 2000`: the same operations to Apache's server and to ours, and
 // every answer, event, node, four-letter word and log record compared. Exit code 0 if all differences are accepted.
 
 import { readFileSync, writeFileSync } from "node:fs";
@@ -13,7 +13,7 @@ import { beginning, lastReads, readOnly, scenarios, upgrading } from "./scenario
 import { serverNames } from "./servers.mjs";
 import { shrink } from "./shrink.mjs";
 
-const usage = `usage: node interop/differential/run.mjs [--seeds N] [--seed N] [--ops N] [--against A,B] [--shrink]
+const usage = `usage: node tests/interop/differential/run.mjs [--seeds N] [--seed N] [--ops N] [--against A,B] [--shrink]
   --seeds N      how many seeds, from --seed on (default 50 and the scenarios; 1 with --seed)
   --seed N       the first seed (default 1)
   --ops N        operations of each seed (default 2000)

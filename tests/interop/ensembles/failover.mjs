@@ -1,7 +1,7 @@
 // How long nobody can write when a leader gets SIGKILL: three servers of Apache's, then three of ours, with the same
 // single writer. A command of its own, because it measures and judges nothing:
 //
-//   node interop/ensembles/failover.mjs [--rounds 20]
+//   node tests/interop/ensembles/failover.mjs [--rounds 20]
 
 import { rmSync } from "node:fs";
 import { parseArgs } from "node:util";

@@ -1,6 +1,6 @@
 // The rows of `npm run interop` that need whole ensembles of both kinds, and a command of its own for longer ones:
 //
-//   node interop/ensembles/index.mjs [--title part-of-it] [--long] [--verbose]
+//   node tests/interop/ensembles/index.mjs [--title part-of-it] [--long] [--verbose]
 
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";

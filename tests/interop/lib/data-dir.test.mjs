@@ -1,4 +1,4 @@
-// `node --test interop/lib/*.test.mjs`, also a part of `npm test`: a killed server leaves files of any length behind,
+// `node --test tests/interop/lib/*.test.mjs`, also a part of `npm test`: a killed server leaves files of any length behind,
 // and what looks at a data directory afterwards must see their whole records and not fall over the rest. Needs only Node.
 
 import assert from "node:assert/strict";
@@ -9,7 +9,8 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { filesOf, readLog, snapshotDigest } from "./data-dir.mjs";
 
-const recorded = new URL("../../packages/storage/src/testdata/apache-3.9.5/rolled/", import.meta.url).pathname;
+const recorded = new URL("../../../packages/server/src/storage/testdata/apache-3.9.5/rolled/", import.meta.url)
+  .pathname;
 
 /** Calls back with a file that holds the bytes. */
 function withFile(t, bytes, name) {

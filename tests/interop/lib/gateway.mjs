@@ -10,7 +10,7 @@ import { ServerProcess } from "./server-process.mjs";
 /** @param {string[]} words further ones of the command */
 export async function startGateway(server, words = []) {
   const port = await freePort();
-  const program = join(repoDir, "packages", "vivarium", "bin", "vivarium.js");
+  const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
   const args = [program, "gateway", server.hostPort, "--port", String(port), ...words];
   const base = `http://localhost:${port}`;
   let running;

@@ -1,5 +1,5 @@
 // The client wire in ZooKeeper's words: op codes, request writers and response readers.
-// Written from the protocol's description alone and independent of packages/protocol.
+// Written from the protocol's description alone and independent of packages/core.
 
 import { In, Out } from "./jute.mjs";
 

@@ -13,7 +13,7 @@ import { repoDir } from "../lib/paths.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
 import { tools } from "./tools.mjs";
 
-const bin = join(repoDir, "packages", "vivarium", "bin", "vivarium.js");
+const bin = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 const config = { reconfigEnabled: true, standaloneEnabled: false, maxClientCnxns: 0, maxSessionTimeout: 40_000 };
 
 const configOf = async ({ port }) => {

@@ -12,7 +12,7 @@ import { fourLetterWord, until } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { prepareServer } from "../lib/server-process.mjs";
 
-const bin = join(repoDir, "packages", "vivarium", "bin", "vivarium.js");
+const bin = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 const quote = (words) => words.map((word) => `'${word}'`).join(" ");
 
 /** Writes what zkServer.sh is to its server: start returns at once, stop ends the process that a file names. */

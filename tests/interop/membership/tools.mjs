@@ -46,7 +46,7 @@ async function kazoo(port, { joining = [], leaving = [], members = [] }) {
 
 async function vivarium(port, { joining = [], leaving = [], members = [] }) {
   // Not at the top: in a fresh clone it is built only after this file was loaded.
-  const { connect } = await import("../../packages/client/dist/index.js");
+  const { connect } = await import("../../../packages/client/dist/index.js");
   const zk = await connect(`127.0.0.1:${port}`, { auth: [{ scheme: "digest", auth: superUser }] });
   try {
     return (await zk.reconfig({ joining: joining.join(), leaving: leaving.join(), newMembers: members.join() })).config;

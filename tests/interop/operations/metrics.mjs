@@ -25,7 +25,7 @@ export function metricsOf(page) {
 
 /** The page after a few requests, by a client that traces them all: Apache's server would close its connection for a span. */
 async function pageOf(start, dataDir) {
-  const { connect } = await import("../../packages/client/dist/index.js");
+  const { connect } = await import("../../../packages/client/dist/index.js");
   const port = await freePort();
   const config = {
     "metricsProvider.className": className,
@@ -55,7 +55,7 @@ export async function besideApache(dir) {
     await pageOf(startApache, join(dir, "theirs")),
     await pageOf(startVivarium, join(dir, "ours")),
   ];
-  const { notHere } = await import("../../packages/server/dist/figures/not-here.js");
+  const { notHere } = await import("../../../packages/server/dist/metrics/not-here.js");
   const excused = notHere.flatMap(({ names }) => names);
   const [wanted, given] = [metricsOf(theirs), metricsOf(ours)];
   assert.ok(wanted.length > 100, "Apache's server tells its metrics");

@@ -8,7 +8,7 @@ import { fourLetterWord, freePort } from "../lib/net.mjs";
 import { cached, repoDir } from "../lib/paths.mjs";
 
 const deploy = join(repoDir, "deploy");
-const program = join(repoDir, "packages", "vivarium", "bin", "vivarium.js");
+const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 
 export async function unit() {
   await needPrograms(["systemd-analyze"], ["systemd"]);

@@ -1,7 +1,7 @@
 // 20 sessions of ours per proxy. Arguments: host:port=timeoutMs ...; see index.mjs.
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { connect } from "../../packages/client/dist/index.js";
+import { connect } from "../../../packages/client/dist/index.js";
 
 const lines = createInterface({ input: process.stdin });
 const groups = process.argv.slice(2).map((word) => word.split("="));

@@ -1,5 +1,5 @@
 // One reader of @vivarium/client. Argument: the servers; see index.mjs.
-import { connect, NotReadOnlyError } from "../../packages/client/dist/index.js";
+import { connect, NotReadOnlyError } from "../../../packages/client/dist/index.js";
 
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const zk = await connect(process.argv[2], { readOnly: true, sessionTimeoutMs: 6000, connectTimeoutMs: 60_000 });

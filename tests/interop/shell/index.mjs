@@ -28,7 +28,7 @@ async function zkCli(address) {
 
 const ours = (address) => ({
   file: process.execPath,
-  args: [join(repoDir, "packages", "vivarium", "bin", "vivarium.js"), "shell", address],
+  args: [join(repoDir, "packages", "cli", "bin", "vivarium.js"), "shell", address],
 });
 
 /** What each line printed, by stream. */

@@ -22,7 +22,7 @@ export async function zkShellProgram() {
   return file;
 }
 
-const vivarium = join(repoDir, "packages", "vivarium", "bin", "vivarium.js");
+const vivarium = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 
 async function type(command, words) {
   const input = lines.map(([line]) => `${line}\necho '${MARK}'\n`).join("");

@@ -1,7 +1,7 @@
 // What is done to every system: each act is a row of the table.
 
 import assert from "node:assert/strict";
-import { Perms } from "../../packages/protocol/dist/index.js";
+import { Perms } from "../../../packages/core/dist/protocol/index.js";
 import { sleep } from "../lib/net.mjs";
 import { SESSION_MS } from "./site.mjs";
 

@@ -1,7 +1,7 @@
 // The ZooKeeper servers under a system: one or three, Apache's or ours, and what can be done to them while it works.
 
 import assert from "node:assert/strict";
-import { connect } from "../../packages/client/dist/index.js";
+import { connect } from "../../../packages/client/dist/index.js";
 import { superProperties, superUser } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { freePort, sleep, until } from "../lib/net.mjs";

@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { replaceBetweenMarks } from "../../packages/bench/dist/index.js";
+import { replaceBetweenMarks } from "../../../benchmarks/dist/comparison/index.js";
 import { interopDir, repoDir } from "../lib/paths.mjs";
 import { acts } from "./acts.mjs";
 import { columns, setups } from "./setups.mjs";

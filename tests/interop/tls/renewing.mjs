@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
-import { connect as connectClient } from "../../packages/client/dist/index.js";
+import { connect as connectClient } from "../../../packages/client/dist/index.js";
 import { ran, Trial } from "../ensembles/trial.mjs";
 import { same } from "../lib/checks.mjs";
 import { freePort, sleep, until } from "../lib/net.mjs";

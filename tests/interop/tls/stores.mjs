@@ -9,7 +9,7 @@ import { repoDir } from "../lib/paths.mjs";
 export const PASSWORD = "changeit";
 /** Without this line of zoo.cfg Apache's server has no TLS for clients. */
 export const NETTY = { serverCnxnFactory: "org.apache.zookeeper.server.NettyServerCnxnFactory" };
-export const testdata = (name) => join(repoDir, "packages", "tls", "src", "testdata", name);
+export const testdata = (name) => join(repoDir, "packages", "server", "src", "tls", "testdata", name);
 
 export async function makeP12(owner, file) {
   const from = ["-name", owner, "-in", testdata(`${owner}.pem`)];

@@ -8,9 +8,9 @@
  * After the power failure and after the clean stop, each member is recovered from a copy of its files alone.
  */
 
-import type { Rules } from "@vivarium/ensemble";
-import { setInternalSizes } from "@vivarium/foundation";
-import { OpCode } from "@vivarium/protocol";
+import { setInternalSizes } from "@vivarium/core/base";
+import { OpCode } from "@vivarium/core/protocol";
+import type { Rules } from "@vivarium/server/internal/ensemble";
 import { checkBackups } from "./checkers/check-backups.ts";
 import { checkDoubles } from "./checkers/check-doubles.ts";
 import { checkDamagedFiles, checkFiles } from "./checkers/check-files.ts";

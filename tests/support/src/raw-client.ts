@@ -3,7 +3,7 @@
  * that comes back, in order of arrival. Time is virtual: nothing arrives before the test lets the clock run.
  */
 import assert from "node:assert/strict";
-import { decode, FrameBuffer, Reader, Writer } from "@vivarium/jute";
+import { decode, FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
 import {
   ConnectRequest,
   ConnectResponse,
@@ -14,8 +14,8 @@ import {
   RequestHeader,
   SpecialXid,
   WatcherEvent,
-} from "@vivarium/protocol";
-import type { Connection } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import type { Connection } from "@vivarium/core/runtime";
 import type { Request } from "./requests.ts";
 
 const MAX_FRAME_BYTES = 1 << 27;

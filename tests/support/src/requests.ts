@@ -1,5 +1,5 @@
 /** Requests as values, ready to be sent: an op code and the bytes of its record. */
-import { type Codec, encode } from "@vivarium/jute";
+import { type Codec, encode } from "@vivarium/core/jute";
 import {
   type ACL,
   AddWatchRequest,
@@ -20,7 +20,7 @@ import {
   SetWatches,
   SpecialXid,
   WatchedPathRequest,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 
 export interface Request {
   readonly type: number;

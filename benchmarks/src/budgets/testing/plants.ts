@@ -1,5 +1,5 @@
 /** Ways to make a server worse than it is, each by little: what the guard is there to find. */
-import type { Connection, Network } from "@vivarium/runtime";
+import type { Connection, Network } from "@vivarium/core/runtime";
 import type { Plant } from "../stage.ts";
 
 const nothing = (): void => {};

@@ -1,7 +1,14 @@
 /** A server that copies all of its znodes into an archive while it serves: how long that takes, and what it makes others wait for. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { createMany, dataOf, LoadSession, microseconds, readsAndWritesAmong, seconds } from "@vivarium/load";
+import {
+  createMany,
+  dataOf,
+  LoadSession,
+  microseconds,
+  readsAndWritesAmong,
+  seconds,
+} from "../../../../packages/cli/dist/load-generator/index.js";
 import { driveServer } from "../load-server.ts";
 import { oneTurn, type Part } from "../part.ts";
 import { adminSettings, hostsOf, network, settle, untilServing } from "../server-view.ts";

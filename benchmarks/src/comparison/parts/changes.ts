@@ -3,8 +3,7 @@
  * leads. A writer at each of three servers writes all the time; one that loses its connection goes on with its session at the next.
  */
 import { setTimeout as wait } from "node:timers/promises";
-import type { Reader, Writer } from "@vivarium/jute";
-import { dataOf, LoadSession, milliseconds, ServerError } from "@vivarium/load";
+import type { Reader, Writer } from "@vivarium/core/jute";
 import {
   ErrorCode,
   GetDataResponse,
@@ -12,7 +11,8 @@ import {
   ReconfigRequest,
   SetDataRequest,
   WatchedPathRequest,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
+import { dataOf, LoadSession, milliseconds, ServerError } from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer } from "../contender.ts";
 import { oneTurn, type Part } from "../part.ts";
 import { HOST, modeOf, network } from "../server-view.ts";

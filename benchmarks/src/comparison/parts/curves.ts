@@ -8,7 +8,7 @@ import {
   readsAndWrites,
   TIMELINE_MS,
   withSessions,
-} from "@vivarium/load";
+} from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer } from "../contender.ts";
 import { driveServer } from "../load-server.ts";
 import { oneTurn, type Part, type Stage } from "../part.ts";

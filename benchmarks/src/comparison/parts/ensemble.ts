@@ -1,5 +1,5 @@
 /** Three servers that are one ensemble, on one machine. Memory is looked at after the load: what they hold to carry it. */
-import { megabytes, microseconds, opsPerSecond } from "@vivarium/load";
+import { megabytes, microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
 import { everyTurn, type Part } from "../part.ts";
 import { residentMegabytes, settle } from "../server-view.ts";

@@ -6,7 +6,7 @@
  * with bursts of congestion; here the network is calm, and a run with a mistake, under full load or at rest, fails.
  */
 import { setTimeout as wait } from "node:timers/promises";
-import { LoadSession, makeNode, milliseconds } from "@vivarium/load";
+import { LoadSession, makeNode, milliseconds } from "../../../../packages/cli/dist/load-generator/index.js";
 import type { Settings } from "../contender.ts";
 import { loadServers } from "../load-server.ts";
 import { fewerTurns, type Part, type Stage } from "../part.ts";

@@ -1,7 +1,7 @@
 /** Listing a transaction log beside Apache's toolkit: the same file, written by the same server for both. */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { createMany, dataOf, seconds, withSessions } from "@vivarium/load";
+import { createMany, dataOf, seconds, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
 import { fewerTurns, type Part } from "../part.ts";
 import { hostsOf, network, untilServing } from "../server-view.ts";
 import { filledPath } from "./memory.ts";

@@ -2,7 +2,15 @@
  * A server that gets many znodes: how fast, what it holds at most, how long a restart takes, what it holds then, and what
  * reads and writes cost it compared with a server of a thousand znodes.
  */
-import { createMany, dataOf, LoadSession, megabytes, opsPerSecond, readsAndWritesAmong, seconds } from "@vivarium/load";
+import {
+  createMany,
+  dataOf,
+  LoadSession,
+  megabytes,
+  opsPerSecond,
+  readsAndWritesAmong,
+  seconds,
+} from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer } from "../contender.ts";
 import { driveServer, loadServers } from "../load-server.ts";
 import { fewerTurns, type Part, type Stage } from "../part.ts";

@@ -4,7 +4,13 @@
  */
 
 import { setTimeout as wait } from "node:timers/promises";
-import { createMany, dataOf, milliseconds, opsPerSecond, withSessions } from "@vivarium/load";
+import {
+  createMany,
+  dataOf,
+  milliseconds,
+  opsPerSecond,
+  withSessions,
+} from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer } from "../contender.ts";
 import { loadServers } from "../load-server.ts";
 import { everyTurn, type Part, type Stage } from "../part.ts";

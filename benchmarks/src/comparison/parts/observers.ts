@@ -2,7 +2,7 @@
  * What observers cost the leader: each is sent every write by somebody, and where followers serve them that is not the leader.
  * Bytes do not depend on how busy the machine is.
  */
-import { createMany, dataOf, kilobytes, withSessions } from "@vivarium/load";
+import { createMany, dataOf, kilobytes, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
 import { oneTurn, type Part } from "../part.ts";
 import { hostsOf, network, writtenBytes } from "../server-view.ts";
 

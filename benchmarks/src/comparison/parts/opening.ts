@@ -1,5 +1,5 @@
 /** Thousands of clients that come at once: sessions that a whole ensemble logs, and sessions that only their server knows. */
-import { openSessions, opsPerSecond, withSessions } from "@vivarium/load";
+import { openSessions, opsPerSecond, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
 import { fewerTurns, type Part } from "../part.ts";
 import { hostsOf, network } from "../server-view.ts";
 

@@ -2,7 +2,15 @@
  * Recipes beside Curator's: what they cost the program that uses them. Each side runs in processes of its own, a task in each, on a
  * fresh server that is the same for both and waits for no disk.
  */
-import { createMany, dataOf, type Figure, megabytes, opsPerSecond, seconds, withSessions } from "@vivarium/load";
+import {
+  createMany,
+  dataOf,
+  type Figure,
+  megabytes,
+  opsPerSecond,
+  seconds,
+  withSessions,
+} from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RecipeTask } from "../contender.ts";
 import { fewerTurns, type Part } from "../part.ts";
 import { hostsOf, network, untilServing } from "../server-view.ts";

@@ -2,8 +2,15 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { createMany, dataOf, megabytes, milliseconds, seconds, withSessions } from "@vivarium/load";
-import { GetAllChildrenNumberResponse, OpCode, PathRequest } from "@vivarium/protocol";
+import { GetAllChildrenNumberResponse, OpCode, PathRequest } from "@vivarium/core/protocol";
+import {
+  createMany,
+  dataOf,
+  megabytes,
+  milliseconds,
+  seconds,
+  withSessions,
+} from "../../../../packages/cli/dist/load-generator/index.js";
 import { atTerminal, usualEnvironment } from "../at-terminal.ts";
 import type { Program, RunningServer } from "../contender.ts";
 import { fewerTurns, oneTurn, type Part, type Stage } from "../part.ts";

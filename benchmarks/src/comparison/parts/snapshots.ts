@@ -1,5 +1,5 @@
 /** Creating znodes for so long that snapshots are written meanwhile. */
-import { microseconds, opsPerSecond } from "@vivarium/load";
+import { microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
 import { fewerTurns, type Part } from "../part.ts";
 import { withServer } from "../with-server.ts";

@@ -1,5 +1,5 @@
 /** One server under the independent generator: many requests in flight, and one at a time. */
-import { microseconds, opsPerSecond } from "@vivarium/load";
+import { microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
 import { everyTurn, type Part } from "../part.ts";
 import { withServer } from "../with-server.ts";

@@ -1,5 +1,5 @@
 /** From the start of a process on an empty directory to the first znode it has created for somebody. */
-import { seconds } from "@vivarium/load";
+import { seconds } from "../../../../packages/cli/dist/load-generator/index.js";
 import { everyTurn, type Part } from "../part.ts";
 import { untilServing } from "../server-view.ts";
 import { spread } from "../spread.ts";

@@ -3,8 +3,14 @@ import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { connect, createSecureContext } from "node:tls";
 import { fileURLToPath } from "node:url";
-import { closeSessions, kilobytes, openSessions, opsPerSecond, withSessions } from "@vivarium/load";
-import { type Network, startTls } from "@vivarium/runtime";
+import { type Network, startTls } from "@vivarium/core/runtime";
+import {
+  closeSessions,
+  kilobytes,
+  openSessions,
+  opsPerSecond,
+  withSessions,
+} from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer } from "../contender.ts";
 import { loadServers } from "../load-server.ts";
 import { everyTurn, fewerTurns, type Part, type Stage } from "../part.ts";
@@ -16,7 +22,8 @@ const CONNECTIONS = 2000;
 /** Opened and closed before it counts. */
 const WARM_UP = 200;
 
-const pem = (name: string) => fileURLToPath(new URL(`../../../tls/src/testdata/${name}.pem`, import.meta.url));
+const pem = (name: string) =>
+  fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}.pem`, import.meta.url));
 const crowd = { connections: 50, window: 20, sizeBytes: 1024, certificate: pem("bob") };
 
 /** A process, and its port with TLS. */

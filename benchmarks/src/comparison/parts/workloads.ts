@@ -1,5 +1,5 @@
 /** The workloads that `vivarium bench` has too, each on a server of its own, by our own generator. */
-import { runWorkloads, type Workload, workloads } from "@vivarium/load";
+import { runWorkloads, type Workload, workloads } from "../../../../packages/cli/dist/load-generator/index.js";
 import { fewerTurns, oneTurn, type Part } from "../part.ts";
 import { hostsOf, network, viewOf } from "../server-view.ts";
 import { withServer } from "../with-server.ts";

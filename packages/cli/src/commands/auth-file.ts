@@ -2,7 +2,7 @@
 // command lines.
 
 import { readFileSync } from "node:fs";
-import { UsageError } from "./command-line.ts";
+import { UsageError } from "../command-line.ts";
 
 /** "super:PASSWORD", as the scheme digest has it: the first line of the file, or VIVARIUM_AUTH. @throws UsageError */
 export function readAuth(file: string | undefined): string | undefined {

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
-import { workloads } from "@vivarium/load";
-import type { RunningServer } from "@vivarium/server";
+import type { RunningServer } from "@vivarium/server/internal/service";
+import { workloads } from "../load-generator/index.ts";
+import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { startLiveServer } from "../testing/live-server.ts";
 import { benchCommand } from "./bench-command.ts";
-import { FakeTerminal } from "./testing/fake-terminal.ts";
-import { startLiveServer } from "./testing/live-server.ts";
 
 const small = ["--seconds", "0.1", "--connections", "3", "--window", "5", "--sessions", "8", "--children", "100"];
 

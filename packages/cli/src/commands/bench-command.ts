@@ -3,13 +3,20 @@
 // Everything it makes lies below one node of its own, which is removed at the end: after an error and after Ctrl-C too.
 
 import { parseConnectString } from "@vivarium/client";
-import { type Address, type Figure, runWorkloads, type Settings, type Workload, workloads } from "@vivarium/load";
-import { NodeNetwork } from "@vivarium/runtime";
+import { NodeNetwork } from "@vivarium/core/runtime";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
+import { ExitCode } from "../exit-code.ts";
+import {
+  type Address,
+  type Figure,
+  runWorkloads,
+  type Settings,
+  type Workload,
+  workloads,
+} from "../load-generator/index.ts";
+import { sameSignalMs } from "../stop-signals.ts";
+import type { Terminal } from "../terminal.ts";
 import { BenchReport } from "./bench-report.ts";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "./command-line.ts";
-import { ExitCode } from "./exit-code.ts";
-import { sameSignalMs } from "./stop-signals.ts";
-import type { Terminal } from "./terminal.ts";
 
 /** As many as one address may have open by default, less those for control. */
 const SESSIONS = 50;

@@ -1,7 +1,7 @@
 // What `vivarium bench` shows while it runs and at its end.
 
-import type { Address, Figure, Settings } from "@vivarium/load";
-import { ProgressLine } from "./progress-line.ts";
+import type { Address, Figure, Settings } from "../load-generator/index.ts";
+import { ProgressLine } from "../progress-line.ts";
 
 export class BenchReport extends ProgressLine {
   readonly #remarks: string[] = [];

@@ -1,16 +1,16 @@
 // `vivarium gateway HOSTS`: ZooKeeper over HTTP, in front of any ensemble, until a signal ends it.
 
-import { formatProblem, parseConfig } from "@vivarium/config";
+import { formatHostAndPort } from "@vivarium/core/protocol";
+import { createLogger, MemoryBudget, NodeMemoryGauge, splitMemory, textFormat } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
-import { formatHostAndPort } from "@vivarium/protocol";
-import { createLogger, MemoryBudget, NodeMemoryGauge, splitMemory, textFormat } from "@vivarium/runtime";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "./command-line.ts";
-import { ExitCode } from "./exit-code.ts";
+import { formatProblem, parseConfig } from "@vivarium/server/internal/config";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { Terminal } from "../terminal.ts";
 import { gatewayOptionsOf } from "./gateway-options.ts";
 import { identityOptions, readIdentity } from "./identity-options.ts";
 import { readSettings } from "./server-command.ts";
 import { describeFailure } from "./start-failure.ts";
-import type { Terminal } from "./terminal.ts";
 
 /** That of the REST interface in Apache ZooKeeper's contrib directory, whose programs then need no change. */
 const DEFAULT_PORT = 9998;

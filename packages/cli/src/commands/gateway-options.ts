@@ -1,9 +1,9 @@
 // What the settings gateway.* ask of a gateway, in a server's process or alone.
 
-import { type ServerConfig, serverNamesOf } from "@vivarium/config";
+import { type Logger, NodeClock } from "@vivarium/core/runtime";
 import type { GatewayOptions, TlsLayer } from "@vivarium/gateway";
-import { type Logger, NodeClock } from "@vivarium/runtime";
-import { consoleWith } from "./console-files.ts";
+import { type ServerConfig, serverNamesOf } from "@vivarium/server/internal/config";
+import { consoleWith } from "../console-files.ts";
 
 /** @throws ConfigError when a store for HTTPS cannot be used */
 export async function gatewayOptionsOf(
@@ -34,7 +34,7 @@ export async function gatewayOptionsOf(
 }
 
 async function openHttps(config: ServerConfig, logger: Logger): Promise<TlsLayer> {
-  const { Https } = await import("@vivarium/tls");
+  const { Https } = await import("@vivarium/server/internal/tls");
   return Https.open({
     ...{ config, logger, clock: new NodeClock(), prefix: "ssl.", allowsPlain: false, onPlain: () => {} },
     certificateNeededBy: config.clientTls.clientAuth === "need" ? "ssl.clientAuth=need" : null,

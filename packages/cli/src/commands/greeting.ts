@@ -1,8 +1,8 @@
 // What a newcomer sees once the server listens: where it is, where the data is, how to connect, how to stop.
 
 import { resolve } from "node:path";
-import type { ServerConfig } from "@vivarium/config";
-import { isEveryAddress } from "@vivarium/runtime";
+import { isEveryAddress } from "@vivarium/core/runtime";
+import type { ServerConfig } from "@vivarium/server/internal/config";
 import { adminCommandsAt, reachableAt } from "./reachable-at.ts";
 
 export interface GreetingOptions {

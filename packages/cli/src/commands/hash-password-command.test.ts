@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { parseConfig } from "@vivarium/config";
-import { NodeRandom } from "@vivarium/runtime";
-import { Accounts, ScramClient, ScramServer } from "@vivarium/sasl";
+import { NodeRandom } from "@vivarium/core/runtime";
+import { Accounts, ScramClient, ScramServer } from "@vivarium/core/sasl";
+import { parseConfig } from "@vivarium/server/internal/config";
+import { FakeTerminal } from "../testing/fake-terminal.ts";
 import { hashPasswordCommand } from "./hash-password-command.ts";
-import { FakeTerminal } from "./testing/fake-terminal.ts";
 
 test("what it prints belongs into a JAAS file, and lets the user in", async () => {
   const terminal = new FakeTerminal();

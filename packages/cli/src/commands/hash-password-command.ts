@@ -4,10 +4,10 @@
 import { randomBytes } from "node:crypto";
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
-import { makeVerifier, writeVerifier } from "@vivarium/sasl";
-import { planOf, UsageError } from "./command-line.ts";
-import { ExitCode } from "./exit-code.ts";
-import type { Terminal } from "./terminal.ts";
+import { makeVerifier, writeVerifier } from "@vivarium/core/sasl";
+import { planOf, UsageError } from "../command-line.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { Terminal } from "../terminal.ts";
 
 const SALT_BYTES = 16;
 

@@ -1,7 +1,7 @@
 /** TLS and SASL for commands that speak with servers: the options of `vivarium shell`, under the same names. */
 import type { ClientOptions } from "@vivarium/client";
-import { clientIdentity, flagName, type IdentityOptions, identityFlags } from "@vivarium/shell";
-import type { CommandLine, OptionSpec } from "./command-line.ts";
+import type { CommandLine, OptionSpec } from "../command-line.ts";
+import { clientIdentity, flagName, type IdentityOptions, identityFlags } from "../shell/index.ts";
 
 const flags = Object.entries(identityFlags);
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
-import { startLiveServer } from "./testing/live-server.ts";
+import { startLiveServer } from "../testing/live-server.ts";
 
 /** With its header and Stat, the reply to a read of this is over a MiB, above which the server stops reading a client. */
 const SIZE_BYTES = 1_048_540;

@@ -12,12 +12,12 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect } from "@vivarium/client";
-import { loadConfig, startServer } from "@vivarium/ensemble";
-import { silentLogger } from "@vivarium/runtime";
-import type { RunningServer } from "@vivarium/server";
+import { silentLogger } from "@vivarium/core/runtime";
+import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
+import type { RunningServer } from "@vivarium/server/internal/service";
 
-const page = await readFile(new URL("../../../docs/membership.md", import.meta.url), "utf8");
-const bin = fileURLToPath(new URL("../bin/vivarium.js", import.meta.url));
+const page = await readFile(new URL("../../../../docs/membership.md", import.meta.url), "utf8");
+const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
 
 /** zk1, zk2 and so on are addresses of this machine, so that all can have the ports of the page. */
 const network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;

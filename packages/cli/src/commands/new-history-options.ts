@@ -1,7 +1,7 @@
 /** The options and the report that `vivarium recover` and `vivarium restore` share. */
-import { MAX_EPOCH } from "@vivarium/protocol";
-import { DEFAULT_EPOCH_INCREMENT, type NewHistory, type NewHistorySettings } from "@vivarium/storage";
-import { type CommandLine, type OptionSpec, wholeNumber } from "./command-line.ts";
+import { MAX_EPOCH } from "@vivarium/core/protocol";
+import { DEFAULT_EPOCH_INCREMENT, type NewHistory, type NewHistorySettings } from "@vivarium/server/internal/storage";
+import { type CommandLine, type OptionSpec, wholeNumber } from "../command-line.ts";
 
 export const newHistoryOptions: readonly OptionSpec[] = [
   { name: "keep-sessions", doc: "Keep the old sessions and their ephemeral nodes (default: expire them)" },

@@ -1,6 +1,6 @@
-import type { ServerConfig } from "@vivarium/config";
-import { formatHostAndPort, type HostAndPort } from "@vivarium/protocol";
-import { isEveryAddress } from "@vivarium/runtime";
+import { formatHostAndPort, type HostAndPort } from "@vivarium/core/protocol";
+import { isEveryAddress } from "@vivarium/core/runtime";
+import type { ServerConfig } from "@vivarium/server/internal/config";
 
 /** "host:port" by which this machine reaches what listens there. */
 export function reachableAt({ host, port }: HostAndPort): string {

@@ -10,12 +10,12 @@ import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { CreateMode, connect, fourLetterWord, OPEN_ACL_UNSAFE } from "@vivarium/client";
-import { parseConfig } from "@vivarium/config";
-import { startServer } from "@vivarium/ensemble";
-import { createLogger, jsonFormat, silentLogger, textFormat } from "@vivarium/runtime";
-import { runShell } from "@vivarium/shell";
-import { run } from "./run.ts";
-import { FakeTerminal } from "./testing/fake-terminal.ts";
+import { createLogger, jsonFormat, silentLogger, textFormat } from "@vivarium/core/runtime";
+import { parseConfig } from "@vivarium/server/internal/config";
+import { startServer } from "@vivarium/server/internal/ensemble";
+import { run } from "../run.ts";
+import { runShell } from "../shell/index.ts";
+import { FakeTerminal } from "../testing/fake-terminal.ts";
 
 const HOSTILE = "x\x1b[2J\x9b\u202e\nFORGED";
 const UNSAFE = /(?![\n\t])[\p{Cc}\u202e]|^FORGED/mu;
@@ -78,7 +78,7 @@ test("other users cannot read the zoo.cfg and myid that the image's entrypoint w
   skip: process.platform === "win32",
 }, async (t) => {
   const directory = await directoryFor(t);
-  const entrypoint = fileURLToPath(new URL("../../../deploy/docker-entrypoint.sh", import.meta.url));
+  const entrypoint = fileURLToPath(new URL("../../../../deploy/docker-entrypoint.sh", import.meta.url));
   const env = { ...process.env, ZOO_CONF_DIR: directory, ZOO_DATA_DIR: directory, ZOO_DATA_LOG_DIR: directory };
   await promisify(execFile)("sh", ["-c", 'umask 0 && sh "$0" true', entrypoint], { env });
   for (const name of ["zoo.cfg", "myid"]) assert.equal((await stat(join(directory, name))).mode & 0o777, 0o640, name);

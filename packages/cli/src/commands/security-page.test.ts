@@ -15,16 +15,16 @@ import {
   NoAuthError,
   SessionClosedRequireSaslAuthError,
 } from "@vivarium/client";
-import { ConfigError } from "@vivarium/config";
-import { loadConfig, startServer } from "@vivarium/ensemble";
-import { sessionPassword } from "@vivarium/protocol";
-import { silentLogger } from "@vivarium/runtime";
-import { aclCommand } from "./access/acl-command.ts";
-import { FakeTerminal } from "./testing/fake-terminal.ts";
-import { freePorts } from "./testing/member-processes.ts";
+import { sessionPassword } from "@vivarium/core/protocol";
+import { silentLogger } from "@vivarium/core/runtime";
+import { ConfigError } from "@vivarium/server/internal/config";
+import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
+import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { freePorts } from "../testing/member-processes.ts";
+import { aclCommand } from "./acl/acl-command.ts";
 
-const page = await readFile(new URL("../../../docs/security.md", import.meta.url), "utf8");
-const testdata = (name: string) => fileURLToPath(new URL(`../../tls/src/testdata/${name}`, import.meta.url));
+const page = await readFile(new URL("../../../../docs/security.md", import.meta.url), "utf8");
+const testdata = (name: string) => fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}`, import.meta.url));
 
 /** The indented blocks of a section, as one would copy them. */
 function blocks(heading: string): string[] {

@@ -1,4 +1,4 @@
-import { type CommandLine, type OptionSpec, wholeNumber } from "./command-line.ts";
+import { type CommandLine, type OptionSpec, wholeNumber } from "../command-line.ts";
 
 /** The shell's `--max-sequence-steps`, for commands that run its `apply`. */
 export const sequenceOption: OptionSpec = {

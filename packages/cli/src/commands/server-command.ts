@@ -1,6 +1,5 @@
 // `vivarium server`: configuration, logger, one server, until a signal or a fault ends it.
 
-import { formatProblem, type Override, type ServerConfig, settingsHelp } from "@vivarium/config";
 import {
   createLogger,
   jsonFormat,
@@ -9,8 +8,9 @@ import {
   logLevels,
   openLogFile,
   textFormat,
-} from "@vivarium/runtime";
-import type { RunningServer } from "@vivarium/server";
+} from "@vivarium/core/runtime";
+import { formatProblem, type Override, type ServerConfig, settingsHelp } from "@vivarium/server/internal/config";
+import type { RunningServer } from "@vivarium/server/internal/service";
 import {
   type CommandLine,
   type OptionSpec,
@@ -18,13 +18,13 @@ import {
   readCommandLine,
   UsageError,
   wholeNumber,
-} from "./command-line.ts";
+} from "../command-line.ts";
+import { ExitCode } from "../exit-code.ts";
+import { StopSignals } from "../stop-signals.ts";
+import type { Terminal } from "../terminal.ts";
 import { type LoadedServerConfig, loadServerConfig } from "./environment/load-server-config.ts";
-import { ExitCode } from "./exit-code.ts";
 import { greeting } from "./greeting.ts";
 import { describeFailure } from "./start-failure.ts";
-import { StopSignals } from "./stop-signals.ts";
-import type { Terminal } from "./terminal.ts";
 
 /** What the command needs of a server; `stopped` rejects if a fault ended it. */
 export interface ServerHandle extends Pick<RunningServer, "address" | "stop" | "stopped"> {

@@ -8,11 +8,12 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { acl, connect, ipAcl } from "@vivarium/client";
-import { parseConfig } from "@vivarium/config";
-import { collectLogs } from "@vivarium/runtime";
+import { collectLogs } from "@vivarium/core/runtime";
+import { parseConfig } from "@vivarium/server/internal/config";
 import { startWholeServer } from "./start-whole-server.ts";
 
-const pem = (name: string): string => fileURLToPath(new URL(`../../tls/src/testdata/${name}.pem`, import.meta.url));
+const pem = (name: string): string =>
+  fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}.pem`, import.meta.url));
 
 async function serve(t: TestContext, settings: Record<string, unknown>) {
   const dataDir = mkdtempSync(join(tmpdir(), "vivarium-gateway-"));

@@ -1,10 +1,10 @@
 // The gateway of a server: in its process, and a client of it that needs no socket.
 
-import type { CommandRunner } from "@vivarium/admin";
-import type { ServerConfig } from "@vivarium/config";
+import type { InsideNetwork, Logger, MemoryBudget } from "@vivarium/core/runtime";
 import type { Gateway } from "@vivarium/gateway";
-import type { InsideNetwork, Logger, MemoryBudget } from "@vivarium/runtime";
-import type { RunningServer } from "@vivarium/server";
+import type { CommandRunner } from "@vivarium/server/internal/admin";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import type { RunningServer } from "@vivarium/server/internal/service";
 import { gatewayOptionsOf } from "./gateway-options.ts";
 import { reachableAt } from "./reachable-at.ts";
 

@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { startLiveServer } from "./testing/live-server.ts";
-import { MemberProcesses } from "./testing/member-processes.ts";
-import { noPseudoTerminal, PseudoTerminal } from "./testing/pseudo-terminal.ts";
+import { startLiveServer } from "../testing/live-server.ts";
+import { MemberProcesses } from "../testing/member-processes.ts";
+import { noPseudoTerminal, PseudoTerminal } from "../testing/pseudo-terminal.ts";
 
 const near = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-const bin = near("../bin/vivarium.js");
+const bin = near("../../bin/vivarium.js");
 
 /** What a script prints; rejects when one of its lines fails. */
 async function script(words: readonly string[], lines: readonly string[], env = process.env): Promise<string> {
@@ -87,7 +87,7 @@ test("at a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => {
 
 test("over TLS also what connects beside the session works", async (t) => {
   const [ca = "", own = "", bob = ""] = ["ca", "server", "bob"].map((name) =>
-    near(`../../tls/src/testdata/${name}.pem`),
+    near(`../../../server/src/tls/testdata/${name}.pem`),
   );
   const server = await startLiveServer({
     secureClientPort: 0,

@@ -9,14 +9,14 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { startLiveServer } from "./testing/live-server.ts";
+import { startLiveServer } from "../testing/live-server.ts";
 
-const bin = fileURLToPath(new URL("../bin/vivarium.js", import.meta.url));
-const data = new URL("../../storage/src/testdata/apache-3.9.5/rolled", import.meta.url);
+const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
+const data = new URL("../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url);
 const vivarium = `vivarium() { "${process.execPath}" "${bin}" "$@"; }; exec 2>&1`;
 
 async function blocksOf(page: string, language: string): Promise<string[]> {
-  const text = await readFile(new URL(`../../../docs/${page}.md`, import.meta.url), "utf8");
+  const text = await readFile(new URL(`../../../../docs/${page}.md`, import.meta.url), "utf8");
   return [...text.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"))].map(([, lines = ""]) => lines);
 }
 

@@ -1,9 +1,9 @@
 // Why a server did not start, or stopped by itself: one line that says what to do, and the exit code.
 
 import { basename } from "node:path";
-import { ConfigError, formatProblem } from "@vivarium/config";
-import { UsageError } from "./command-line.ts";
-import { ExitCode } from "./exit-code.ts";
+import { ConfigError, formatProblem } from "@vivarium/server/internal/config";
+import { UsageError } from "../command-line.ts";
+import { ExitCode } from "../exit-code.ts";
 
 export interface Failure {
   readonly exitCode: ExitCode;

@@ -2,16 +2,17 @@
 // the server is, the admin server and the metrics page. These two are there before the server has read its files, so that a probe
 // is told that it is still doing that.
 
-import type { Admin } from "@vivarium/admin";
-import { type StartServerOptions, startServer } from "@vivarium/ensemble";
-import { InsideNetwork, NodeClock } from "@vivarium/runtime";
+import { InsideNetwork, NodeClock } from "@vivarium/core/runtime";
+import type { Admin } from "@vivarium/server/internal/admin";
+import { type StartServerOptions, startServer } from "@vivarium/server/internal/ensemble";
 import type { StartServer } from "./server-command.ts";
 import { openServerGateway } from "./server-gateway.ts";
 
 export const startWholeServer: StartServer = async ({ config, logger }) => {
   let admin: Admin | undefined;
   const made: StartServerOptions["made"] = async (server, traffic) => {
-    if (config.isMonitored) admin = await (await import("@vivarium/admin")).openAdmin(server, logger, traffic);
+    if (config.isMonitored)
+      admin = await (await import("@vivarium/server/internal/admin")).openAdmin(server, logger, traffic);
   };
   try {
     const inside = new InsideNetwork(new NodeClock());
@@ -25,7 +26,7 @@ export const startWholeServer: StartServer = async ({ config, logger }) => {
     const archive =
       archiveFolder === undefined
         ? undefined
-        : (await import("./backups/server-archive.ts")).openArchive(server, config, logger, archiveFolder);
+        : (await import("./backup/server-archive.ts")).openArchive(server, config, logger, archiveFolder);
     return {
       address: server.address,
       stopped: server.stopped,

@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import net from "node:net";
 import { test } from "node:test";
-import { startScript } from "./testing/server-script.ts";
+import { startScript } from "../testing/server-script.ts";
 
 const STRANGERS = 300;
 /** Beyond what Node.js takes by itself, which differs much between its versions. */

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "@vivarium/client";
-import { loadConfig, startServer } from "@vivarium/ensemble";
-import { collectLogs } from "@vivarium/runtime";
-import { freePorts } from "./testing/member-processes.ts";
+import { collectLogs } from "@vivarium/core/runtime";
+import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
+import { freePorts } from "../testing/member-processes.ts";
 
-const page = await readFile(new URL("../../../docs/tls.md", import.meta.url), "utf8");
-const testdata = (name: string) => fileURLToPath(new URL(`../../tls/src/testdata/${name}`, import.meta.url));
+const page = await readFile(new URL("../../../../docs/tls.md", import.meta.url), "utf8");
+const testdata = (name: string) => fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}`, import.meta.url));
 
 /** The first block of a section, as one would copy it, with the files that it names in a directory of the test. */
 async function settingsOf(t: TestContext, heading: string): Promise<{ directory: string; settings: string }> {

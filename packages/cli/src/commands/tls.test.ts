@@ -7,10 +7,11 @@ import { type TestContext, test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { acl, connect, fourLetterWord, type ZooKeeper } from "@vivarium/client";
-import type { RunningServer } from "@vivarium/server";
-import { startLiveServer } from "./testing/live-server.ts";
+import type { RunningServer } from "@vivarium/server/internal/service";
+import { startLiveServer } from "../testing/live-server.ts";
 
-const file = (name: string): string => fileURLToPath(new URL(`../../tls/src/testdata/${name}`, import.meta.url));
+const file = (name: string): string =>
+  fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}`, import.meta.url));
 const settings = {
   secureClientPort: 0,
   secureClientPortAddress: "127.0.0.1",

@@ -1,12 +1,12 @@
 // `vivarium top`: the admin command of that name, as tables.
 
-import { AdminServer, BackupError } from "@vivarium/backup";
-import { pathText } from "@vivarium/files";
+import { AdminServer, BackupError } from "@vivarium/server/internal/backup";
+import { pathText } from "@vivarium/server/internal/data-files";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { Terminal } from "../terminal.ts";
 import { readAuth } from "./auth-file.ts";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "./command-line.ts";
-import { ExitCode } from "./exit-code.ts";
 import { tableText } from "./members/table-text.ts";
-import type { Terminal } from "./terminal.ts";
 
 /** The server judges these. */
 const parameters: readonly OptionSpec[] = [

@@ -1,5 +1,5 @@
 /** Bodies of requests, encoded once and sent many times. */
-import { type Codec, encode } from "@vivarium/jute";
+import { type Codec, encode } from "@vivarium/core/jute";
 import {
   CreateMode,
   CreateRequest,
@@ -8,7 +8,7 @@ import {
   OPEN_ACL_UNSAFE,
   SetDataRequest,
   WatchedPathRequest,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 
 const of =
   <T, A extends unknown[]>(codec: Codec<T>, value: (...args: A) => T) =>

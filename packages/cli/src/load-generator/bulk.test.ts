@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ErrorCode, OpCode } from "@vivarium/protocol";
+import { ErrorCode, OpCode } from "@vivarium/core/protocol";
 import { dataOf } from "./bodies.ts";
 import { createMany } from "./bulk.ts";
 import { LoadSession } from "./session.ts";

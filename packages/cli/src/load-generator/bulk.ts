@@ -1,5 +1,5 @@
 /** Many requests that only have to be done, a thousand in flight: making trees, taking them away, opening sessions. */
-import type { Writer } from "@vivarium/jute";
+import type { Writer } from "@vivarium/core/jute";
 import {
   CreateRequest,
   DeleteRequest,
@@ -7,8 +7,8 @@ import {
   GetChildrenResponse,
   OpCode,
   WatchedPathRequest,
-} from "@vivarium/protocol";
-import type { Network } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import type { Network } from "@vivarium/core/runtime";
 import { createValue, dataOf } from "./bodies.ts";
 import { type Address, LoadSession, ServerError, type SessionOptions } from "./session.ts";
 

@@ -1,7 +1,7 @@
 /** The thread of a prober. */
 import { parentPort, workerData } from "node:worker_threads";
-import { OpCode } from "@vivarium/protocol";
-import { NodeNetwork } from "@vivarium/runtime";
+import { OpCode } from "@vivarium/core/protocol";
+import { NodeNetwork } from "@vivarium/core/runtime";
 import { bodies } from "./bodies.ts";
 import { Histogram } from "./histogram.ts";
 import type { Probe, ProberTask } from "./prober.ts";

@@ -1,5 +1,5 @@
 /** Runs workloads one after the other, each below a node of its own, and takes away what they made whatever happens. */
-import type { Network } from "@vivarium/runtime";
+import type { Network } from "@vivarium/core/runtime";
 import { makeNode, removeTree } from "./bulk.ts";
 import { type Address, LoadSession } from "./session.ts";
 import type { Arena, Figure, Workload } from "./workload.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OpCode } from "@vivarium/protocol";
+import { OpCode } from "@vivarium/core/protocol";
 import { LoadSession } from "./session.ts";
 import { reply, startScripted } from "./testing/scripted-server.ts";
 

@@ -7,9 +7,9 @@
  *
  * It pings when its timeout asks for it. A connection that is lost stays lost: `onLost` says why.
  */
-import { FrameBuffer, Reader, SpareMemory, Writer } from "@vivarium/jute";
-import { ConnectRequest, ConnectResponse, errorName, OpCode, SpecialXid } from "@vivarium/protocol";
-import type { Connection, Network } from "@vivarium/runtime";
+import { FrameBuffer, Reader, SpareMemory, Writer } from "@vivarium/core/jute";
+import { ConnectRequest, ConnectResponse, errorName, OpCode, SpecialXid } from "@vivarium/core/protocol";
+import type { Connection, Network } from "@vivarium/core/runtime";
 
 /** Long enough for the names of ten million children. */
 const MAX_REPLY_BYTES = 1 << 28;

@@ -1,5 +1,5 @@
 /** The kinds of requests that `drive` keeps in flight. */
-import { CreateMode, CreateRequest, DeleteRequest, type MultiOp, MultiRequest, OpCode } from "@vivarium/protocol";
+import { CreateMode, CreateRequest, DeleteRequest, type MultiOp, MultiRequest, OpCode } from "@vivarium/core/protocol";
 import { bodies, createValue, dataOf } from "./bodies.ts";
 import type { Traffic } from "./drive.ts";
 import type { LoadSession } from "./session.ts";

@@ -1,5 +1,5 @@
 /** What a workload is given, and what it tells. */
-import type { Network } from "@vivarium/runtime";
+import type { Network } from "@vivarium/core/runtime";
 import type { Histogram } from "./histogram.ts";
 import type { Address, LoadSession } from "./session.ts";
 

@@ -7,7 +7,7 @@ import { commands } from "./commands/index.ts";
 import { commandsPage } from "./commands/reference-page.ts";
 import { typed } from "./testing/typed.ts";
 
-const page = (name: string): string => readFileSync(new URL(`../../../docs/${name}`, import.meta.url), "utf8");
+const page = (name: string): string => readFileSync(new URL(`../../../../docs/${name}`, import.meta.url), "utf8");
 
 const transcripts = [...page("shell.md").matchAll(/^```\n(> [\s\S]*?)^```$/gm)].map(([, text = ""]) => text);
 

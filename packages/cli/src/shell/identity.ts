@@ -88,7 +88,7 @@ async function saslOf(
 
 /** The properties of Apache's clients that have a meaning here. */
 async function configuredIn(file: string): Promise<ClientOptions> {
-  const { parseProperties } = await import("@vivarium/config");
+  const { parseProperties } = await import("@vivarium/server/internal/config");
   const entries = new Map(parseProperties(await readText(file)).map(({ key, value }) => [key, value]));
   const timeoutMs = Number(entries.get("zookeeper.request.timeout") ?? 0);
   const limits = timeoutMs > 0 ? { requestTimeoutMs: timeoutMs } : {};

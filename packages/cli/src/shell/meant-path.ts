@@ -1,6 +1,6 @@
 /** What somebody may have meant by a path that is not there. */
 import { childPath, type ZooKeeper } from "@vivarium/client";
-import { nearestName } from "@vivarium/foundation";
+import { nearestName } from "@vivarium/core/base";
 import { quoted } from "./language/words.ts";
 
 /** A hint is not worth a longer wait, nor a look at more names. */

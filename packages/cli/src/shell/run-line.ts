@@ -1,7 +1,7 @@
 /** Runs one command to its end and shows what it does; a refusal is told and becomes the exit code. */
 
 import { ClientOptionError, NoAuthError, NoNodeError } from "@vivarium/client";
-import { isFault } from "@vivarium/foundation";
+import { isFault } from "@vivarium/core/base";
 import { UsageError } from "./language/usage-error.ts";
 import { meantPath } from "./meant-path.ts";
 import { failureText } from "./results/failure-text.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { ZooKeeper } from "@vivarium/client";
-import { nearestName } from "@vivarium/foundation";
+import { nearestName } from "@vivarium/core/base";
 import type { Command, Shell } from "./commands/command.ts";
 import type { Connection } from "./connection.ts";
 import { readInput } from "./language/read-input.ts";

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { parseConnectString } from "@vivarium/client";
-import { formatHostAndPort } from "@vivarium/protocol";
+import { formatHostAndPort } from "@vivarium/core/protocol";
 import { UsageError } from "./language/usage-error.ts";
 
 const HERE = "127.0.0.1";

@@ -1,7 +1,7 @@
-import { parseConfig } from "@vivarium/config";
-import { startServer } from "@vivarium/ensemble";
-import { MemoryDisk, NodeClock, NodeRandom, silentLogger } from "@vivarium/runtime";
-import type { RunningServer } from "@vivarium/server";
+import { MemoryDisk, NodeClock, NodeRandom, silentLogger } from "@vivarium/core/runtime";
+import { parseConfig } from "@vivarium/server/internal/config";
+import { startServer } from "@vivarium/server/internal/ensemble";
+import type { RunningServer } from "@vivarium/server/internal/service";
 
 /** A real server on a free port of this machine, with its data in memory. */
 export function startLiveServer(settings: Record<string, string | number> = {}): Promise<RunningServer> {

@@ -1,5 +1,5 @@
 /** A disk whose syncs take long. */
-import { type DiskFile, NodeDisk, type OpenMode } from "@vivarium/runtime";
+import { type DiskFile, NodeDisk, type OpenMode } from "@vivarium/core/runtime";
 
 export class SlowDisk extends NodeDisk {
   syncDelayMs = 0;

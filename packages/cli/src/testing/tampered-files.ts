@@ -1,7 +1,7 @@
 /** Changes to data files that keep their checksums valid, so that only a digest can reveal them. */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
-import { adler32 } from "@vivarium/storage";
+import { adler32 } from "@vivarium/server/internal/storage";
 
 const LOG_HEADER_BYTES = 16;
 /** A checksum of 8 bytes and a length of 4 precede each log entry, and one byte follows it. */

@@ -1,5 +1,5 @@
 /** A client and scripted servers on one virtual clock: nothing happens but by `run`. */
-import { MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/runtime";
+import { MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { type ClientOptions, type SessionEvent, ZooKeeper } from "../index.ts";
 import { ScriptedServer } from "./scripted-server.ts";
 

@@ -2,9 +2,16 @@
  * A server that does what a test tells it: it speaks the client wire on an in-memory network, keeps no tree, records
  * what it is asked and answers by script.
  */
-import { FrameBuffer, Reader, Writer } from "@vivarium/jute";
-import { ConnectRequest, opName, SpecialXid, type Stat, Stat as StatCodec, sessionPassword } from "@vivarium/protocol";
-import type { Connection, Listener, MemoryNetwork } from "@vivarium/runtime";
+import { FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
+import {
+  ConnectRequest,
+  opName,
+  SpecialXid,
+  type Stat,
+  Stat as StatCodec,
+  sessionPassword,
+} from "@vivarium/core/protocol";
+import type { Connection, Listener, MemoryNetwork } from "@vivarium/core/runtime";
 
 export interface Received {
   xid: number;

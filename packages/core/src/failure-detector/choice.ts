@@ -1,5 +1,5 @@
 /** Which detector somebody wants: as a program says it, as a line of zoo.cfg says it, and what is refused of either. */
-import { nearestName } from "@vivarium/foundation";
+import { nearestName } from "../base/index.ts";
 import { BertierDetector } from "./bertier.ts";
 import { ChenDetector } from "./chen.ts";
 import type { FailureDetector, Tuning } from "./failure-detector.ts";

@@ -5,7 +5,7 @@
  *
  * Sizes are rounded up to eight steps per doubling, so that an eighth is lost at most.
  */
-import { freed } from "@vivarium/foundation";
+import { freed } from "../base/index.ts";
 
 /** Smaller ones are not worth it. */
 export const SPARE_MIN_BYTES = 4096;

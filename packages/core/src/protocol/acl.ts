@@ -2,7 +2,7 @@
  * Access control lists as they travel and are stored: a list of who may do what. The list that nearly every node has is
  * known by its bytes.
  */
-import { type Infer, int, nullableUstring, type Reader, record, type Writer } from "@vivarium/jute";
+import { type Infer, int, nullableUstring, type Reader, record, type Writer } from "../jute/index.ts";
 
 /** Permission bits of an ACL entry. Unknown bits are stored untouched. @see ZooDefs.Perms */
 export const Perms = { READ: 1, WRITE: 2, CREATE: 4, DELETE: 8, ADMIN: 16, ALL: 31 } as const;

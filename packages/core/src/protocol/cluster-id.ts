@@ -1,5 +1,5 @@
 /** The identity of a cluster's history, as members exchange and store it. See docs/cluster-identity.md. */
-import { bool, type Codec, type Infer, int, number, ProtocolError, record, ustring } from "@vivarium/jute";
+import { bool, type Codec, type Infer, int, number, ProtocolError, record, ustring } from "../jute/index.ts";
 import type { Zxid } from "./zxid.ts";
 
 /** Where a history began: at a bootstrap of empty servers, or at `vivarium recover` or `vivarium restore`. */

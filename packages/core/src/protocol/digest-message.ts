@@ -1,5 +1,5 @@
 /** The messages of a digest comparison between members; see docs/digests.md. */
-import { encode, type Infer, int, long, number, record, vector } from "@vivarium/jute";
+import { encode, type Infer, int, long, number, record, vector } from "../jute/index.ts";
 import { type QuorumPacket, QuorumPacketType, quorumPacket } from "./quorum-packet.ts";
 import type { Zxid } from "./zxid.ts";
 

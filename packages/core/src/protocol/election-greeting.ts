@@ -6,7 +6,7 @@
  * Servers before 3.5 send their id alone. Without several addresses per server, version 1 is what everyone understands.
  * @see fact sheet "quorum-protocol", section 2; QuorumCnxManager.InitialMessage
  */
-import { ProtocolError, type Reader, utf8Length, utf8Read, Writer } from "@vivarium/jute";
+import { ProtocolError, type Reader, utf8Length, utf8Read, Writer } from "../jute/index.ts";
 
 export const ELECTION_PROTOCOL_V1 = -65536;
 export const ELECTION_PROTOCOL_V2 = -65535;

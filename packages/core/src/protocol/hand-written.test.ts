@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Codec, encode, Reader } from "@vivarium/jute";
+import { type Codec, encode, Reader } from "../jute/index.ts";
 import { OpCode } from "./op-code.ts";
 import { ForwardedRequestHeader, QuorumPacket } from "./quorum-packet.ts";
 import { handWrittenRecords } from "./txn.ts";

@@ -16,7 +16,7 @@ import {
   ustring,
   vector,
   type Writer,
-} from "@vivarium/jute";
+} from "../jute/index.ts";
 import { OpCode, opName } from "./op-code.ts";
 import {
   CheckVersionRequest,

@@ -6,7 +6,7 @@
  * Older servers stop after electionEpoch (28 bytes) or send no version (40 bytes).
  * @see fact sheet "quorum-protocol", section 3; FastLeaderElection
  */
-import { type Codec, ProtocolError, Reader, utf8Length, utf8Read, Writer } from "@vivarium/jute";
+import { type Codec, ProtocolError, Reader, utf8Length, utf8Read, Writer } from "../jute/index.ts";
 import { type QuorumExtension, readExtension, withExtension } from "./quorum-extension.ts";
 import { zxidEpoch } from "./zxid.ts";
 

@@ -2,7 +2,7 @@
  * What two servers say while one logs in to the other by SASL, before anything else on a quorum port, and behind the
  * greeting on an election port: magic number | status | token, without a length in front. @see QuorumAuthPacket, QuorumAuth
  */
-import { ProtocolError, type Reader, Writer } from "@vivarium/jute";
+import { ProtocolError, type Reader, Writer } from "../jute/index.ts";
 
 export const QuorumAuthStatus = { inProgress: 0, success: 1, error: -1 } as const;
 

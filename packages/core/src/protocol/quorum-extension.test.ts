@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode, ProtocolError } from "@vivarium/jute";
+import { encode, ProtocolError } from "../jute/index.ts";
 import { type QuorumExtension, readExtension, readLearnerExtension, withExtension } from "./quorum-extension.ts";
 import { LearnerInfo, readLearnerInfo } from "./quorum-packet.ts";
 

@@ -7,7 +7,7 @@
  * A reader skips unknown tags and extra bytes at the end of a field, so both can be added without a new protocol version.
  * Send anything else that is not standard only to a peer that has announced the capability for it.
  */
-import { bool, type Codec, type Infer, int, number, Reader, record, ustring, Writer } from "@vivarium/jute";
+import { bool, type Codec, type Infer, int, number, Reader, record, ustring, Writer } from "../jute/index.ts";
 import { ClusterId, CommonPoint, EarlierRefusal, Refusal } from "./cluster-id.ts";
 
 /** Bits of {@link QuorumExtension.capabilities}. Never reuse a bit. */

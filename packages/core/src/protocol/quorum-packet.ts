@@ -20,7 +20,7 @@ import {
   Reader,
   record,
   vector,
-} from "@vivarium/jute";
+} from "../jute/index.ts";
 import { Id } from "./acl.ts";
 
 /** Numbers on the wire. Beside each: what `zxid` carries, and what `data`. */

@@ -5,7 +5,7 @@
  * The text is "count=4,bytes=5", and with more keys "count=4,bytes=5=;byteHardLimit=10;countHardLimit=10": the odd "="
  * makes readers from before hard limits stop there. @see StatsTrack, Quotas
  */
-import { utf8Length, utf8Read, utf8Write } from "@vivarium/jute";
+import { utf8Length, utf8Read, utf8Write } from "../jute/index.ts";
 import { QUOTA_PATH } from "./path.ts";
 
 export const LIMITS_NODE = "zookeeper_limits";

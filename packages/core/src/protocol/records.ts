@@ -12,7 +12,7 @@ import {
   requiredVector,
   ustring,
   vector,
-} from "@vivarium/jute";
+} from "../jute/index.ts";
 import { ACL } from "./acl.ts";
 import { Stat } from "./stat.ts";
 

@@ -2,7 +2,7 @@
  * How the replicated state and the snapshot file meet: the tree gives a {@link SnapshotSource} and fills from a
  * {@link SnapshotSink}; the storage room knows the file around them. Neither needs to know the other.
  */
-import { Reader, Writer } from "@vivarium/jute";
+import { Reader, Writer } from "../jute/index.ts";
 import type { ACL } from "./acl.ts";
 import { STAT_PERSISTED_BYTES, StatPersisted } from "./stat.ts";
 import type { Zxid } from "./zxid.ts";

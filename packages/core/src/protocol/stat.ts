@@ -1,5 +1,5 @@
 /** What is known of a znode beside its data: as clients get it, and as it is stored. @see Stat and StatPersisted in zookeeper.jute */
-import { type Infer, int, long, number, record } from "@vivarium/jute";
+import { type Infer, int, long, number, record } from "../jute/index.ts";
 
 /** What a client is told about a node: 68 bytes on the wire. @see zookeeper.jute Stat */
 export const Stat = record({

@@ -6,7 +6,7 @@
  * A body says what to do, never what to check, so that every server applies it alike.
  * @see zookeeper.jute package txn; SerializeUtils for the old forms that must still be read
  */
-import { broken } from "@vivarium/foundation";
+import { broken } from "../base/index.ts";
 import {
   bool,
   bufferView,
@@ -22,7 +22,7 @@ import {
   ustring,
   vector,
   type Writer,
-} from "@vivarium/jute";
+} from "../jute/index.ts";
 import { ACL, readAcl, writeAcl } from "./acl.ts";
 import { OpCode, opName } from "./op-code.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { bool, type Codec, encode, Reader, Writer } from "@vivarium/jute";
+import { bool, type Codec, encode, Reader, Writer } from "../jute/index.ts";
 import * as p from "./index.ts";
 
 interface Frame {
@@ -15,7 +15,7 @@ interface Frame {
 }
 
 const load = (file: string): Frame[] =>
-  JSON.parse(readFileSync(new URL(`../src/testdata/${file}`, import.meta.url), "utf8")) as Frame[];
+  JSON.parse(readFileSync(new URL(`../../src/protocol/testdata/${file}`, import.meta.url), "utf8")) as Frame[];
 
 // biome-ignore lint/suspicious/noExplicitAny: the table holds records of every type.
 type AnyCodec = Codec<any>;

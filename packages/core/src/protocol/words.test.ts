@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decode, encode, ProtocolError, Reader, Writer } from "@vivarium/jute";
+import { decode, encode, ProtocolError, Reader, Writer } from "../jute/index.ts";
 import {
   CONTAINER_OWNER,
   digestFromBigInt,

@@ -1,10 +1,10 @@
-/** Every form of every port, held to the same contract; those of the simulator are in `simulator/world/ports.test.ts`. */
+/** Every form of every port, held to the same contract; those of the simulator are in `simulation/world/ports.test.ts`. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { clockContract, diskContract, networkContract, randomContract } from "@vivarium/probe";
+import { clockContract, diskContract, networkContract, randomContract } from "@vivarium/test-support";
 import {
   MemoryDisk,
   MemoryNetwork,

@@ -8,7 +8,7 @@ export {
   redactUrl,
   redactUrlsIn,
   splitMemory,
-} from "@vivarium/foundation";
+} from "../base/index.ts";
 export { account } from "./account.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
 export {

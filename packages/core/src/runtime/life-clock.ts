@@ -2,7 +2,7 @@
  * The clock of one life of a process on a machine whose clock goes on: nothing that was due later happens once the life
  * is over. For servers that are killed in tests.
  */
-import { broken } from "@vivarium/foundation";
+import { broken } from "../base/index.ts";
 import type { Clock, Timer } from "./clock.ts";
 
 export class LifeClock implements Clock {

@@ -3,7 +3,7 @@
  * order. Everything happens by the clock, so a virtual one makes every run alike.
  *
  * There is nothing here but cables, which is what a test of two ends wants to read. The simulator has its own form of the port
- * (`simulator/world/sim-network.ts`), because there the ends have operating systems: those accept, keep bytes and answer for
+ * (`simulation/world/sim-network.ts`), because there the ends have operating systems: those accept, keep bytes and answer for
  * programs that are frozen or dead, and machines without power answer nothing. One contract (`probe/contracts`) holds for both.
  */
 import type { Clock } from "./clock.ts";

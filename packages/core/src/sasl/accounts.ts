@@ -4,7 +4,7 @@
  *
  * Strangers get an account too, with a secret that nobody has, so that neither answers nor times tell who exists.
  */
-import type { Random } from "@vivarium/runtime";
+import type { Random } from "../runtime/index.ts";
 import { makeVerifier, readVerifier, type ScramVerifier, saltOf } from "./scram-verifier.ts";
 
 const SALT_BYTES = 16;

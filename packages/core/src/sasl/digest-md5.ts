@@ -7,7 +7,7 @@
  * The RFC was withdrawn: whoever hears it can try passwords, and the server must know them. SCRAM-SHA-256 is the better one.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
-import type { Random } from "@vivarium/runtime";
+import type { Random } from "../runtime/index.ts";
 import type { Accounts } from "./accounts.ts";
 import { type SaslClient, SaslError, type SaslServer } from "./conversation.ts";
 import { readDirectives, writeDirectives } from "./directives.ts";

@@ -2,7 +2,7 @@
  * Where others log in. ZooKeeper's protocols do not name the mechanism, and so the first token tells it: SCRAM's and
  * Kerberos' can be known, and whatever else comes is answered with the challenge of DIGEST-MD5, as Apache's servers do.
  */
-import type { Random } from "@vivarium/runtime";
+import type { Random } from "../runtime/index.ts";
 import { Accounts } from "./accounts.ts";
 import type { SaslServer } from "./conversation.ts";
 import { DigestMd5Server } from "./digest-md5.ts";

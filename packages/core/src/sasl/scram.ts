@@ -5,7 +5,7 @@
  *   client: name, nonce  ─►  server: both nonces, salt, iterations  ─►  client: proof  ─►  server: its own proof
  */
 import { timingSafeEqual } from "node:crypto";
-import type { Random } from "@vivarium/runtime";
+import type { Random } from "../runtime/index.ts";
 import type { Account, Accounts } from "./accounts.ts";
 import { type SaslClient, SaslError, type SaslServer } from "./conversation.ts";
 import type { PasswordClientOptions } from "./digest-md5.ts";

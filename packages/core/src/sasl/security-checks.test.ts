@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SeededRandom } from "@vivarium/runtime";
+import { SeededRandom } from "../runtime/index.ts";
 import { Accounts } from "./accounts.ts";
 import { SaslError } from "./conversation.ts";
 import { DigestMd5Server, digestResponse } from "./digest-md5.ts";

@@ -1,6 +1,6 @@
 /** Events as an answer that does not end: server-sent events, which browsers read with EventSource. */
 import type { Socket } from "node:net";
-import type { MemoryBudget } from "@vivarium/runtime";
+import type { MemoryBudget } from "@vivarium/core/runtime";
 import type { Reply } from "../reply.ts";
 import { type EventId, eventBytes } from "./journal.ts";
 import type { Reader } from "./reader.ts";

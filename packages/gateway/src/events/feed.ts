@@ -3,7 +3,7 @@
  * the node has become.
  */
 import { NoAuthError, NoNodeError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import type { MemoryAccount, MemoryBudget, Timer } from "@vivarium/runtime";
+import type { MemoryAccount, MemoryBudget, Timer } from "@vivarium/core/runtime";
 import { dataJson, statJson } from "../node-json.ts";
 import { Journal } from "./journal.ts";
 import type { JournalPool } from "./journal-pool.ts";

@@ -1,6 +1,6 @@
 /** The feeds that one session keeps, by what they tell of. One that nobody reads stays a while for who comes back. */
 import type { ZooKeeper } from "@vivarium/client";
-import type { MemoryBudget, Timer } from "@vivarium/runtime";
+import type { MemoryBudget, Timer } from "@vivarium/core/runtime";
 import { FairPool } from "../fair-pool.ts";
 import { Problem } from "../problem.ts";
 import { Feed } from "./feed.ts";

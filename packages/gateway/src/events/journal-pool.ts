@@ -1,4 +1,4 @@
-import type { MemoryAccount, MemoryBudget } from "@vivarium/runtime";
+import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
 import type { Journal } from "./journal.ts";
 
 /** The journals trim themselves and are never shed, so they may take only this share of the memory budget. */

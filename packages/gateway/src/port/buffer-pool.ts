@@ -1,4 +1,4 @@
-import type { MemoryAccount, MemoryBudget } from "@vivarium/runtime";
+import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
 
 /** The buffers of one HTTP request and its response. */
 export interface BufferLease {

@@ -7,7 +7,7 @@
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { BlockList, isIP, type Socket } from "node:net";
-import type { Guest, Security } from "@vivarium/runtime";
+import type { Guest, Security } from "@vivarium/core/runtime";
 import { Problem } from "../problem.ts";
 
 export interface Caller extends Guest {

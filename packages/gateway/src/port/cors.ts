@@ -1,6 +1,6 @@
 /** CORS for the sites in `gateway.allowedOrigins`. The shared HTTP listener checks `Host` and refuses CSRF. */
 import type { IncomingHttpHeaders } from "node:http";
-import { isSameOrigin } from "@vivarium/runtime";
+import { isSameOrigin } from "@vivarium/core/runtime";
 import { Problem } from "../problem.ts";
 import type { Reply, ReplyHeaders } from "../reply.ts";
 

@@ -7,7 +7,7 @@
 import type { IncomingMessage } from "node:http";
 import type { HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
-import { clientKeyOf } from "@vivarium/runtime";
+import { clientKeyOf } from "@vivarium/core/runtime";
 import type { Context } from "hono";
 import { Problem, problemOf } from "../problem.ts";
 import type { Reply } from "../reply.ts";

@@ -1,5 +1,5 @@
 /** What one client may take of the gateway: requests in a second, and connections at a time. */
-import { clientKeyOf } from "@vivarium/runtime";
+import { clientKeyOf } from "@vivarium/core/runtime";
 import { isLoopback } from "./callers.ts";
 
 /** 0: no limit. Undefined: 1 000 for other machines, and no limit for this one. */

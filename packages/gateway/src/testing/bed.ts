@@ -1,6 +1,6 @@
 /** A server in memory with the gateway in front of it, over a real port: HTTP is the point. */
 import type { TestContext } from "node:test";
-import { collectLogs } from "@vivarium/runtime";
+import { collectLogs } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { type Gateway, type GatewayOptions, openGateway } from "../index.ts";
 

@@ -11,7 +11,6 @@
  * Both are seen together, as they were at one zxid: when a rollout becomes the value of all, nobody falls back in between.
  */
 import { hostname } from "node:os";
-import { ValueCache } from "@vivarium/caches";
 import {
   CodecError,
   type Data,
@@ -21,6 +20,7 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
+import { ValueCache } from "../caches/index.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import { isAmong } from "../core/hash.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";

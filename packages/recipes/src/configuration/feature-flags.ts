@@ -7,8 +7,9 @@
  *
  *   <path>/newCheckout      true, false, or {"percent":25,"on":["user-1"],"off":["user-2"]}
  */
-import { ChildrenCache } from "@vivarium/caches";
+
 import { childPath, type DataCodec, json, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { ChildrenCache } from "../caches/index.ts";
 import { isAmong } from "../core/hash.ts";
 import { AtomicValue } from "../counters/atomic-value.ts";
 

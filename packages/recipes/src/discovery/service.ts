@@ -4,8 +4,9 @@
  *   instances ─► enabled ─► not failed lately ─► strategy ─► one
  *                                 └ all have failed: any may be better than none
  */
-import { ChildrenCache, type Selection } from "@vivarium/caches";
+
 import type { ZooKeeper } from "@vivarium/client";
+import { ChildrenCache, type Selection } from "../caches/index.ts";
 import { RecipeError } from "../core/errors.ts";
 import type { InstanceCodec, ServiceInstance } from "./service-instance.ts";
 import { roundRobin, type Strategy } from "./strategies.ts";

@@ -9,8 +9,9 @@
  *
  * On one path with Curator's GroupMember, or with `format: "kazoo"` kazoo's Party, where a member is its name and no more.
  */
-import { ChildrenCache } from "@vivarium/caches";
+
 import { childPath, type DataCodec, text, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { ChildrenCache } from "../caches/index.ts";
 import { PersistentNode, type PersistentNodeOptions } from "./persistent-node.ts";
 
 export interface GroupOptions extends PersistentNodeOptions {

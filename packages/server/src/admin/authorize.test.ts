@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { connect, fourLetterWord } from "@vivarium/client";
-import { type ACL, Perms } from "@vivarium/protocol";
+import { type ACL, Perms } from "@vivarium/core/protocol";
 import type { Caller } from "./authorize.ts";
 import { allCommands } from "./commands/all-commands.ts";
 import { type Bed, startBed } from "./testing/bed.ts";

@@ -8,10 +8,11 @@
  *   exposes data, changes service or data     yes                       yes
  *   any command of Vivarium's own             yes                       yes, and not through world:anyone
  */
-import type { ServerConfig } from "@vivarium/config";
-import { type Id, Perms } from "@vivarium/protocol";
-import type { PeerCertificate } from "@vivarium/runtime";
-import { requiredSchemes, type ServerInService } from "@vivarium/server";
+
+import { type Id, Perms } from "@vivarium/core/protocol";
+import type { PeerCertificate } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import { requiredSchemes, type ServerInService } from "../service/index.ts";
 import { type Access, type Answer, type Authorized, refused } from "./commands/command.ts";
 
 /** The party that calls a command. Through the gateway it is the gateway's caller, never the gateway. */

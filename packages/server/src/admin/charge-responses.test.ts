@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { test } from "node:test";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
-import { MemoryBudget } from "@vivarium/runtime";
+import { MemoryBudget } from "@vivarium/core/runtime";
 import { Hono } from "hono";
 import { chargeResponses } from "./charge-responses.ts";
 import { startBed } from "./testing/bed.ts";

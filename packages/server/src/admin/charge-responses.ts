@@ -1,5 +1,5 @@
 import type { HttpBindings } from "@hono/node-server";
-import type { MemoryBudget } from "@vivarium/runtime";
+import type { MemoryBudget } from "@vivarium/core/runtime";
 import type { MiddlewareHandler } from "hono";
 
 /** The objects of one request, and headers of the largest size that Node.js accepts. */

@@ -5,9 +5,9 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { HttpBindings } from "@hono/node-server";
-import type { ServerConfig } from "@vivarium/config";
-import { hasUnknownHost, type PeerCertificate } from "@vivarium/runtime";
+import { hasUnknownHost, type PeerCertificate } from "@vivarium/core/runtime";
 import { type Context, Hono } from "hono";
+import type { ServerConfig } from "../config/index.ts";
 import type { Caller } from "./authorize.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import { allCommands, commandsByName } from "./commands/all-commands.ts";
@@ -86,5 +86,5 @@ function credentialsOf(header: string | undefined): Caller["credentials"] {
 }
 
 async function certificateOf(socket: Socket): Promise<PeerCertificate | null> {
-  return socket instanceof TLSSocket ? (await import("@vivarium/tls")).certificateOf(socket) : null;
+  return socket instanceof TLSSocket ? (await import("../tls/index.ts")).certificateOf(socket) : null;
 }

@@ -1,4 +1,4 @@
-import type { RunningServer } from "@vivarium/server";
+import type { RunningServer } from "../service/index.ts";
 import { authorize, type Caller, NOT_SERVING } from "./authorize.ts";
 import { commandsByName } from "./commands/all-commands.ts";
 import { type Answer, type Asked, refused } from "./commands/command.ts";

@@ -6,7 +6,7 @@
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { FileMode } from "@vivarium/runtime";
+import { FileMode } from "@vivarium/core/runtime";
 
 const DEFAULT_TIMES = { sharedMs: 5000, patienceMs: 2000 };
 

@@ -81,7 +81,7 @@ test("any other port serves an unknown Host to programs, but not to browsers, an
 });
 
 test("HTTPS is served under any Host, and plain HTTP on the same port is not", async (t) => {
-  const file = (name: string) => fileURLToPath(new URL(`../../tls/src/testdata/${name}`, import.meta.url));
+  const file = (name: string) => fileURLToPath(new URL(`../../src/tls/testdata/${name}`, import.meta.url));
   const settings = { "admin.portUnification": "true", "ssl.quorum.keyStore.location": file("server.pem") };
   const { adminPort: port } = (await startBed(t, settings)).admin;
   const headers = { host: "zk.example.com", "user-agent": "Mozilla/5.0" };

@@ -1,8 +1,8 @@
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
-import { type ServerConfig, serverNamesOf } from "@vivarium/config";
-import { type HttpListener, type HttpListenOptions, listenForHttp } from "@vivarium/runtime";
-import type { Https } from "@vivarium/tls";
+import { type HttpListener, type HttpListenOptions, listenForHttp } from "@vivarium/core/runtime";
 import type { Hono } from "hono";
+import { type ServerConfig, serverNamesOf } from "../config/index.ts";
+import type { Https } from "../tls/index.ts";
 
 /** Long enough to upload a snapshot. */
 const REQUEST_TIMEOUT_MS = 300_000;

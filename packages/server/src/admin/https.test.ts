@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Bed, startBed } from "./testing/bed.ts";
 
-const certificates = new URL("../../tls/src/testdata/", import.meta.url);
+const certificates = new URL("../../src/tls/testdata/", import.meta.url);
 const file = (name: string) => fileURLToPath(new URL(name, certificates));
 const read = (name: string) => readFileSync(new URL(name, certificates));
 

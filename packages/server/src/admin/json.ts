@@ -6,7 +6,7 @@
  * Spaces and line ends are those of Apache ZooKeeper's admin server, because scripts look for lines such as
  * `"znode_count" : 7`.
  */
-import { escapeControls } from "@vivarium/runtime";
+import { escapeControls } from "@vivarium/core/runtime";
 
 /** An object whose entries are made when they are written. */
 export class Entries {

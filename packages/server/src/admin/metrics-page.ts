@@ -4,9 +4,9 @@
  * anybody asks or not, and only read here.
  */
 
-import { escapeControls } from "@vivarium/runtime";
-import { type Distribution, type Figure, figuresOf, Recent, type Sample, type ServerFacts } from "@vivarium/server";
+import { escapeControls } from "@vivarium/core/runtime";
 import { collectDefaultMetrics, type Metric, Registry } from "prom-client";
+import { type Distribution, type Figure, figuresOf, Recent, type Sample, type ServerFacts } from "../service/index.ts";
 
 export interface MetricsPage {
   readonly contentType: string;

@@ -4,11 +4,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { parser } from "@prometheus-io/lezer-promql";
-import { figureRows } from "@vivarium/server";
 import { collectDefaultMetrics, Registry } from "prom-client";
 import { parse } from "yaml";
+import { figureRows } from "../service/index.ts";
 
-const read = (name: string) => readFileSync(new URL(`../../../examples/monitoring/${name}`, import.meta.url), "utf8");
+const read = (name: string) =>
+  readFileSync(new URL(`../../../../examples/monitoring/${name}`, import.meta.url), "utf8");
 
 const figures = new Map(
   Object.values(figureRows)

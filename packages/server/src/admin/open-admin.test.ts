@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
-import { Perms } from "@vivarium/protocol";
+import { Perms } from "@vivarium/core/protocol";
 import { isForAdministrators } from "./authorize.ts";
 import { allCommands } from "./commands/all-commands.ts";
 import { directory, startBed as start } from "./testing/bed.ts";

@@ -3,12 +3,12 @@
  * configuration asks for it. Neither can harm the server: a port that is in use is a line in the log.
  */
 import type { HttpBindings } from "@hono/node-server";
-import { ConfigError } from "@vivarium/config";
-import { type HttpListener, type Logger, LogThrottle, NodeClock } from "@vivarium/runtime";
-import type { RunningServer } from "@vivarium/server";
-import type { Https } from "@vivarium/tls";
-import type { Traffic } from "@vivarium/traffic";
+import { type HttpListener, type Logger, LogThrottle, NodeClock } from "@vivarium/core/runtime";
 import { Hono } from "hono";
+import { ConfigError } from "../config/index.ts";
+import type { RunningServer } from "../service/index.ts";
+import type { Https } from "../tls/index.ts";
+import type { Traffic } from "../traffic/index.ts";
 import { chargeResponses } from "./charge-responses.ts";
 import { changesState, commandPages } from "./command-pages.ts";
 import { CommandRunner } from "./command-runner.ts";
@@ -113,7 +113,7 @@ async function opened(
 async function httpsOf(server: RunningServer, logger: Logger): Promise<Https | undefined> {
   const { config, stats } = server.facts();
   if (!config.adminForceHttps && !config.adminPortUnification) return undefined;
-  const { Https } = await import("@vivarium/tls");
+  const { Https } = await import("../tls/index.ts");
   return Https.open({
     ...{ config, logger, clock: new NodeClock() },
     allowsPlain: !config.adminForceHttps,

@@ -7,10 +7,10 @@ import { ROOT_CONTEXT, SpanKind, SpanStatusCode, type Tracer, trace } from "@ope
 import { ExportResultCode, parseTraceParent } from "@opentelemetry/core";
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-http";
 import { BasicTracerProvider, BatchSpanProcessor, type SpanExporter } from "@opentelemetry/sdk-trace-base";
-import { ErrorCode, errorName } from "@vivarium/protocol";
-import { redactUrl } from "@vivarium/runtime";
-import { VIVARIUM_VERSION } from "@vivarium/server";
-import type { RequestSpan, Traffic } from "@vivarium/traffic";
+import { ErrorCode, errorName } from "@vivarium/core/protocol";
+import { redactUrl } from "@vivarium/core/runtime";
+import { VIVARIUM_VERSION } from "../service/index.ts";
+import type { RequestSpan, Traffic } from "../traffic/index.ts";
 import { LAST_WORDS_MS, type OtlpExport, type OtlpOptions, resourceOf, TIMEOUT_MS } from "./otlp.ts";
 
 type Options = Omit<OtlpOptions, "intervalMs">;

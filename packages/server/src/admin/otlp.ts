@@ -10,8 +10,8 @@ import { ExportResultCode, millisToHrTime } from "@opentelemetry/core";
 import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-http";
 import { resourceFromAttributes } from "@opentelemetry/resources";
 import { AggregationTemporality, DataPointType, type MetricData } from "@opentelemetry/sdk-metrics";
-import { type Logger, redactUrl } from "@vivarium/runtime";
-import { type Figure, figuresOf, type Sample, type ServerFacts, VIVARIUM_VERSION } from "@vivarium/server";
+import { type Logger, redactUrl } from "@vivarium/core/runtime";
+import { type Figure, figuresOf, type Sample, type ServerFacts, VIVARIUM_VERSION } from "../service/index.ts";
 
 export const TIMEOUT_MS = 5000;
 /** A server that stops does not wait for a collector for longer. */

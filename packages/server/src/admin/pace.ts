@@ -1,5 +1,5 @@
 import type { HttpBindings } from "@hono/node-server";
-import { clientKeyOf } from "@vivarium/runtime";
+import { clientKeyOf } from "@vivarium/core/runtime";
 import type { MiddlewareHandler } from "hono";
 
 /** Requests get at most a fifth of the time. */

@@ -3,7 +3,7 @@
  * `/readyz`: a client that comes now is served, with data that is not old; who is not ready gets no clients. A server that
  * looks for a leader is alive and not ready: restarting it would only make that longer.
  */
-import type { RunningServer, ServerFacts } from "@vivarium/server";
+import type { RunningServer, ServerFacts } from "../service/index.ts";
 import type { DiskCheck } from "./disk-check.ts";
 
 /** What was looked at: null if it is well, else what is wrong, as a sentence without its full stop. */

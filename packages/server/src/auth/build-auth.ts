@@ -1,8 +1,8 @@
 /** How a server knows its clients: the schemes of ACLs, built in or named by its settings, and logins by SASL. */
 import { createHash } from "node:crypto";
-import { ConfigError, readPrincipal, type SaslLogin, type ServerConfig } from "@vivarium/config";
-import type { Clock, Logger, Random } from "@vivarium/runtime";
-import { KerberosMissingError, SaslError } from "@vivarium/sasl";
+import type { Clock, Logger, Random } from "@vivarium/core/runtime";
+import { KerberosMissingError, SaslError } from "@vivarium/core/sasl";
+import { ConfigError, readPrincipal, type SaslLogin, type ServerConfig } from "../config/index.ts";
 import {
   type AlternativeNameRule,
   type AuthProvider,
@@ -13,7 +13,7 @@ import {
   KeyProvider,
   SaslProvider,
   X509Provider,
-} from "@vivarium/tree";
+} from "../tree/index.ts";
 import { loadAuthProviders } from "./load-auth-providers.ts";
 import { SaslLogins, warnOfPasswords } from "./sasl-logins.ts";
 import { SessionPasswords } from "./session-passwords.ts";

@@ -3,8 +3,8 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ConfigError } from "@vivarium/config";
-import { collectLogs, silentLogger } from "@vivarium/runtime";
+import { collectLogs, silentLogger } from "@vivarium/core/runtime";
+import { ConfigError } from "../config/index.ts";
 import { loadAuthProviders } from "./load-auth-providers.ts";
 
 const provider = (scheme: string): string => `export const createAuthProvider = (settings) => ({

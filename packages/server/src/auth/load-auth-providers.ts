@@ -7,10 +7,10 @@
 import { createRequire } from "node:module";
 import { isAbsolute, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { ConfigError, type ServerConfig } from "@vivarium/config";
-import type { Id } from "@vivarium/protocol";
-import { type Logger, LogThrottle } from "@vivarium/runtime";
-import type { AuthProvider } from "@vivarium/tree";
+import type { Id } from "@vivarium/core/protocol";
+import { type Logger, LogThrottle } from "@vivarium/core/runtime";
+import { ConfigError, type ServerConfig } from "../config/index.ts";
+import type { AuthProvider } from "../tree/index.ts";
 
 /** What a module named by authProvider.X exports. */
 export interface AuthProviderModule {

@@ -2,9 +2,9 @@
  * When what a connection has proven ends: a token is good for an hour, its connection may live for months. An identity that
  * is proven anew lasts on; otherwise the connection is closed, and its client comes back with its session and proves who it is.
  */
-import type { Id } from "@vivarium/protocol";
-import type { Clock, Timer } from "@vivarium/runtime";
-import type { Proof } from "@vivarium/tree";
+import type { Id } from "@vivarium/core/protocol";
+import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { Proof } from "../tree/index.ts";
 
 /** The clock on the wall may be set meanwhile, and timers have a longest time. */
 const LONGEST_WAIT_MS = 60 * 60 * 1000;

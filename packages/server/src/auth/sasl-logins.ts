@@ -1,8 +1,9 @@
 /** How clients log in by SASL: the conversations under way, and what names become of those who have logged in. */
-import { type Naming, type SaslLogin, type ServerConfig, saslId } from "@vivarium/config";
-import type { Id } from "@vivarium/protocol";
-import type { Logger, Random } from "@vivarium/runtime";
-import { Door, isVerifier, MAX_TOKEN_BYTES, SaslError, type SaslServer } from "@vivarium/sasl";
+
+import type { Id } from "@vivarium/core/protocol";
+import type { Logger, Random } from "@vivarium/core/runtime";
+import { Door, isVerifier, MAX_TOKEN_BYTES, SaslError, type SaslServer } from "@vivarium/core/sasl";
+import { type Naming, type SaslLogin, type ServerConfig, saslId } from "../config/index.ts";
 
 /** Both names are fixed between Apache's server and its clients. */
 const SERVICE = "zookeeper";

@@ -5,9 +5,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { parseConfig } from "@vivarium/config";
-import { sessionPassword } from "@vivarium/protocol";
-import { SeededRandom, silentLogger, VirtualClock } from "@vivarium/runtime";
+import { sessionPassword } from "@vivarium/core/protocol";
+import { SeededRandom, silentLogger, VirtualClock } from "@vivarium/core/runtime";
+import { parseConfig } from "../config/index.ts";
 import { buildAuth } from "./build-auth.ts";
 import { ProofEnds } from "./proof-ends.ts";
 

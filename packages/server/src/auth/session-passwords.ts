@@ -1,7 +1,7 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { ConfigError, type ServerConfig } from "@vivarium/config";
-import { PASSWORD_BYTES, sessionPassword } from "@vivarium/protocol";
+import { PASSWORD_BYTES, sessionPassword } from "@vivarium/core/protocol";
+import { ConfigError, type ServerConfig } from "../config/index.ts";
 
 /** The shortest secret, in characters: the output length of HMAC-SHA-256. */
 const MIN_SECRET_LENGTH = 32;

@@ -6,11 +6,12 @@
  *
  * Source: RFC 7519, RFC 7517, RFC 8725 (which is why algorithms are named by the server and never taken from the token).
  */
-import { ConfigError, type ServerConfig, type TokenSettings } from "@vivarium/config";
-import type { Id } from "@vivarium/protocol";
-import type { Clock, Logger } from "@vivarium/runtime";
-import type { AuthProvider, Proof } from "@vivarium/tree";
+
+import type { Id } from "@vivarium/core/protocol";
+import type { Clock, Logger } from "@vivarium/core/runtime";
 import { errors, type JWTPayload, type JWTVerifyGetKey, type JWTVerifyOptions, jwtVerify } from "jose";
+import { ConfigError, type ServerConfig, type TokenSettings } from "../config/index.ts";
+import type { AuthProvider, Proof } from "../tree/index.ts";
 import { TokenKeys } from "./token-keys.ts";
 
 /** Longer ones are refused unread. */

@@ -1,7 +1,7 @@
 /** The admin server as commands ask it: whatever goes wrong is a sentence that says what to do. */
 
-import { redactUrl } from "@vivarium/foundation";
-import type { Zxid } from "@vivarium/protocol";
+import { redactUrl } from "@vivarium/core/base";
+import type { Zxid } from "@vivarium/core/protocol";
 import { BackupError } from "./backup-error.ts";
 import type { OriginStatus } from "./origin.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { collectLogs, VirtualClock } from "@vivarium/runtime";
+import { collectLogs, VirtualClock } from "@vivarium/core/runtime";
 import { Archive, type ArchiveOptions, BackupFolder, endOf, findMoment, loadBackup, originOf } from "./index.ts";
 import { newDisk, SmallServer, START_MS } from "./testing/small-server.ts";
 

@@ -2,9 +2,9 @@
  * Continuous archiving: as long as a server runs, what its log gets goes into a folder of backups, every few seconds. A run that
  * fails harms nobody: the next one goes on where the last good one ended.
  */
-import { isFault } from "@vivarium/foundation";
-import { type Clock, type DiskLock, type Logger, LogThrottle, type Timer } from "@vivarium/runtime";
-import { listSnapshots } from "@vivarium/storage";
+import { isFault } from "@vivarium/core/base";
+import { type Clock, type DiskLock, type Logger, LogThrottle, type Timer } from "@vivarium/core/runtime";
+import { listSnapshots } from "../storage/index.ts";
 import type { Backup } from "./backup.ts";
 import type { BackupFolder } from "./backup-folder.ts";
 import type { Origin } from "./origin.ts";

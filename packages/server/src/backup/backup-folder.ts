@@ -1,6 +1,6 @@
 /** A folder with backups, each in a directory named by the time of its beginning. One process at a time writes there. */
 import { basename, join } from "node:path";
-import { DirectoryLockedError, type Disk, type DiskLock } from "@vivarium/runtime";
+import { DirectoryLockedError, type Disk, type DiskLock } from "@vivarium/core/runtime";
 import { Backup, type BackupPlace, MANIFEST_FILE } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupKey } from "./backup-key.ts";

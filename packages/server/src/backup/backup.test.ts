@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { zxidHex } from "@vivarium/protocol";
-import { type Disk, type MemoryDisk, NodeDisk } from "@vivarium/runtime";
+import { zxidHex } from "@vivarium/core/protocol";
+import { type Disk, type MemoryDisk, NodeDisk } from "@vivarium/core/runtime";
 import {
   type Backup,
   BackupFolder,
@@ -296,7 +296,7 @@ test("a server begins with what was restored, and goes on in a later epoch", asy
   await assert.rejects(restore("/data"), /\/data is in use by a small server/);
 });
 
-const apache = fileURLToPath(new URL("../../storage/src/testdata/apache-3.9.5/", import.meta.url));
+const apache = fileURLToPath(new URL("../../src/storage/testdata/apache-3.9.5/", import.meta.url));
 for (const name of readdirSync(apache)) {
   test(`files of Apache's server: ${name}`, async () => {
     const disk = newDisk();

@@ -7,8 +7,8 @@
  */
 import { createHash, type Hash } from "node:crypto";
 import { basename, join } from "node:path";
-import type { Disk, DiskFile } from "@vivarium/runtime";
-import { fileChunks, readSmallFile, writeFileAtomically } from "@vivarium/storage";
+import type { Disk, DiskFile } from "@vivarium/core/runtime";
+import { fileChunks, readSmallFile, writeFileAtomically } from "../storage/index.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupKey } from "./backup-key.ts";
 import { type Manifest, manifestText, readManifest, type StoredFile } from "./manifest.ts";

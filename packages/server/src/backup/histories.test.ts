@@ -2,15 +2,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Zxid, zxidHex } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import {
   DamagedDataError,
   DIGEST_ALARM_FILE,
   readSmallFile,
   writeClusterId,
   writeFileAtomically,
-} from "@vivarium/storage";
+} from "../storage/index.ts";
 import {
   applyRetention,
   BackupFolder,

@@ -2,7 +2,7 @@
  * A folder can hold backups of several histories: `restore` and `recover` start a new one, in which a zxid or a time can
  * mean a different state. Backups of different histories are never chained, and never displace each other.
  */
-import { type ClusterId, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import { type ClusterId, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import type { Backup } from "./backup.ts";
 import { BackupError } from "./backup-error.ts";
 import { endOf, type Manifest } from "./manifest.ts";

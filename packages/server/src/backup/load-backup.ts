@@ -2,10 +2,10 @@
  * A backup becomes a tree again, which proves it: each file's checksum, the snapshot's seals, transactions that follow one
  * another without a gap, and after each of them the digest that the server had then.
  */
-import { ProtocolError } from "@vivarium/jute";
-import { readTxn, type Zxid, zxidHex } from "@vivarium/protocol";
-import { Compression, DamagedDataError, readSnapshot, readTxnLog } from "@vivarium/storage";
-import { type DataTree, SnapshotLoader } from "@vivarium/tree";
+import { ProtocolError } from "@vivarium/core/jute";
+import { readTxn, type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { Compression, DamagedDataError, readSnapshot, readTxnLog } from "../storage/index.ts";
+import { type DataTree, SnapshotLoader } from "../tree/index.ts";
 import type { Backup } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 

@@ -4,9 +4,9 @@
  *
  *   snapshot ─► log ─► log ─► …        each continues the one before it
  */
-import { ProtocolError } from "@vivarium/jute";
-import { type Zxid, zxidHex } from "@vivarium/protocol";
-import type { LogMark } from "@vivarium/storage";
+import { ProtocolError } from "@vivarium/core/jute";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import type { LogMark } from "../storage/index.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 
 const FORMAT = "vivarium-backup";

@@ -1,6 +1,6 @@
 /** Finds the backup that holds a restore point, and the transaction at which the restore ends. */
-import { type Zxid, zxidHex } from "@vivarium/protocol";
-import { findLastBefore, findTransaction } from "@vivarium/storage";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { findLastBefore, findTransaction } from "../storage/index.ts";
 import type { Backup } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import { byHistory, isAheadOf, latestBackup } from "./histories.ts";

@@ -1,7 +1,7 @@
 /** The source of a backup: a data directory, the server in this process, or a remote server's admin port. */
-import type { Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
-import { DataDirectories } from "@vivarium/storage";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
+import { DataDirectories } from "../storage/index.ts";
 
 /** What a running server says about its files. The files alone cannot show either of these. */
 export interface OriginStatus {

@@ -1,6 +1,6 @@
 /** Files that storage's readers take for a disk's, wherever they lie. Whoever would change them has a fault. */
-import { broken } from "@vivarium/foundation";
-import type { Disk, DiskFile, DiskLock, FileInfo } from "@vivarium/runtime";
+import { broken } from "@vivarium/core/base";
+import type { Disk, DiskFile, DiskLock, FileInfo } from "@vivarium/core/runtime";
 
 const refuse = () => broken("these files are only read");
 

@@ -2,9 +2,9 @@
  * Brings a tree back as the data directory of a new server: one snapshot, which appears when all of it is on disk. Each member
  * of an ensemble gets the same.
  */
-import { broken } from "@vivarium/foundation";
-import type { SnapshotSource } from "@vivarium/protocol";
-import type { Clock, Disk } from "@vivarium/runtime";
+import { broken } from "@vivarium/core/base";
+import type { SnapshotSource } from "@vivarium/core/protocol";
+import type { Clock, Disk } from "@vivarium/core/runtime";
 import {
   CLUSTER_ID_FILE,
   Compression,
@@ -15,8 +15,8 @@ import {
   type SnapshotFile,
   startNewHistory,
   writeSnapshot,
-} from "@vivarium/storage";
-import type { DataTree } from "@vivarium/tree";
+} from "../storage/index.ts";
+import type { DataTree } from "../tree/index.ts";
 import { BackupError } from "./backup-error.ts";
 
 export interface RestoreDirectoryOptions extends NewHistorySettings {

@@ -9,8 +9,8 @@
  * off at the end is seen by the file's length, which stands in the sealed manifest.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
-import { invariant } from "@vivarium/foundation";
-import type { DiskFile } from "@vivarium/runtime";
+import { invariant } from "@vivarium/core/base";
+import type { DiskFile } from "@vivarium/core/runtime";
 import { DamageError } from "./backup-error.ts";
 import type { BackupKey } from "./backup-key.ts";
 import { ReadOnlyFile } from "./read-only-disk.ts";

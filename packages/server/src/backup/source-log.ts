@@ -1,6 +1,6 @@
 /** Reads what a backup needs from its origin, and refuses an origin whose data is incomplete or suspect. */
 import { basename, join } from "node:path";
-import { type ClusterId, makeZxid, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import { type ClusterId, makeZxid, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import {
   Damage,
   DamagedDataError,
@@ -18,7 +18,7 @@ import {
   scanLogFile,
   tailOf,
   tailText,
-} from "@vivarium/storage";
+} from "../storage/index.ts";
 import { BackupError } from "./backup-error.ts";
 import type { Origin, OriginStatus } from "./origin.ts";
 

@@ -1,8 +1,8 @@
 /** Reads a snapshot to its end, which proves it, and notes what a manifest says of it. */
 import { createHash } from "node:crypto";
-import { OpCode, readTxn, type SnapshotNode, type Zxid, type ZxidDigest } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
-import { readSnapshot, readTxnLog, type SnapshotFile, StorageError } from "@vivarium/storage";
+import { OpCode, readTxn, type SnapshotNode, type Zxid, type ZxidDigest } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
+import { readSnapshot, readTxnLog, type SnapshotFile, StorageError } from "../storage/index.ts";
 import type { Origin } from "./origin.ts";
 
 const LANDMARKS = 16;

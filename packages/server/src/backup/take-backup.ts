@@ -3,8 +3,8 @@
  * transaction and no gap after it. Otherwise a new one starts, with the newest snapshot and the log after it.
  */
 import { basename } from "node:path";
-import { ProtocolError } from "@vivarium/jute";
-import { type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import { ProtocolError } from "@vivarium/core/jute";
+import { type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import {
   DamagedDataError,
   fileChunks,
@@ -16,7 +16,7 @@ import {
   logHeader,
   logPartChunks,
   type SnapshotFile,
-} from "@vivarium/storage";
+} from "../storage/index.ts";
 import { Backup, type BackupPlace } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupFolder } from "./backup-folder.ts";

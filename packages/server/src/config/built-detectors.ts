@@ -1,6 +1,6 @@
 // Settings of failure detectors (docs/failure-detection.md), which Apache ZooKeeper does not have.
 
-import { DETECTOR_KINDS, type DetectorChoice, parseChoice } from "@vivarium/detector";
+import { DETECTOR_KINDS, type DetectorChoice, parseChoice } from "@vivarium/core/failure-detector";
 import type { Kind } from "./kinds.ts";
 import { optional } from "./setting.ts";
 

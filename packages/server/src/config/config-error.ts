@@ -1,5 +1,5 @@
 // What can be wrong with a configuration, and how it is said: where, which key, what is wrong, what to write instead.
-import { redactUrlsIn } from "@vivarium/foundation";
+import { redactUrlsIn } from "@vivarium/core/base";
 
 /** One thing wrong, or worth knowing, about one setting. */
 export interface ConfigProblem {

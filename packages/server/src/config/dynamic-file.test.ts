@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseMembership } from "@vivarium/protocol";
+import { parseMembership } from "@vivarium/core/protocol";
 import { dynamicFileText, withDynamicFile } from "./dynamic-file.ts";
 
 test("a dynamic file has sorted lines, and its version only while it is proposed", () => {

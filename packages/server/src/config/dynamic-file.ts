@@ -1,7 +1,7 @@
 // What servers write when their membership changes: the dynamic file, and the zoo.cfg that names it.
 // Facts: reference/disk-format.md section 6.1; QuorumPeerConfig.writeDynamicConfig, editStaticConfig.
 
-import { formatMembership, formatServerLine, type Member, type VersionedMembership } from "@vivarium/protocol";
+import { formatMembership, formatServerLine, type Member, type VersionedMembership } from "@vivarium/core/protocol";
 import { withoutEntries } from "./properties.ts";
 
 /** Sorted lines without an end, as Apache writes them. The version stands in the name, and only what is proposed says it too. */

@@ -4,7 +4,7 @@
 // Pure: no files, no environment. Precedence: command line, then file (its last line for a key), then system property, then default.
 // Invariant: all problems are collected and reported together; nothing is used of a configuration that has one.
 
-import { readWholeNumber } from "@vivarium/protocol";
+import { readWholeNumber } from "@vivarium/core/protocol";
 import { ConfigError, type ConfigProblem } from "./config-error.ts";
 import { checkJdkProperties, mergeSystemProperties } from "./java-properties.ts";
 import { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./properties.ts";

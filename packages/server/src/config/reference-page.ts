@@ -40,7 +40,7 @@ export function settingsHelp(): string {
   return lines.join("\n");
 }
 
-const introduction = `<!-- Generated from packages/config/src by \`npm run build && node scripts/configuration-page.mjs\`. Edit the tables there. -->
+const introduction = `<!-- Generated from packages/server/src/config by \`npm run build && node scripts/configuration-page.mjs\`. Edit the tables there. -->
 
 # Configuration
 

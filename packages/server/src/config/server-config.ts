@@ -1,6 +1,6 @@
 // The typed configuration a server starts from: one field per working setting, defaults and dependent values filled in.
 
-import type { Member, VersionedMembership } from "@vivarium/protocol";
+import type { Member, VersionedMembership } from "@vivarium/core/protocol";
 import type { BuiltValues } from "./settings.ts";
 import type { RateRule } from "./settle-rates.ts";
 import type { QuorumLogin, SaslLogin } from "./settle-sasl.ts";

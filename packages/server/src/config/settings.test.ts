@@ -242,7 +242,7 @@ test("a name is found with and without zookeeper., and by its other spellings", 
 });
 
 test("docs/configuration.md is current (else run: node scripts/configuration-page.mjs)", () => {
-  const page = readFileSync(new URL("../../../docs/configuration.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../docs/configuration.md", import.meta.url), "utf8");
   assert.equal(page, configurationPage());
 });
 

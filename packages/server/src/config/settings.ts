@@ -3,7 +3,7 @@
 //
 // The rows live by area in built-*.ts (working), later-*.ts (their feature is not built yet) and unneeded.ts (accepted, no effect).
 
-import { nearestName, redactUrl, redactUrlsIn } from "@vivarium/foundation";
+import { nearestName, redactUrl, redactUrlsIn } from "@vivarium/core/base";
 import { archiveSettings } from "./built-archive.ts";
 import { detectorSettings } from "./built-detectors.ts";
 import { ensembleSettings } from "./built-ensemble.ts";

@@ -1,8 +1,8 @@
 // The rules between settings: defaults that depend on other settings, values that exclude each other, and what a
 // standalone server cannot honour. Facts: QuorumPeerConfig.parseProperties; reference/disk-format.md section 6.
 
-import { nearestName } from "@vivarium/foundation";
-import type { Member, VersionedMembership } from "@vivarium/protocol";
+import { nearestName } from "@vivarium/core/base";
+import type { Member, VersionedMembership } from "@vivarium/core/protocol";
 import { allowedWords, fourLetterWords } from "./four-letter-words.ts";
 import { place, type Readings } from "./readings.ts";
 import type { ServerConfig } from "./server-config.ts";

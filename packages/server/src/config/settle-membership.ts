@@ -10,7 +10,7 @@ import {
   readWholeNumber,
   type VersionedMembership,
   zxidCounter,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import type { ConfigProblem } from "./config-error.ts";
 import { type Given, place, type Readings } from "./readings.ts";
 

@@ -1,6 +1,6 @@
 // The lines rateLimit.X, each a short sentence.
 
-import { pathProblem } from "@vivarium/protocol";
+import { pathProblem } from "@vivarium/core/protocol";
 import { place, type Readings } from "./readings.ts";
 
 /** A line `rateLimit.NAME=500 writes below /app for sasl:*`. */

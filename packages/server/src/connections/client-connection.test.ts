@@ -1,8 +1,8 @@
 // The memory of outputs is shared by all connections, but never before a socket is done with it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Connection, MemoryBudget, VirtualClock } from "@vivarium/runtime";
-import { ServerStats } from "../figures/server-stats.ts";
+import { type Connection, MemoryBudget, VirtualClock } from "@vivarium/core/runtime";
+import { ServerStats } from "../metrics/server-stats.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 
 const SIZE = 300_000;

@@ -7,13 +7,13 @@
  * A watch event is written to the outlet when its transaction is applied, and so lies before every reply that shows that
  * transaction.
  */
-import { Writer } from "@vivarium/jute";
-import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/protocol";
-import type { Connection } from "@vivarium/runtime";
-import { bytesOfIds, type Caller, ipId, type WatchEvent, type Watcher } from "@vivarium/tree";
-import { ConnectionFigures } from "../figures/connection-figures.ts";
+import { Writer } from "@vivarium/core/jute";
+import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/core/protocol";
+import type { Connection } from "@vivarium/core/runtime";
+import { ConnectionFigures } from "../metrics/connection-figures.ts";
 import type { Expiring } from "../sessions/expiry-queue.ts";
 import type { Session } from "../sessions/session.ts";
+import { bytesOfIds, type Caller, ipId, type WatchEvent, type Watcher } from "../tree/index.ts";
 import { ConnectionMemory, type ConnectionMemoryHost } from "./connection-memory.ts";
 import { Intake } from "./intake.ts";
 import { Outlet, type OutletHost } from "./outlet.ts";

@@ -11,8 +11,8 @@ import {
   type Network,
   plainHandshake,
   VirtualClock,
-} from "@vivarium/runtime";
-import { ServerStats } from "../figures/server-stats.ts";
+} from "@vivarium/core/runtime";
+import { ServerStats } from "../metrics/server-stats.ts";
 import { ClientConnection } from "./client-connection.ts";
 import { ClientListener, type ClientService } from "./client-listener.ts";
 

@@ -9,8 +9,8 @@
  *
  * Source: client protocol facts, sections 1 and 14. @see NIOServerCnxnFactory
  */
-import type { MemoryBudget } from "@vivarium/foundation";
-import { ProtocolError } from "@vivarium/jute";
+import type { MemoryBudget } from "@vivarium/core/base";
+import { ProtocolError } from "@vivarium/core/jute";
 import {
   type Clock,
   type Connection,
@@ -22,10 +22,10 @@ import {
   type LogThrottle,
   type Network,
   TurnClock,
-} from "@vivarium/runtime";
-import type { Watcher } from "@vivarium/tree";
-import type { ServerStats } from "../figures/server-stats.ts";
+} from "@vivarium/core/runtime";
+import type { ServerStats } from "../metrics/server-stats.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
+import type { Watcher } from "../tree/index.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 import { isLoopback, originOf } from "./client-origin.ts";
 import { LateQueue } from "./late-queue.ts";

@@ -1,5 +1,5 @@
 /** Where a client comes from, as connections are counted. */
-import type { Connection } from "@vivarium/runtime";
+import type { Connection } from "@vivarium/core/runtime";
 
 export function isLoopback(address: string): boolean {
   return address === "::1" || address.startsWith("127.");

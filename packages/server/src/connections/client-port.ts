@@ -1,5 +1,5 @@
 /** The client ports of a server, with TLS and without, on one listener with the limits of its configuration. */
-import type { ServerConfig } from "@vivarium/config";
+
 import {
   DEFAULT_HANDSHAKE_LIMITS,
   type Handshake,
@@ -8,12 +8,13 @@ import {
   type Listener,
   type Logger,
   LogThrottle,
-} from "@vivarium/runtime";
-import type { ServerStats } from "../figures/server-stats.ts";
-import { MemoryKeeper } from "../memory-keeper.ts";
-import type { ServerFacts } from "../server-facts.ts";
-import type { ServerPorts } from "../server-ports.ts";
-import { answerFourLetterWord } from "../words/index.ts";
+} from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import { answerFourLetterWord } from "../four-letter-words/index.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
+import { MemoryKeeper } from "../service/memory-keeper.ts";
+import type { ServerFacts } from "../service/server-facts.ts";
+import type { ServerPorts } from "../service/server-ports.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import { ClientListener } from "./client-listener.ts";
 

@@ -11,8 +11,8 @@ import {
   type RawClient,
   setData,
   watchAll,
-} from "@vivarium/probe";
-import { TestBed } from "../testing/test-bed.ts";
+} from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const BUDGET_BYTES = 8 << 20;
 const ATTACKERS = 100;

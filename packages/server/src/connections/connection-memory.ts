@@ -1,8 +1,8 @@
-import type { MemoryAccount, MemoryBudget, MemoryConsumer } from "@vivarium/foundation";
-import type { Id } from "@vivarium/protocol";
-import { type Clock, type Connection, clientKeyOf } from "@vivarium/runtime";
-import type { Watcher } from "@vivarium/tree";
-import type { ConnectionFigures } from "../figures/connection-figures.ts";
+import type { MemoryAccount, MemoryBudget, MemoryConsumer } from "@vivarium/core/base";
+import type { Id } from "@vivarium/core/protocol";
+import { type Clock, type Connection, clientKeyOf } from "@vivarium/core/runtime";
+import type { ConnectionFigures } from "../metrics/connection-figures.ts";
+import type { Watcher } from "../tree/index.ts";
 import type { Intake } from "./intake.ts";
 import type { Outlet } from "./outlet.ts";
 

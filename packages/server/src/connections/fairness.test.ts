@@ -1,8 +1,8 @@
 // What a turn of the event loop has no time for is done in later ones: in order, for everyone, and others are not forgotten.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { brief, create, getData, ping, type RawClient, setData } from "@vivarium/probe";
-import { TestBed } from "../testing/test-bed.ts";
+import { brief, create, getData, ping, type RawClient, setData } from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const CLIENTS = 30;
 const PAIRS = 40;

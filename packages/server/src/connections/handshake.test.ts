@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { brief, create, exists, getData } from "@vivarium/probe";
-import { CreateMode, sessionPassword } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+import { CreateMode, sessionPassword } from "@vivarium/core/protocol";
+import { brief, create, exists, getData } from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 

@@ -3,11 +3,11 @@
  * their order. Whoever takes from here also decides, by `reading`, whether more may come.
  */
 
-import type { AuditedRequest } from "@vivarium/access";
-import { Fifo } from "@vivarium/foundation";
-import { FrameBuffer, SpareMemory } from "@vivarium/jute";
-import { ErrorCode } from "@vivarium/protocol";
-import { type Connection, freeMemory } from "@vivarium/runtime";
+import { Fifo } from "@vivarium/core/base";
+import { FrameBuffer, SpareMemory } from "@vivarium/core/jute";
+import { ErrorCode } from "@vivarium/core/protocol";
+import { type Connection, freeMemory } from "@vivarium/core/runtime";
+import type { AuditedRequest } from "../auth/index.ts";
 import { PendingLoad } from "./pending-load.ts";
 import { Reading } from "./reading.ts";
 

@@ -2,8 +2,8 @@
  * The connections that have sent what no turn of the event loop had time for. Each has its turn in the order in which it
  * came, whoever sends meanwhile stands behind, and who has sent much is not read until then.
  */
-import { Fifo } from "@vivarium/foundation";
-import type { Clock } from "@vivarium/runtime";
+import { Fifo } from "@vivarium/core/base";
+import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
 import { type Reading, Reason } from "./reading.ts";
 import type { TurnBudget } from "./turn-budget.ts";

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { EventType } from "@vivarium/core/protocol";
 import {
   brief,
   create,
@@ -13,10 +14,9 @@ import {
   type Reply,
   remove,
   setData,
-} from "@vivarium/probe";
-import { EventType } from "@vivarium/protocol";
-import { OPEN_ACL_ID } from "@vivarium/tree";
-import { type Settings, TestBed } from "../testing/test-bed.ts";
+} from "@vivarium/test-support";
+import { type Settings, TestBed } from "../service/testing/test-bed.ts";
+import { OPEN_ACL_ID } from "../tree/index.ts";
 import { Reason } from "./reading.ts";
 
 const settled = async (bed: TestBed): Promise<void> => {

@@ -1,5 +1,5 @@
 /** The timer that drives a server's listening clock. */
-import type { Clock, Timer } from "@vivarium/runtime";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 import { ListeningClock, type ListeningTime } from "../sessions/listening-clock.ts";
 
 /** The time between heartbeats, in ticks. */

@@ -2,8 +2,8 @@
  * Work that nobody waits for and that is too much for one turn of the event loop, such as forgetting the million watches
  * of a connection that has closed. Each piece goes on when the one before it is done, for a few milliseconds a turn.
  */
-import { Fifo } from "@vivarium/foundation";
-import type { Clock } from "@vivarium/runtime";
+import { Fifo } from "@vivarium/core/base";
+import type { Clock } from "@vivarium/core/runtime";
 import type { TurnBudget } from "./turn-budget.ts";
 
 export class LooseEnds {

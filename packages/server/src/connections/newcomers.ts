@@ -2,7 +2,7 @@
  * Clients that come while one leader hands over to the next: they wait here for the service that begins in a moment.
  * Sent away, they would find the other servers in the same state, back off, and be late when there is a leader.
  */
-import type { Clock, Timer } from "@vivarium/runtime";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
 import { Reason } from "./reading.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Connection } from "@vivarium/runtime";
-import { ConnectionFigures } from "../figures/connection-figures.ts";
-import { ServerStats } from "../figures/server-stats.ts";
+import type { Connection } from "@vivarium/core/runtime";
+import { ConnectionFigures } from "../metrics/connection-figures.ts";
+import { ServerStats } from "../metrics/server-stats.ts";
 import { Outlet } from "./outlet.ts";
 
 test("memory that a socket has taken a moment later, and never told, is used again", () => {

@@ -5,11 +5,11 @@
  *   beginReply ─► body, into `out` ─► finishReply ─┐
  *   append ────────────────────────────────────────┴─► OutputQueue ─► flush ─► socket ─► taken
  */
-import { SpareMemory, Writer } from "@vivarium/jute";
-import { REPLY_HEADER_BYTES } from "@vivarium/protocol";
-import { type Connection, freeMemory } from "@vivarium/runtime";
-import type { ConnectionFigures } from "../figures/connection-figures.ts";
-import type { ServerStats } from "../figures/server-stats.ts";
+import { SpareMemory, Writer } from "@vivarium/core/jute";
+import { REPLY_HEADER_BYTES } from "@vivarium/core/protocol";
+import { type Connection, freeMemory } from "@vivarium/core/runtime";
+import type { ConnectionFigures } from "../metrics/connection-figures.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
 
 /** What an outlet needs of its server. */
 export interface OutletHost {

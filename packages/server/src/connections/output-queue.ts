@@ -3,7 +3,7 @@
  * leave together at its end, and with them the replies to writes that became safe meanwhile: one write for each
  * connection. Output for thousands leaves in the order in which it came, in as many turns as it takes.
  */
-import type { Clock, TurnClock } from "@vivarium/runtime";
+import type { Clock, TurnClock } from "@vivarium/core/runtime";
 import type { Outlet } from "./outlet.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 

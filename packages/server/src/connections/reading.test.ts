@@ -1,7 +1,7 @@
 // Several reasons may keep a socket from being read at once; the last to go lets it be read again.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Connection } from "@vivarium/runtime";
+import type { Connection } from "@vivarium/core/runtime";
 import { Reading, Reason } from "./reading.ts";
 
 test("a socket is read on once the last reason against it has gone, in whatever order they go", () => {

@@ -12,7 +12,7 @@
  *
  * A closed connection is read whatever the reasons, for its client's end comes after all else that was sent.
  */
-import type { Connection } from "@vivarium/runtime";
+import type { Connection } from "@vivarium/core/runtime";
 
 /** Bits, so that a set of them is a number. */
 export const Reason = { handshake: 1, limits: 2, turn: 4, proof: 8, rate: 16, weight: 32, shed: 64 } as const;

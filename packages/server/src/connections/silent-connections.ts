@@ -4,9 +4,9 @@
  *
  * Callers pass monotonic time. Deadlines are kept in listening time (`ListeningClock`), which leaves out this server's stalls.
  */
-import { ClientVigils, type DetectorChoice } from "@vivarium/detector";
-import type { Clock, Timer } from "@vivarium/runtime";
-import type { ServerStats } from "../figures/server-stats.ts";
+import { ClientVigils, type DetectorChoice } from "@vivarium/core/failure-detector";
+import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { ServerStats } from "../metrics/server-stats.ts";
 import { type Expiring, ExpiryQueue } from "../sessions/expiry-queue.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { ClientConnection } from "./client-connection.ts";

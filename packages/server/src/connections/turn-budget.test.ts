@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VirtualClock } from "@vivarium/runtime";
+import { VirtualClock } from "@vivarium/core/runtime";
 import { TurnBudget } from "./turn-budget.ts";
 
 /** A clock on which work takes as long as the test says, within one turn. */

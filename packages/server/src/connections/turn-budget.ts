@@ -8,7 +8,7 @@
  * Nothing tells when a turn ends. Once its work is worth noticing, a deferred call marks the end, and until then all
  * time counts, also that in which the system reads sockets; quiet turns cost nothing.
  */
-import type { Clock } from "@vivarium/runtime";
+import type { Clock } from "@vivarium/core/runtime";
 
 /** Milliseconds of a turn for work as it arrives. */
 const BUDGET_MS = 4;

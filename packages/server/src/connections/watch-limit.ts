@@ -3,9 +3,9 @@
  * its client is told so, and loses no event, whereas a watch that was refused at a reconnect would be missing silently.
  */
 
-import { broken } from "@vivarium/foundation";
-import type { Clock, LogThrottle } from "@vivarium/runtime";
-import type { WatchTable } from "@vivarium/tree";
+import { broken } from "@vivarium/core/base";
+import type { Clock, LogThrottle } from "@vivarium/core/runtime";
+import type { WatchTable } from "../tree/index.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { ClientListener } from "./client-listener.ts";
 import { LooseEnds } from "./loose-ends.ts";

@@ -3,7 +3,7 @@
  * stands between them: a file is read no further while what was found in it has not been taken, so that one of any size
  * needs the memory of a few chunks.
  */
-import type { ReadableFile } from "@vivarium/storage";
+import type { ReadableFile } from "../storage/index.ts";
 
 export interface Source<T> {
   /** Keeps an item for the next batch. */

@@ -1,6 +1,6 @@
 /** How facts of files are written: for people on one line that no terminal obeys, for programs as JSON values. */
 import { isUtf8 } from "node:buffer";
-import { type ACL, permsText, type Zxid, zxidHex } from "@vivarium/protocol";
+import { type ACL, permsText, type Zxid, zxidHex } from "@vivarium/core/protocol";
 
 /** Data as a string where it is UTF-8, else in base64; `encoding` says which. */
 export function dataFields(data: Uint8Array | null): { data: string | null; encoding?: "base64" } {

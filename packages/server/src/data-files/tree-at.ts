@@ -5,9 +5,9 @@
  * A snapshot is written while the tree changes, so it may hold some of what came after its name; one that holds what came
  * after the wanted transaction is passed over.
  */
-import { Reader } from "@vivarium/jute";
-import { readTxn, type SnapshotNode, STAT_PERSISTED_BYTES, StatPersisted, type Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { Reader } from "@vivarium/core/jute";
+import { readTxn, type SnapshotNode, STAT_PERSISTED_BYTES, StatPersisted, type Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import {
   entryTimeMs,
   LogContinuity,
@@ -20,8 +20,8 @@ import {
   readTxnLog,
   type SnapshotFile,
   StorageError,
-} from "@vivarium/storage";
-import { type DataTree, type DataTreeOptions, NONE, SnapshotLoader } from "@vivarium/tree";
+} from "../storage/index.ts";
+import { type DataTree, type DataTreeOptions, NONE, SnapshotLoader } from "../tree/index.ts";
 import { LogWalk } from "./logs/log-walk.ts";
 import { readLogFile } from "./logs/read-log.ts";
 import { described, type NodeEntry } from "./snapshots/read-nodes.ts";

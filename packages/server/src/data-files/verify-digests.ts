@@ -1,7 +1,7 @@
 /** Compares the digests stored in snapshots and transactions with the tree that the files rebuild. */
 import { basename } from "node:path";
-import { ProtocolError } from "@vivarium/jute";
-import { OpCode, readTxn, type Txn, type Zxid } from "@vivarium/protocol";
+import { ProtocolError } from "@vivarium/core/jute";
+import { OpCode, readTxn, type Txn, type Zxid } from "@vivarium/core/protocol";
 import {
   Damage,
   DamagedDataError,
@@ -14,8 +14,8 @@ import {
   type SnapshotFile,
   type StateBuilder,
   StorageError,
-} from "@vivarium/storage";
-import { DataTree, type DataTreeOptions, ReplayMismatches, SnapshotLoader } from "@vivarium/tree";
+} from "../storage/index.ts";
+import { DataTree, type DataTreeOptions, ReplayMismatches, SnapshotLoader } from "../tree/index.ts";
 import { isBadContent } from "./snapshots/read-nodes.ts";
 import { zxidText } from "./texts.ts";
 import type { DataFiles } from "./tree-at.ts";

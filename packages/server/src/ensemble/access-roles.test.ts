@@ -1,7 +1,7 @@
 /** Roles are data of the tree: each member judges its clients' reads, and the leader all writes, by the same ones. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { auth, create, getData, setData } from "@vivarium/probe";
+import { auth, create, getData, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 const SUPER = { "DigestAuthenticationProvider.superDigest": "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=" };

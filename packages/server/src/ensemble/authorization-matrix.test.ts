@@ -7,9 +7,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { type Codec, decode, encode, int } from "@vivarium/jute";
-import type { Packet, RawClient, Request } from "@vivarium/probe";
-import * as probe from "@vivarium/probe";
+import { type Codec, decode, encode, int } from "@vivarium/core/jute";
 import {
   type ACL,
   AddWatchMode,
@@ -32,9 +30,11 @@ import {
   WatchedPathRequest,
   WatcherRequest,
   WatcherType,
-} from "@vivarium/protocol";
-import { SeededRandom } from "@vivarium/runtime";
-import { DigestMd5Client } from "@vivarium/sasl";
+} from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { DigestMd5Client } from "@vivarium/core/sasl";
+import type { Packet, RawClient, Request } from "@vivarium/test-support";
+import * as probe from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member, Settings } from "./testing/member.ts";
 

@@ -1,10 +1,10 @@
 /** What nobody should send to an ensemble's ports: it is refused with a line that says who and what, and all goes on. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Writer } from "@vivarium/jute";
-import { create } from "@vivarium/probe";
-import { makeZxid, QuorumPacketType, quorumPacket } from "@vivarium/protocol";
-import type { Connection } from "@vivarium/runtime";
+import { Writer } from "@vivarium/core/jute";
+import { makeZxid, QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
+import type { Connection } from "@vivarium/core/runtime";
+import { create } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import { Impostor } from "./testing/impostor.ts";
 import { ELECTION_PORT, Member, QUORUM_PORT } from "./testing/member.ts";

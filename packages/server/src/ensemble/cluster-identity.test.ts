@@ -1,10 +1,10 @@
 /** Members of different histories never merge, and members of one history are never refused. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseConfig } from "@vivarium/config";
-import { closeSession, create, dataOf, exists, getData, setData } from "@vivarium/probe";
-import { CreateMode, zxidEpoch } from "@vivarium/protocol";
-import { collectLogs, SeededRandom } from "@vivarium/runtime";
+import { CreateMode, zxidEpoch } from "@vivarium/core/protocol";
+import { collectLogs, SeededRandom } from "@vivarium/core/runtime";
+import { closeSession, create, dataOf, exists, getData, setData } from "@vivarium/test-support";
+import { parseConfig } from "../config/index.ts";
 import {
   Compression,
   EpochFiles,
@@ -12,7 +12,7 @@ import {
   startNewHistory,
   writeClusterId,
   writeSnapshot,
-} from "@vivarium/storage";
+} from "../storage/index.ts";
 import { loadConfig } from "./load-config.ts";
 import { recoverMember } from "./recover-member.ts";
 import { startServer } from "./start-server.ts";

@@ -1,9 +1,10 @@
 /** The membership that a server starts with. */
-import { ConfigError, CUT_SHORT, isAlone, type ServerConfig } from "@vivarium/config";
-import { broken } from "@vivarium/foundation";
-import { CONFIG_PATH, parseMembership } from "@vivarium/protocol";
-import type { DataTree } from "@vivarium/tree";
-import { Membership } from "@vivarium/zab";
+
+import { broken } from "@vivarium/core/base";
+import { CONFIG_PATH, parseMembership } from "@vivarium/core/protocol";
+import { ConfigError, CUT_SHORT, isAlone, type ServerConfig } from "../config/index.ts";
+import type { DataTree } from "../tree/index.ts";
+import { Membership } from "../zab/index.ts";
 
 /** @param config one that says `isDistributed`, and so has an id */
 export function configuredMembership(config: ServerConfig): Membership {

@@ -1,7 +1,7 @@
 /** Members die, come back, and find the others' history: by the difference, a cut, or a snapshot. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, dataOf, getData, type RawClient, setData, sync } from "@vivarium/probe";
+import { create, dataOf, getData, type RawClient, setData, sync } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

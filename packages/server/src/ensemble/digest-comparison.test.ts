@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { create } from "@vivarium/probe";
-import { OpCode } from "@vivarium/protocol";
-import { DataDirectories, requestRepair } from "@vivarium/storage";
+import { OpCode } from "@vivarium/core/protocol";
+import { create } from "@vivarium/test-support";
+import { DataDirectories, requestRepair } from "../storage/index.ts";
 import { recoverMember } from "./recover-member.ts";
 import { dataFiles, remove } from "./testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";

@@ -1,8 +1,8 @@
 /** The part of a digest comparison that is the same on leaders and learners; see docs/digests.md. */
-import { type DigestReport, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/protocol";
-import type { Timer } from "@vivarium/runtime";
-import type { DigestScan, RecomputedDigest } from "@vivarium/tree";
-import { digestVerdict } from "@vivarium/zab";
+import { type DigestReport, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
+import type { Timer } from "@vivarium/core/runtime";
+import type { DigestScan, RecomputedDigest } from "../tree/index.ts";
+import { digestVerdict } from "../zab/index.ts";
 import type { PeerContext } from "./peer-context.ts";
 
 /** How a member reaches the leader's part of the comparison. */

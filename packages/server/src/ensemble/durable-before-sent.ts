@@ -1,5 +1,5 @@
-import { invariant } from "@vivarium/foundation";
-import { type QuorumPacket, QuorumPacketType, zxidCounter } from "@vivarium/protocol";
+import { invariant } from "@vivarium/core/base";
+import { type QuorumPacket, QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
 import type { PeerContext } from "./peer-context.ts";
 
 /**

@@ -3,8 +3,8 @@
  *
  *   ElectionTransport ⇄ notifications ⇄ FastLeaderElection ─ elected ─► QuorumPeer
  */
-import type { ServerConfig } from "@vivarium/config";
-import { ProtocolError } from "@vivarium/jute";
+
+import { ProtocolError } from "@vivarium/core/jute";
 import {
   decodeNotification,
   encodeNotification,
@@ -12,10 +12,11 @@ import {
   OWN_CAPABILITIES,
   Role,
   ServerState,
-} from "@vivarium/protocol";
-import { type Logger, LogThrottle } from "@vivarium/runtime";
-import type { ServerPorts } from "@vivarium/server";
-import { ElectionTransport } from "@vivarium/wire";
+} from "@vivarium/core/protocol";
+import { type Logger, LogThrottle } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import { ElectionTransport } from "../quorum-transport/index.ts";
+import type { ServerPorts } from "../service/index.ts";
 import {
   type ElectionInput,
   type ElectionOutput,
@@ -25,7 +26,7 @@ import {
   type Vote,
   type Voter,
   VoteScreen,
-} from "@vivarium/zab";
+} from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { OracleFile } from "./oracle-file.ts";

@@ -1,7 +1,7 @@
 /** Ensembles form, serve, and stay of one mind. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, dataOf, getData, setData, sync } from "@vivarium/probe";
+import { create, dataOf, getData, setData, sync } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 for (const servers of [3, 5]) {

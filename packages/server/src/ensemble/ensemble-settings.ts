@@ -1,6 +1,6 @@
 /** How a member takes part in its ensemble, from its configuration, in the form in which its machines need it. */
-import type { ServerConfig } from "@vivarium/config";
-import type { Rules } from "@vivarium/zab";
+import type { ServerConfig } from "../config/index.ts";
+import type { Rules } from "../zab/index.ts";
 
 /**
  * One session's end lists all its ephemerals, and so can be far larger than any request (jute.maxbuffer). It must reach

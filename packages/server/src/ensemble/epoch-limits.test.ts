@@ -1,7 +1,7 @@
 /** One wrong epoch file must not spread, and a legitimately high epoch must not keep members out. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MAX_EPOCH } from "@vivarium/protocol";
+import { MAX_EPOCH } from "@vivarium/core/protocol";
 import { assertServes, ensembleWithData, PATHS, VERSION_2, write } from "./testing/damaged-files.ts";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";

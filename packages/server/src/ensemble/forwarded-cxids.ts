@@ -12,7 +12,7 @@
  * count goes on from term to term, and begins anywhere when the process does, for the requests of an earlier life can
  * still be on their way.
  */
-import type { Random } from "@vivarium/runtime";
+import type { Random } from "@vivarium/core/runtime";
 
 const COUNT_BITS = 23;
 const COUNTS = 2 ** COUNT_BITS;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorumPacketType, quorumPacket } from "@vivarium/protocol";
-import { LifeClock, TurnClock, VirtualClock } from "@vivarium/runtime";
+import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
+import { LifeClock, TurnClock, VirtualClock } from "@vivarium/core/runtime";
 import { ForwardedQueue } from "./forwarded-queue.ts";
 import { TurnSlice } from "./turn-slice.ts";
 

@@ -1,7 +1,7 @@
 /** Spreads a burst of forwarded requests over several turns of the leader's event loop. */
-import { Fifo } from "@vivarium/foundation";
-import type { Clock } from "@vivarium/runtime";
-import type { LeaderOutput } from "@vivarium/zab";
+import { Fifo } from "@vivarium/core/base";
+import type { Clock } from "@vivarium/core/runtime";
+import type { LeaderOutput } from "../zab/index.ts";
 import type { TurnSlice } from "./turn-slice.ts";
 
 /** What a learner asks on behalf of a client. The order matters: a revalidation changes who may write in a session. */

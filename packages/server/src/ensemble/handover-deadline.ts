@@ -1,4 +1,4 @@
-import { Role } from "@vivarium/protocol";
+import { Role } from "@vivarium/core/protocol";
 import type { PeerContext, Term } from "./peer-context.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** Leadership handover when a member is connected but silent or slow. All times are virtual. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, reconfig } from "@vivarium/probe";
+import { create, reconfig } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

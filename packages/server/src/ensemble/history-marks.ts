@@ -1,9 +1,9 @@
 /** Looks up points of this member's history: in the committed log if it has them, and otherwise in the log on disk. */
-import { ProtocolError } from "@vivarium/jute";
-import { type CommonPoint, type TxnMark, type Zxid, zxidCounter } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
-import { findCommonPoint, findEpochEnd, type Storage, StorageError, txnMarkOf } from "@vivarium/storage";
-import type { CommittedLog } from "@vivarium/zab";
+import { ProtocolError } from "@vivarium/core/jute";
+import { type CommonPoint, type TxnMark, type Zxid, zxidCounter } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
+import { findCommonPoint, findEpochEnd, type Storage, StorageError, txnMarkOf } from "../storage/index.ts";
+import type { CommittedLog } from "../zab/index.ts";
 
 /** A refused member asks for the same zxid every second, so this many results from the disk are remembered. */
 const REMEMBERED_LOOKUPS = 16;

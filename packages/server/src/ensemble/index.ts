@@ -1,5 +1,5 @@
 /** The door by which a server comes to life from its configuration: alone, or as a member of an ensemble. */
-export type { Rules } from "@vivarium/zab";
+export type { Rules } from "../zab/index.ts";
 export { type LoadConfigOptions, loadConfig } from "./load-config.ts";
 export type { QuorumPeer } from "./quorum-peer.ts";
 export { type RecoveredMember, type RecoverMemberOptions, recoverMember } from "./recover-member.ts";

@@ -2,7 +2,7 @@
  * For how long a learner has been behind its leader: since the first ping that told of a transaction which is still not
  * applied here. Pings come twice a tick, so a learner that keeps up is never behind, however much there is to do.
  */
-import type { Zxid } from "@vivarium/protocol";
+import type { Zxid } from "@vivarium/core/protocol";
 
 export class Lag {
   /** What the leader had proposed at that ping. */

@@ -1,7 +1,7 @@
 /** Backups and the commit point rely on `lastSafe`: it must cover what is on disk, and nothing that is only applied. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create } from "@vivarium/probe";
+import { create } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 const cases = [

@@ -6,14 +6,14 @@ import {
   packetData,
   type QuorumPacket,
   type Zxid,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import {
   aliasOf,
   DigestComparison,
   type DigestComparisonInput,
   type DigestComparisonOutput,
   type Link,
-} from "@vivarium/zab";
+} from "../zab/index.ts";
 import { DigestWitness } from "./digest-witness.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import type { PeerContext } from "./peer-context.ts";

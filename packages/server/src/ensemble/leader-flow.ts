@@ -1,5 +1,5 @@
-import type { Timer } from "@vivarium/runtime";
-import { FlowControl, type Leader, type LearnerBacklog } from "@vivarium/zab";
+import type { Timer } from "@vivarium/core/runtime";
+import { FlowControl, type Leader, type LearnerBacklog } from "../zab/index.ts";
 import type { LearnerStreams } from "./learner-streams.ts";
 import type { PeerContext } from "./peer-context.ts";
 

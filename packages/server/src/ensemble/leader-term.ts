@@ -5,7 +5,7 @@
  *                          ▲    └─ commit ─► LeaderPath ─► tree, replies
  *                          └─ propose ◄─ LeaderPath ◄─ our clients, requests of learners
  */
-import { ProtocolError, Reader } from "@vivarium/jute";
+import { ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   Capability,
   CLUSTER_ID_BYTES,
@@ -20,12 +20,12 @@ import {
   readSessionTouches,
   type Txn,
   type Zxid,
-} from "@vivarium/protocol";
-import type { LeaderFigures, ObserverLink, Session, ZooKeeperServer } from "@vivarium/server";
-import { crc32, Housekeeping, LeaderPath, leaderCheck, SessionExpiry, SessionTracker } from "@vivarium/server";
-import type { WriteRequest } from "@vivarium/tree";
-import type { QuorumListener } from "@vivarium/wire";
-import { Leader, type LeaderInput, type LeaderOutput, type Link, reconfigured } from "@vivarium/zab";
+} from "@vivarium/core/protocol";
+import type { QuorumListener } from "../quorum-transport/index.ts";
+import type { LeaderFigures, ObserverLink, Session, ZooKeeperServer } from "../service/index.ts";
+import { crc32, Housekeeping, LeaderPath, leaderCheck, SessionExpiry, SessionTracker } from "../service/index.ts";
+import type { WriteRequest } from "../tree/index.ts";
+import { Leader, type LeaderInput, type LeaderOutput, type Link, reconfigured } from "../zab/index.ts";
 import { type Forwarded, ForwardedQueue } from "./forwarded-queue.ts";
 import { LeaderDigests } from "./leader-digests.ts";
 import { LeaderFlow } from "./leader-flow.ts";

@@ -1,10 +1,10 @@
 /** The connections between learners and whom they learn from, as each of them opens its side. */
-import { isFault } from "@vivarium/foundation";
-import { type MemberAddress, type Member as Peer, Role } from "@vivarium/protocol";
-import type { Logger, LogThrottle } from "@vivarium/runtime";
-import type { ServerPorts } from "@vivarium/server";
-import { dialLeader, listenPersistently, type PacketStream, QuorumListener } from "@vivarium/wire";
-import type { Membership } from "@vivarium/zab";
+import { isFault } from "@vivarium/core/base";
+import { type MemberAddress, type Member as Peer, Role } from "@vivarium/core/protocol";
+import type { Logger, LogThrottle } from "@vivarium/core/runtime";
+import { dialLeader, listenPersistently, type PacketStream, QuorumListener } from "../quorum-transport/index.ts";
+import type { ServerPorts } from "../service/index.ts";
+import type { Membership } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import type { ObserverMasters } from "./observer-masters.ts";
 import type { LearnerMaster, ObserverListening } from "./peer-context.ts";

@@ -1,5 +1,5 @@
 /** Connects digest comparisons to a learner's link; see docs/digests.md. */
-import { DigestMessage, DigestMessageKind, digestPacket, packetData, type QuorumPacket } from "@vivarium/protocol";
+import { DigestMessage, DigestMessageKind, digestPacket, packetData, type QuorumPacket } from "@vivarium/core/protocol";
 import { DigestWitness } from "./digest-witness.ts";
 import type { PeerContext } from "./peer-context.ts";
 

@@ -1,7 +1,7 @@
-import { QuorumPacketType, quorumPacket } from "@vivarium/protocol";
-import type { Timer } from "@vivarium/runtime";
-import type { PacketStream } from "@vivarium/wire";
-import type { Learner } from "@vivarium/zab";
+import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
+import type { Timer } from "@vivarium/core/runtime";
+import type { PacketStream } from "../quorum-transport/index.ts";
+import type { Learner } from "../zab/index.ts";
 import type { PeerContext } from "./peer-context.ts";
 
 /** Heartbeats per tick while a sync is stored. The leader stops waiting after one tick without progress. */

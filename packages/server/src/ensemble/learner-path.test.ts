@@ -1,10 +1,10 @@
 /** A leader that leaves requests out. Ours never does, so the test is the leader. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader } from "@vivarium/jute";
-import { setData } from "@vivarium/probe";
-import { ErrorCode, ForwardedRequestHeader, OpCode } from "@vivarium/protocol";
-import { SeededRandom } from "@vivarium/runtime";
+import { Reader } from "@vivarium/core/jute";
+import { ErrorCode, ForwardedRequestHeader, OpCode } from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { setData } from "@vivarium/test-support";
 import { ForwardedCxids } from "./forwarded-cxids.ts";
 import { LearnerPath } from "./learner-path.ts";
 import { Ensemble } from "./testing/ensemble.ts";

@@ -3,12 +3,12 @@
  * (`ForwardedCxids`), and answered when the transaction with that cxid is committed here. All other transactions are
  * applied and answered to nobody. @see FollowerRequestProcessor, CommitProcessor
  */
-import { internalSizes } from "@vivarium/foundation";
-import { encode, type Reader, Writer } from "@vivarium/jute";
-import { ErrorCode, ForwardedRequestHeader, type Id, OpCode, type Txn, type TxnHeader } from "@vivarium/protocol";
-import type { ClientConnection, OwnedWrite, PendingRequest, WriteHost, WritePath } from "@vivarium/server";
-import { replyToWrite } from "@vivarium/server";
-import type { TxnResult } from "@vivarium/tree";
+import { internalSizes } from "@vivarium/core/base";
+import { encode, type Reader, Writer } from "@vivarium/core/jute";
+import { ErrorCode, ForwardedRequestHeader, type Id, OpCode, type Txn, type TxnHeader } from "@vivarium/core/protocol";
+import type { ClientConnection, OwnedWrite, PendingRequest, WriteHost, WritePath } from "../service/index.ts";
+import { replyToWrite } from "../service/index.ts";
+import type { TxnResult } from "../tree/index.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 
 /** How a learner speaks to its leader. */

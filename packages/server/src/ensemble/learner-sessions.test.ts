@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SessionIds } from "@vivarium/server";
+import { SessionIds } from "../service/index.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
 
 test("a session is reported in every ping reply until the leader has answered its revalidation", () => {

@@ -10,7 +10,7 @@ import {
   type Session,
   type SessionIds,
   type SessionPolicy,
-} from "@vivarium/server";
+} from "../service/index.ts";
 
 export interface LearnerSessionsOptions {
   readonly ids: SessionIds;

@@ -3,7 +3,7 @@
  * says is to be done with a connection is done here. A leader has such connections, and a follower that serves observers.
  */
 
-import { ProtocolError } from "@vivarium/jute";
+import { ProtocolError } from "@vivarium/core/jute";
 import {
   copyOfPacket,
   type QuorumPacket,
@@ -12,10 +12,10 @@ import {
   type Zxid,
   zxidCounter,
   zxidEpoch,
-} from "@vivarium/protocol";
-import type { ObserverLink } from "@vivarium/server";
-import type { PacketStream } from "@vivarium/wire";
-import type { LearnerCounts, Link, LinkInput, LinkOutput } from "@vivarium/zab";
+} from "@vivarium/core/protocol";
+import type { PacketStream } from "../quorum-transport/index.ts";
+import type { ObserverLink } from "../service/index.ts";
+import type { LearnerCounts, Link, LinkInput, LinkOutput } from "../zab/index.ts";
 import { assertDurableBeforeSent } from "./durable-before-sent.ts";
 import type { PeerContext } from "./peer-context.ts";
 import type { ReportedSessions } from "./reported-sessions.ts";

@@ -2,8 +2,8 @@
  * One term as follower or observer: the Learner machine between the connection to the leader, the log, and the clients
  * of this server.
  */
-import { Fifo } from "@vivarium/foundation";
-import { encode, ProtocolError, Reader, vector } from "@vivarium/jute";
+import { Fifo } from "@vivarium/core/base";
+import { encode, ProtocolError, Reader, vector } from "@vivarium/core/jute";
 import {
   Capability,
   hasCapability,
@@ -18,11 +18,11 @@ import {
   type Txn,
   type Zxid,
   zxidHex,
-} from "@vivarium/protocol";
-import { SessionExpiry, type ZooKeeperServer } from "@vivarium/server";
-import { DamagedDataError } from "@vivarium/storage";
-import { EntryMemory } from "@vivarium/tree";
-import type { PacketStream } from "@vivarium/wire";
+} from "@vivarium/core/protocol";
+import type { PacketStream } from "../quorum-transport/index.ts";
+import { SessionExpiry, type ZooKeeperServer } from "../service/index.ts";
+import { DamagedDataError } from "../storage/index.ts";
+import { EntryMemory } from "../tree/index.ts";
 import {
   type CommittedEntry,
   Learner,
@@ -31,7 +31,7 @@ import {
   type LogEntry,
   RepairSync,
   type Vote,
-} from "@vivarium/zab";
+} from "../zab/index.ts";
 import { assertDurableBeforeSent } from "./durable-before-sent.ts";
 import { Lag } from "./lag.ts";
 import { LearnerDigests } from "./learner-digests.ts";

@@ -4,6 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { type Disk, OpenMode } from "@vivarium/core/runtime";
 import {
   ConfigError,
   type Override,
@@ -12,8 +13,7 @@ import {
   parseConfig,
   parseProperties,
   type SystemProperty,
-} from "@vivarium/config";
-import { type Disk, OpenMode } from "@vivarium/runtime";
+} from "../config/index.ts";
 
 const JAAS_FILE = "java.security.auth.login.config";
 

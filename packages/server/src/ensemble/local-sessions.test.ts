@@ -1,6 +1,7 @@
 /** Local sessions: their own server alone knows them, until their client wants an ephemeral node. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CreateMode, OpCode } from "@vivarium/core/protocol";
 import {
   brief,
   closeSession,
@@ -14,8 +15,7 @@ import {
   remove,
   setData,
   sync,
-} from "@vivarium/probe";
-import { CreateMode, OpCode } from "@vivarium/protocol";
+} from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

@@ -1,9 +1,9 @@
 /** Stretches of the log on disk: for a learner that the committed log in memory cannot serve, and to bring that log back. */
-import { internalSizes, isFault } from "@vivarium/foundation";
-import type { Zxid } from "@vivarium/protocol";
-import type { Database } from "@vivarium/server";
-import { Damage, DamagedDataError, type Storage } from "@vivarium/storage";
-import { CommittedLog, type LogEntry } from "@vivarium/zab";
+import { internalSizes, isFault } from "@vivarium/core/base";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Database } from "../service/index.ts";
+import { Damage, DamagedDataError, type Storage } from "../storage/index.ts";
+import { CommittedLog, type LogEntry } from "../zab/index.ts";
 
 type OnCorrupt = (error: DamagedDataError) => void;
 

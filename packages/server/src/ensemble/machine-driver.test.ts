@@ -1,7 +1,7 @@
 // Who was not listened to was not silent.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VirtualClock } from "@vivarium/runtime";
+import { VirtualClock } from "@vivarium/core/runtime";
 import { MachineDriver } from "./machine-driver.ts";
 
 test("what has arrived when a deadline is found to have passed counts before it", () => {

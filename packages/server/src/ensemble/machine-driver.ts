@@ -7,9 +7,9 @@
  * Neither a machine nor who performs its outputs throws: what a peer or a client may have done wrong, they deal with. If
  * one does, the machine is asked nothing any more, and the server ends.
  */
-import { Fifo, InvariantError } from "@vivarium/foundation";
-import { ProtocolError } from "@vivarium/jute";
-import type { Clock, Timer } from "@vivarium/runtime";
+import { Fifo, InvariantError } from "@vivarium/core/base";
+import { ProtocolError } from "@vivarium/core/jute";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 
 export interface Machine<Input, Output> {
   step(input: Input, nowMs: number): Output[];

@@ -1,7 +1,7 @@
 /** What both machines, the leader's and the learner's, begin with, and the epochs that both have stored. */
 
-import type { ClusterId } from "@vivarium/protocol";
-import { aliasOf } from "@vivarium/zab";
+import type { ClusterId } from "@vivarium/core/protocol";
+import { aliasOf } from "../zab/index.ts";
 import type { PeerContext } from "./peer-context.ts";
 import type { TermWork } from "./term-work.ts";
 

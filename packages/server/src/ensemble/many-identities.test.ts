@@ -1,8 +1,8 @@
 /** Anybody can prove identities of the scheme digest, and all of a connection's go to the leader with each of its writes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { auth, create } from "@vivarium/probe";
-import { MAX_IDENTITIES } from "@vivarium/protocol";
+import { MAX_IDENTITIES } from "@vivarium/core/protocol";
+import { auth, create } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 const cases = {

@@ -5,11 +5,19 @@
  * Apache ZooKeeper, a repair or an operator may change the data without these files, so each is checked against the data
  * before it is used.
  */
-import type { ServerConfig } from "@vivarium/config";
-import { isFault } from "@vivarium/foundation";
-import { type ClusterId, type QuorumExtension, type TxnMark, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
-import type { LogThrottle, Timer } from "@vivarium/runtime";
-import type { Database, ServerPorts } from "@vivarium/server";
+
+import { isFault } from "@vivarium/core/base";
+import {
+  type ClusterId,
+  type QuorumExtension,
+  type TxnMark,
+  type Zxid,
+  zxidEpoch,
+  zxidHex,
+} from "@vivarium/core/protocol";
+import type { LogThrottle, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import type { Database, ServerPorts } from "../service/index.ts";
 import {
   clusterIdAt,
   readClusterId,
@@ -21,8 +29,8 @@ import {
   writeClusterId,
   writeCommitPoint,
   writeRefusal,
-} from "@vivarium/storage";
-import { type CommittedLog, canProposeEpoch, containsHistory, forkConflict, maxLeaderEpoch } from "@vivarium/zab";
+} from "../storage/index.ts";
+import { type CommittedLog, canProposeEpoch, containsHistory, forkConflict, maxLeaderEpoch } from "../zab/index.ts";
 import { type HistoryMarks, recentMark } from "./history-marks.ts";
 
 export interface MemberIdentityOptions {

@@ -1,10 +1,10 @@
 /** Repair from peers: what happens to the files, and that a member under repair is counted in no quorum. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { parseConfig } from "@vivarium/config";
-import { create, reconfig } from "@vivarium/probe";
-import { figuresOf } from "@vivarium/server";
-import { DataDirectories, readRepairMarker, requestRepair, undoRepair, writeDigestAlarm } from "@vivarium/storage";
+import { create, reconfig } from "@vivarium/test-support";
+import { parseConfig } from "../config/index.ts";
+import { figuresOf } from "../service/index.ts";
+import { DataDirectories, readRepairMarker, requestRepair, undoRepair, writeDigestAlarm } from "../storage/index.ts";
 import {
   assertQuarantined,
   assertServes,

@@ -9,11 +9,11 @@
  * client. `RepairSync` in zab decides when the copy is complete.
  */
 import { basename, join } from "node:path";
-import type { ServerConfig } from "@vivarium/config";
-import { broken } from "@vivarium/foundation";
-import { type ClusterId, type Zxid, zxidCounter, zxidHex } from "@vivarium/protocol";
-import type { Logger, Timer } from "@vivarium/runtime";
-import type { Database, RepairFacts, ServerPorts } from "@vivarium/server";
+import { broken } from "@vivarium/core/base";
+import { type ClusterId, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
+import type { Logger, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import type { Database, RepairFacts, ServerPorts } from "../service/index.ts";
 import {
   areEpochsLost,
   checkForMissingFiles,
@@ -38,8 +38,8 @@ import {
   requestRepair,
   StorageError,
   writeRepairMarker,
-} from "@vivarium/storage";
-import type { Membership } from "@vivarium/zab";
+} from "../storage/index.ts";
+import type { Membership } from "../zab/index.ts";
 
 export interface MemberRepairOptions {
   readonly config: ServerConfig;

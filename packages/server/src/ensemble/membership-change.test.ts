@@ -1,8 +1,8 @@
 /** Members that come, go, move and change their roles while clients write: real servers on virtual time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { auth, create, dataOf, exists, getData, type RawClient, reconfig, setData } from "@vivarium/probe";
-import type { ReconfigRequest } from "@vivarium/protocol";
+import type { ReconfigRequest } from "@vivarium/core/protocol";
+import { auth, create, dataOf, exists, getData, type RawClient, reconfig, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import { CLIENT_PORT, ELECTION_PORT, hostOf, type Member, QUORUM_PORT, ZOO_CFG } from "./testing/member.ts";
 

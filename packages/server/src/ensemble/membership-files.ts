@@ -9,10 +9,10 @@
  * @see fact sheet "disk-format", section 6.1; QuorumPeer.setQuorumVerifier
  */
 import { resolve } from "node:path";
-import { dynamicFileText, type ServerConfig, withDynamicFile } from "@vivarium/config";
-import type { Member, VersionedMembership } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
-import { readSmallFile, writeFileAtomically } from "@vivarium/storage";
+import type { Member, VersionedMembership } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
+import { dynamicFileText, type ServerConfig, withDynamicFile } from "../config/index.ts";
+import { readSmallFile, writeFileAtomically } from "../storage/index.ts";
 
 /** Null for a server whose members do not change, or that has no zoo.cfg. */
 export function membershipFiles(config: ServerConfig, disk: Disk): MembershipFiles | null {

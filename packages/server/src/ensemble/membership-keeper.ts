@@ -7,10 +7,10 @@
  * Otherwise a server could come back with a transaction in its log whose quorums it does not know, and decide by those
  * of before. The log waits for no longer than one small file takes.
  */
-import { Fifo } from "@vivarium/foundation";
-import { formatHostAndPort, type HostAndPort, type Member } from "@vivarium/protocol";
-import type { Logger } from "@vivarium/runtime";
-import type { LogEntry, Membership } from "@vivarium/zab";
+import { Fifo } from "@vivarium/core/base";
+import { formatHostAndPort, type HostAndPort, type Member } from "@vivarium/core/protocol";
+import type { Logger } from "@vivarium/core/runtime";
+import type { LogEntry, Membership } from "../zab/index.ts";
 import type { MembershipFiles } from "./membership-files.ts";
 
 export interface MembershipKeeperOptions {

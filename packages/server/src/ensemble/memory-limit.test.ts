@@ -1,7 +1,7 @@
 // Members may hold different amounts of memory. Whether there is room for a write is for the leader to decide, for all.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, remove, setData } from "@vivarium/probe";
+import { create, remove, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 /** Less than any process holds, in bytes. */

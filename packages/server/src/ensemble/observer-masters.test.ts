@@ -1,8 +1,8 @@
 /** Observers that learn from followers: they serve as others do, spread, move, and leave the leader alone. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { closeSession, create, dataOf, exists, getData, ping, reconfig, setData, sync } from "@vivarium/probe";
-import { CreateMode } from "@vivarium/protocol";
+import { CreateMode } from "@vivarium/core/protocol";
+import { closeSession, create, dataOf, exists, getData, ping, reconfig, setData, sync } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

@@ -3,8 +3,8 @@
  * every observer draws for itself, so that many of them spread. The leader, whom this is to relieve, only if there is
  * nobody else who could. @see QuorumPeer.findLearnerMaster
  */
-import type { Random } from "@vivarium/runtime";
-import type { Membership } from "@vivarium/zab";
+import type { Random } from "@vivarium/core/runtime";
+import type { Membership } from "../zab/index.ts";
 import type { Term } from "./peer-context.ts";
 
 const NOBODY = -1;

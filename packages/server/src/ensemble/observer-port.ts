@@ -7,17 +7,23 @@
  *
  * Who serves no observers follows all the same: a port that cannot be had is tried again, as long as this server follows.
  */
-import { copyOf, ProtocolError, Reader } from "@vivarium/jute";
-import { Capability, ForwardedRequestHeader, OpCode, type QuorumPacket, readSessionTouches } from "@vivarium/protocol";
-import type { ObserverLink } from "@vivarium/server";
-import type { QuorumListener } from "@vivarium/wire";
+import { copyOf, ProtocolError, Reader } from "@vivarium/core/jute";
+import {
+  Capability,
+  ForwardedRequestHeader,
+  OpCode,
+  type QuorumPacket,
+  readSessionTouches,
+} from "@vivarium/core/protocol";
+import type { QuorumListener } from "../quorum-transport/index.ts";
+import type { ObserverLink } from "../service/index.ts";
 import {
   type CommittedEntry,
   type Link,
   type LinkOutput,
   ObserverMaster,
   type ObserverMasterInput,
-} from "@vivarium/zab";
+} from "../zab/index.ts";
 import type { Forwarding } from "./learner-path.ts";
 import type { LearnerSessions } from "./learner-sessions.ts";
 import { LearnerStreams, withOwnPacket } from "./learner-streams.ts";

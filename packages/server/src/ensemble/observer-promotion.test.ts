@@ -1,7 +1,7 @@
 /** Promoting observers whose acknowledgements the new quorum needs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, exists, reconfig } from "@vivarium/probe";
+import { create, exists, reconfig } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import { CLIENT_PORT, ELECTION_PORT, hostOf, QUORUM_PORT } from "./testing/member.ts";
 

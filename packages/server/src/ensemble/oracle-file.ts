@@ -3,10 +3,10 @@
  * the first character is 1. It is read again and again, and what cannot be read in time says no: the disk may be a remote one,
  * and gone with the other server. @see QuorumOracleMaj.askOracle
  */
-import { isFault } from "@vivarium/foundation";
-import type { Clock, Disk, Logger, Timer } from "@vivarium/runtime";
-import { readSmallFile } from "@vivarium/storage";
-import type { Membership, Oracle } from "@vivarium/zab";
+import { isFault } from "@vivarium/core/base";
+import type { Clock, Disk, Logger, Timer } from "@vivarium/core/runtime";
+import { readSmallFile } from "../storage/index.ts";
+import type { Membership, Oracle } from "../zab/index.ts";
 
 const PAUSE_MS = 100;
 const PATIENCE_MS = 500;

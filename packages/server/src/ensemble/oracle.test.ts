@@ -1,7 +1,7 @@
 /** Two voters and an oracle, which lets one of them go on without the other. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, exists, setData } from "@vivarium/probe";
+import { create, exists, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

@@ -1,10 +1,10 @@
 /** A server that has thrown, wherever and in whatever role, is down: never up without a part in the ensemble. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { InvariantError } from "@vivarium/foundation";
-import type { RawClient } from "@vivarium/probe";
-import { create, endOf, exists, setData } from "@vivarium/probe";
-import { CreateMode } from "@vivarium/protocol";
+import { InvariantError } from "@vivarium/core/base";
+import { CreateMode } from "@vivarium/core/protocol";
+import type { RawClient } from "@vivarium/test-support";
+import { create, endOf, exists, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

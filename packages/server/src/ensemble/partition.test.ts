@@ -1,7 +1,7 @@
 /** Cables are cut: who has no quorum serves nobody, the others go on, and all are of one mind afterwards. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, dataOf, getData } from "@vivarium/probe";
+import { create, dataOf, getData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import { hostOf, type Member } from "./testing/member.ts";
 

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { Session } from "node:inspector";
 import { after, before, test } from "node:test";
-import { create, getData, type RawClient, setData } from "@vivarium/probe";
+import { create, getData, type RawClient, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
-const page = readFileSync(new URL("../../../docs/path-of-a-request.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../../docs/path-of-a-request.md", import.meta.url), "utf8");
 const inspector = new Session();
 
 interface ScriptCoverage {

@@ -1,7 +1,9 @@
 /** What a term of leading or learning needs of the peer that it belongs to. */
-import type { ServerConfig } from "@vivarium/config";
-import type { Role, Zxid } from "@vivarium/protocol";
-import type { LogThrottle } from "@vivarium/runtime";
+
+import type { Role, Zxid } from "@vivarium/core/protocol";
+import type { LogThrottle } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import type { PacketStream, QuorumListener } from "../quorum-transport/index.ts";
 import type {
   Database,
   LeaderFigures,
@@ -13,10 +15,9 @@ import type {
   SessionPolicy,
   SessionSecret,
   ZooKeeperServer,
-} from "@vivarium/server";
-import type { DamagedDataError } from "@vivarium/storage";
-import type { PacketStream, QuorumListener } from "@vivarium/wire";
-import type { CommittedLog, History, LogEntry, Membership, Rules, Vote } from "@vivarium/zab";
+} from "../service/index.ts";
+import type { DamagedDataError } from "../storage/index.ts";
+import type { CommittedLog, History, LogEntry, Membership, Rules, Vote } from "../zab/index.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 import type { HistoryMarks } from "./history-marks.ts";
 import type { MemberIdentity } from "./member-identity.ts";

@@ -1,7 +1,7 @@
 /** What a member of an ensemble knows of itself, whatever it is doing: looking for a leader, coming into step, serving. */
-import type { ServerConfig } from "@vivarium/config";
-import type { Database, ServerFacts, ServerStats, ZooKeeperServer } from "@vivarium/server";
-import type { Membership } from "@vivarium/zab";
+import type { ServerConfig } from "../config/index.ts";
+import type { Database, ServerFacts, ServerStats, ZooKeeperServer } from "../service/index.ts";
+import type { Membership } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import type { MemberIdentity } from "./member-identity.ts";
 import type { MemberRepair } from "./member-repair.ts";

@@ -2,12 +2,13 @@
  * What comes before this server and another one speak, on each kind of port, and the limits on how many begin at a time:
  * TLS as the ports have it, and the login of whoever dials, if the configuration has one.
  */
-import { ConfigError, type ServerConfig } from "@vivarium/config";
-import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, type LogThrottle } from "@vivarium/runtime";
-import { KerberosMissingError, SaslError } from "@vivarium/sasl";
-import type { ServerPorts } from "@vivarium/server";
-import { callerStage, inTurn, PeerLogin, serverIdCheck } from "@vivarium/wire";
-import type { Membership } from "@vivarium/zab";
+
+import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, type LogThrottle } from "@vivarium/core/runtime";
+import { KerberosMissingError, SaslError } from "@vivarium/core/sasl";
+import { ConfigError, type ServerConfig } from "../config/index.ts";
+import { callerStage, inTurn, PeerLogin, serverIdCheck } from "../quorum-transport/index.ts";
+import type { ServerPorts } from "../service/index.ts";
+import type { Membership } from "../zab/index.ts";
 
 export interface PeerHandshakesOptions {
   readonly config: ServerConfig;

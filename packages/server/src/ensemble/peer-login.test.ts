@@ -1,7 +1,7 @@
 /** An ensemble whose servers log in to one another, and one that begins with it while it serves. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, exists } from "@vivarium/probe";
+import { create, exists } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 const module = "org.apache.zookeeper.server.auth.DigestLoginModule required";

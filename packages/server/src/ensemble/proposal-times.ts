@@ -2,8 +2,8 @@
  * How long a leader's proposals take to be acknowledged and committed, for the figures of the same names. Times are those
  * of the event loop's turns. What is older than the last few thousand proposals is forgotten, and not measured.
  */
-import { type Zxid, zxidCounter } from "@vivarium/protocol";
-import type { ServerStats } from "@vivarium/server";
+import { type Zxid, zxidCounter } from "@vivarium/core/protocol";
+import type { ServerStats } from "../service/index.ts";
 
 const REMEMBERED = 4096;
 

@@ -1,5 +1,5 @@
-import { utf8Read } from "@vivarium/jute";
-import { OpCode, type Txn } from "@vivarium/protocol";
+import { utf8Read } from "@vivarium/core/jute";
+import { OpCode, type Txn } from "@vivarium/core/protocol";
 
 /** The text of the membership that a transaction proposes; null for all others. */
 export function proposedMembership({ body }: Txn): string | null {

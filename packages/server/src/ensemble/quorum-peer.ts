@@ -8,11 +8,13 @@
  * A change of role is a barrier: clients are let go, the log is drained, and what is on disk but not in the tree is
  * replayed, before the next vote. So every vote speaks for what is on disk.
  */
-import { buildAuth, NO_AUDIT, openAudit } from "@vivarium/access";
-import type { ServerConfig } from "@vivarium/config";
-import { broken, invariant, isFault, type MemoryAccount } from "@vivarium/foundation";
-import { Role, ServerState } from "@vivarium/protocol";
-import { type Logger, LogThrottle } from "@vivarium/runtime";
+
+import { broken, invariant, isFault, type MemoryAccount } from "@vivarium/core/base";
+import { Role, ServerState } from "@vivarium/core/protocol";
+import { type Logger, LogThrottle } from "@vivarium/core/runtime";
+import { buildAuth, NO_AUDIT, openAudit } from "../auth/index.ts";
+import type { ServerConfig } from "../config/index.ts";
+import { listenPersistently } from "../quorum-transport/index.ts";
 import {
   type Address,
   ClientPort,
@@ -26,9 +28,8 @@ import {
   supervised,
   supervisedPorts,
   type ZooKeeperServer,
-} from "@vivarium/server";
-import { listenPersistently } from "@vivarium/wire";
-import { CommittedLog, type LogEntry, type Membership, type Vote } from "@vivarium/zab";
+} from "../service/index.ts";
+import { CommittedLog, type LogEntry, type Membership, type Vote } from "../zab/index.ts";
 import { checkAgainstData } from "./configured-membership.ts";
 import { ElectionDriver } from "./election-driver.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";

@@ -4,15 +4,15 @@ import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { connect } from "node:tls";
 import { fileURLToPath } from "node:url";
-import { parseConfig } from "@vivarium/config";
-import { encodeElectionGreeting, QuorumPacketType } from "@vivarium/protocol";
-import { collectLogs, LogThrottle } from "@vivarium/runtime";
-import { portsOf } from "@vivarium/server";
-import { openHandshakes } from "@vivarium/tls";
+import { encodeElectionGreeting, QuorumPacketType } from "@vivarium/core/protocol";
+import { collectLogs, LogThrottle } from "@vivarium/core/runtime";
+import { parseConfig } from "../config/index.ts";
+import { portsOf } from "../service/index.ts";
+import { openHandshakes } from "../tls/index.ts";
 import { configuredMembership } from "./configured-membership.ts";
 import { PeerHandshakes } from "./peer-handshakes.ts";
 
-const testdata = (name: string) => fileURLToPath(new URL(`../../tls/src/testdata/${name}`, import.meta.url));
+const testdata = (name: string) => fileURLToPath(new URL(`../../src/tls/testdata/${name}`, import.meta.url));
 
 /** No name resolves. server.pem is for 127.0.0.1, elsewhere.pem for elsewhere.example, and bob.pem for bob.example. */
 const SETTINGS = {

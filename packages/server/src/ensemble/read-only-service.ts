@@ -5,8 +5,8 @@
  *
  *   began ─(2 s, or a tick if that is longer)─► serving ─► over
  */
-import type { Clock, Timer } from "@vivarium/runtime";
-import { type ClientListener, SessionExpiry, type ZooKeeperServer } from "@vivarium/server";
+import type { Clock, Timer } from "@vivarium/core/runtime";
+import { type ClientListener, SessionExpiry, type ZooKeeperServer } from "../service/index.ts";
 
 /** An election mostly takes less, and then nobody should have to come back twice. */
 const MIN_GRACE_MS = 2000;

@@ -1,6 +1,7 @@
 /** Read-only mode: what a member without a quorum does for clients that are content to read, and for the others. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CreateMode, OpCode } from "@vivarium/core/protocol";
 import {
   brief,
   closeSession,
@@ -14,8 +15,7 @@ import {
   remove,
   setData,
   sync,
-} from "@vivarium/probe";
-import { CreateMode, OpCode } from "@vivarium/protocol";
+} from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

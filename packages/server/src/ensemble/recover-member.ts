@@ -1,10 +1,11 @@
 /** The effect of `vivarium recover` on the data and configuration files of one stopped member. */
-import { type ServerConfig, withOnlyServer } from "@vivarium/config";
-import { broken } from "@vivarium/foundation";
-import { ProtocolError } from "@vivarium/jute";
-import { CLUSTER_ID_BYTES, Role } from "@vivarium/protocol";
-import type { Disk, Logger } from "@vivarium/runtime";
-import { Database, portsOf, type ServerPorts, ServerStats } from "@vivarium/server";
+
+import { broken } from "@vivarium/core/base";
+import { ProtocolError } from "@vivarium/core/jute";
+import { CLUSTER_ID_BYTES, Role } from "@vivarium/core/protocol";
+import type { Disk, Logger } from "@vivarium/core/runtime";
+import { type ServerConfig, withOnlyServer } from "../config/index.ts";
+import { Database, portsOf, type ServerPorts, ServerStats } from "../service/index.ts";
 import {
   checkDataDirectory,
   DamagedDataError,
@@ -15,8 +16,8 @@ import {
   type StateBuilder,
   startNewHistory,
   writeFileAtomically,
-} from "@vivarium/storage";
-import type { DataTree } from "@vivarium/tree";
+} from "../storage/index.ts";
+import type { DataTree } from "../tree/index.ts";
 
 const KEPT = "before-recovery";
 

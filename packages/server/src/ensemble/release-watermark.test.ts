@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader } from "@vivarium/jute";
-import { create, type RawClient, reconfig } from "@vivarium/probe";
-import { readTxn } from "@vivarium/protocol";
+import { Reader } from "@vivarium/core/jute";
+import { readTxn } from "@vivarium/core/protocol";
+import { create, type RawClient, reconfig } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member, Settings } from "./testing/member.ts";
 

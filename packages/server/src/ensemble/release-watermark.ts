@@ -1,4 +1,4 @@
-import type { Zxid } from "@vivarium/protocol";
+import type { Zxid } from "@vivarium/core/protocol";
 import type { PeerContext } from "./peer-context.ts";
 
 /** No entry may be reused. */

@@ -1,6 +1,6 @@
-import type { ServerConfig } from "@vivarium/config";
-import { limitInBytes } from "@vivarium/foundation";
-import { MAX_CATCH_UP_BYTES } from "@vivarium/zab";
+import { limitInBytes } from "@vivarium/core/base";
+import type { ServerConfig } from "../config/index.ts";
+import { MAX_CATCH_UP_BYTES } from "../zab/index.ts";
 
 /** Half of the send queue at which a connection between servers is closed in any case. */
 const MAX_BACKLOG_BYTES = 128 << 20;

@@ -1,9 +1,9 @@
 // Replication buffers stay within the memory budget, and a learner that fell behind catches up while clients keep writing.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode } from "@vivarium/jute";
-import { create, type RawClient, setData } from "@vivarium/probe";
-import { QuorumPacket, QuorumPacketType, quorumPacket } from "@vivarium/protocol";
+import { encode } from "@vivarium/core/jute";
+import { QuorumPacket, QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
+import { create, type RawClient, setData } from "@vivarium/test-support";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
 import { type Member, QUORUM_PORT } from "./testing/member.ts";
 

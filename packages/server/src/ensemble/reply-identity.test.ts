@@ -4,6 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CreateMode, errorName, OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
 import {
   brief,
   closeSession,
@@ -16,9 +18,7 @@ import {
   type Request,
   remove,
   setData,
-} from "@vivarium/probe";
-import { CreateMode, errorName, OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/protocol";
-import { SeededRandom } from "@vivarium/runtime";
+} from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

@@ -1,6 +1,6 @@
 /** Session timeouts of the clients of other servers, which this server hears of only through their reports. */
-import { ListeningClock } from "@vivarium/server";
-import type { Link } from "@vivarium/zab";
+import { ListeningClock } from "../service/index.ts";
+import type { Link } from "../zab/index.ts";
 
 /** Learners are pinged every half tick. A reply may be late by a quarter tick before the delay counts as a stall. */
 const MAX_GAP_TICKS = 3 / 4;

@@ -4,9 +4,9 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, dataOf, getData, type Reply, setData, sync } from "@vivarium/probe";
-import { CreateMode } from "@vivarium/protocol";
-import { SeededRandom } from "@vivarium/runtime";
+import { CreateMode } from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { create, dataOf, getData, type Reply, setData, sync } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import { Impostor } from "./testing/impostor.ts";
 import { type Member, QUORUM_PORT } from "./testing/member.ts";

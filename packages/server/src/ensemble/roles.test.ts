@@ -1,7 +1,7 @@
 /** Observers, groups, a leader without clients, and what four-letter words and /zookeeper/config say of an ensemble. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, dataOf, exists, getData, setData, sync } from "@vivarium/probe";
+import { create, dataOf, exists, getData, setData, sync } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import { CLIENT_PORT, type Member } from "./testing/member.ts";
 

@@ -2,10 +2,11 @@
  * Makes what a member serves its clients with: a server for each term, and one for reads alone while there is no quorum.
  * What outlives terms is kept here: the ids that were given to sessions, and the sessions that no other server knows.
  */
-import type { AuditTrail, ServerAuth } from "@vivarium/access";
-import type { ServerConfig } from "@vivarium/config";
-import { firstSessionId, makeZxid } from "@vivarium/protocol";
-import type { Logger } from "@vivarium/runtime";
+
+import { firstSessionId, makeZxid } from "@vivarium/core/protocol";
+import type { Logger } from "@vivarium/core/runtime";
+import type { AuditTrail, ServerAuth } from "../auth/index.ts";
+import type { ServerConfig } from "../config/index.ts";
 import {
   type ClientListener,
   type Database,
@@ -18,8 +19,8 @@ import {
   SessionTracker,
   UnreachableSessions,
   ZooKeeperServer,
-} from "@vivarium/server";
-import type { Membership } from "@vivarium/zab";
+} from "../service/index.ts";
+import type { Membership } from "../zab/index.ts";
 
 export interface ServerFactoryOptions {
   readonly config: ServerConfig;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseConfig } from "@vivarium/config";
-import type { HelloOptions } from "@vivarium/probe";
-import { sessionPassword } from "@vivarium/protocol";
-import { SeededRandom, silentLogger } from "@vivarium/runtime";
+import { sessionPassword } from "@vivarium/core/protocol";
+import { SeededRandom, silentLogger } from "@vivarium/core/runtime";
+import type { HelloOptions } from "@vivarium/test-support";
+import { parseConfig } from "../config/index.ts";
 import { loadConfig } from "./load-config.ts";
 import { recoverMember } from "./recover-member.ts";
 import { startServer } from "./start-server.ts";

@@ -1,6 +1,7 @@
 /** Sessions belong to the ensemble: they outlive servers, move between them, and end for all at once. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CREATOR_ALL_ACL, CreateMode, OpCode } from "@vivarium/core/protocol";
 import {
   auth,
   brief,
@@ -18,8 +19,7 @@ import {
   requestFrame,
   setData,
   sync,
-} from "@vivarium/probe";
-import { CREATOR_ALL_ACL, CreateMode, OpCode } from "@vivarium/protocol";
+} from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

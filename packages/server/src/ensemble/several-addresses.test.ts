@@ -1,7 +1,7 @@
 /** Where servers are reached: in two networks, of which one may fail; by a name that nobody knows yet. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, getData, setData } from "@vivarium/probe";
+import { create, getData, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import { ELECTION_PORT, hostOf, QUORUM_PORT, type Settings, secondHostOf } from "./testing/member.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, exists } from "@vivarium/probe";
+import { create, exists } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 for (const role of ["leader", "follower"]) {

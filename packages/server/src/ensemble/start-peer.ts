@@ -1,7 +1,7 @@
 /** The door to being a member of an ensemble, behind which lies all that a standalone server does without. */
-import type { ServerConfig } from "@vivarium/config";
-import type { StandaloneServerOptions } from "@vivarium/server";
-import { allRules, type Rules } from "@vivarium/zab";
+import type { ServerConfig } from "../config/index.ts";
+import type { StandaloneServerOptions } from "../service/index.ts";
+import { allRules, type Rules } from "../zab/index.ts";
 import { configuredMembership } from "./configured-membership.ts";
 import { ensembleSettings } from "./ensemble-settings.ts";
 import { canPeersRepair } from "./member-repair.ts";

@@ -1,7 +1,8 @@
 /** The door by which a server comes to life from its configuration: alone, or as a member of an ensemble. */
-import { buildAuth } from "@vivarium/access";
-import type { ServerConfig } from "@vivarium/config";
-import type { Logger } from "@vivarium/runtime";
+
+import type { Logger } from "@vivarium/core/runtime";
+import { buildAuth } from "../auth/index.ts";
+import type { ServerConfig } from "../config/index.ts";
 import {
   portsOf,
   type RunningServer,
@@ -9,9 +10,9 @@ import {
   StandaloneServer,
   started,
   watchForPauses,
-} from "@vivarium/server";
-import type { Traffic } from "@vivarium/traffic";
-import type { Rules } from "@vivarium/zab";
+} from "../service/index.ts";
+import type { Traffic } from "../traffic/index.ts";
+import type { Rules } from "../zab/index.ts";
 import type * as Membership from "./start-peer.ts";
 
 export interface StartServerOptions {
@@ -50,7 +51,7 @@ export async function startServerWithRules(
   const isLookedAt =
     config.isMonitored || config.countsNamespaces || config.pathStatsEnabled || config.rateRules.length > 0;
   const traffic = isLookedAt
-    ? new (await import("@vivarium/traffic")).Traffic({ ...outside, config, logger })
+    ? new (await import("../traffic/index.ts")).Traffic({ ...outside, config, logger })
     : undefined;
   const options = { config, logger, ports: traffic?.watching(outside) ?? outside };
   const server = config.isDistributed
@@ -83,6 +84,6 @@ async function secured(
   const { secureClientPort, clientPortUnification, sslQuorum, portUnification } = config;
   const speaksTls = secureClientPort !== undefined || clientPortUnification || sslQuorum || portUnification;
   if (!speaksTls || given !== undefined) return ports;
-  const { openHandshakes } = await import("@vivarium/tls");
+  const { openHandshakes } = await import("../tls/index.ts");
   return { ...ports, handshakes: await openHandshakes({ config, logger, clock: ports.clock }) };
 }

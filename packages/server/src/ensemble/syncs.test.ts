@@ -1,8 +1,8 @@
 /** The two things called sync: bringing a learner into step, of which there is a limit, and a client's wish for a fresh read. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, dataOf, getData, type Reply, setData, sync } from "@vivarium/probe";
-import type { Rules } from "@vivarium/zab";
+import { create, dataOf, getData, type Reply, setData, sync } from "@vivarium/test-support";
+import type { Rules } from "../zab/index.ts";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

@@ -1,7 +1,7 @@
 /** How long a member waits after a term before it looks for a leader again. */
-import { Role } from "@vivarium/protocol";
-import type { Clock, Random } from "@vivarium/runtime";
-import type { Membership } from "@vivarium/zab";
+import { Role } from "@vivarium/core/protocol";
+import type { Clock, Random } from "@vivarium/core/runtime";
+import type { Membership } from "../zab/index.ts";
 
 /** Between a term that came to nothing and the next election, from the second such term on. */
 const MIN_PAUSE_MS = 10;

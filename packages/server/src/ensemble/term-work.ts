@@ -2,7 +2,7 @@
  * What the disk and the connections still do for a term of leading or learning. A term that is over hears no more of it,
  * but the next one begins only when all of it is done: two terms never work on the same files.
  */
-import { isFault } from "@vivarium/foundation";
+import { isFault } from "@vivarium/core/base";
 
 /** Neither throws: if one does, or the work itself by a fault of our own, the server ends. */
 export interface WorkOutcome<T> {

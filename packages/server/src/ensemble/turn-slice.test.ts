@@ -1,7 +1,7 @@
 /** A burst of large transactions from another server is cut into turns, so that clients are answered in between. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { brief, create, dataOf, getData, ping } from "@vivarium/probe";
+import { brief, create, dataOf, getData, ping } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

@@ -1,5 +1,5 @@
-import type { Clock, TurnClock } from "@vivarium/runtime";
-import { LIGHT_WRITE_BYTES } from "@vivarium/server";
+import type { Clock, TurnClock } from "@vivarium/core/runtime";
+import { LIGHT_WRITE_BYTES } from "../service/index.ts";
 
 /** How long one turn of the event loop works on the packets of other servers before clients are read again. */
 const SLICE_MS = 50;

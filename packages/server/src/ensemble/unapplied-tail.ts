@@ -3,12 +3,12 @@
  * committed or not, so that the next vote speaks for all that is on disk. The log has it too, but takes as long to read
  * as it is long, and nobody can write meanwhile.
  */
-import { Fifo, internalSizes, invariant } from "@vivarium/foundation";
-import { Reader } from "@vivarium/jute";
-import { assertEntryZxid, readTxn, type Zxid } from "@vivarium/protocol";
-import type { Clock } from "@vivarium/runtime";
-import type { DataTree } from "@vivarium/tree";
-import type { CommittedLog, LogEntry } from "@vivarium/zab";
+import { Fifo, internalSizes, invariant } from "@vivarium/core/base";
+import { Reader } from "@vivarium/core/jute";
+import { assertEntryZxid, readTxn, type Zxid } from "@vivarium/core/protocol";
+import type { Clock } from "@vivarium/core/runtime";
+import type { DataTree } from "../tree/index.ts";
+import type { CommittedLog, LogEntry } from "../zab/index.ts";
 
 export class UnappliedTail {
   readonly #entries = new Fifo<LogEntry>();

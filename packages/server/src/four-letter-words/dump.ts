@@ -1,9 +1,9 @@
 /** dump: sessions by the time at which they expire, ephemerals by session, connections by the time they are closed. */
 
-import { escapeControls } from "@vivarium/foundation";
-import { sessionHex } from "@vivarium/protocol";
-import type { Clock } from "@vivarium/runtime";
-import type { ClientConnection } from "../clients/client-connection.ts";
+import { escapeControls } from "@vivarium/core/base";
+import { sessionHex } from "@vivarium/core/protocol";
+import type { Clock } from "@vivarium/core/runtime";
+import type { ClientConnection } from "../connections/client-connection.ts";
 import type { Session } from "../sessions/session.ts";
 import type { WordContext } from "./word-context.ts";
 

@@ -1,8 +1,8 @@
 /** envi. The java.* lines stay, because tools look for them; they tell what runs this server instead. */
 import os from "node:os";
 import process from "node:process";
-import { account } from "@vivarium/runtime";
-import { FULL_VERSION } from "../version.ts";
+import { account } from "@vivarium/core/runtime";
+import { FULL_VERSION } from "../service/version.ts";
 
 const MIB = 1024 * 1024;
 

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addWatch, create, exists, getChildren, getData, setData, watchAll } from "@vivarium/probe";
-import { AddWatchMode, CreateMode } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+import { AddWatchMode, CreateMode } from "@vivarium/core/protocol";
+import { addWatch, create, exists, getChildren, getData, setData, watchAll } from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const ALL = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
 

@@ -4,10 +4,10 @@
  *
  * Formats are Apache ZooKeeper's to the letter, because tools parse them. Source: client protocol facts, section 14.
  */
-import type { Clock } from "@vivarium/runtime";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import { requiredSchemes } from "../required-authentication.ts";
-import { trace } from "../trace-mask.ts";
+import type { Clock } from "@vivarium/core/runtime";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import { requiredSchemes } from "../service/required-authentication.ts";
+import { trace } from "../service/trace-mask.ts";
 import { dump } from "./dump.ts";
 import { environment } from "./environment.ts";
 import { monitor } from "./monitor.ts";

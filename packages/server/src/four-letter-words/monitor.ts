@@ -3,12 +3,12 @@
  * several lines. What stands here is in `figures`.
  */
 
-import { escapeControls } from "@vivarium/foundation";
-import { figuresOf } from "../figures/all-figures.ts";
-import type { Figure } from "../figures/figure.ts";
-import type { Distribution } from "../figures/summary.ts";
-import type { ServerFacts } from "../server-facts.ts";
-import { FULL_VERSION } from "../version.ts";
+import { escapeControls } from "@vivarium/core/base";
+import { figuresOf } from "../metrics/all-figures.ts";
+import type { Figure } from "../metrics/figure.ts";
+import type { Distribution } from "../metrics/summary.ts";
+import type { ServerFacts } from "../service/server-facts.ts";
+import { FULL_VERSION } from "../service/version.ts";
 import { average, whole } from "./figures.ts";
 import type { WordContext } from "./word-context.ts";
 

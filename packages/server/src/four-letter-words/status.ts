@@ -1,8 +1,8 @@
 /** srvr, stat, cons and conf. */
-import { Role, sessionHex, zxidHex } from "@vivarium/protocol";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { EnsembleFacts } from "../figures/ensemble-facts.ts";
-import { FULL_VERSION } from "../version.ts";
+import { Role, sessionHex, zxidHex } from "@vivarium/core/protocol";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { EnsembleFacts } from "../metrics/ensemble-facts.ts";
+import { FULL_VERSION } from "../service/version.ts";
 import { average, whole } from "./figures.ts";
 import type { WordContext } from "./word-context.ts";
 

@@ -1,9 +1,9 @@
 /** wchs, wchc and wchp. As in Apache ZooKeeper they speak of data watches only. */
 
-import { escapeControls } from "@vivarium/foundation";
-import { sessionHex } from "@vivarium/protocol";
-import type { Watcher } from "@vivarium/tree";
-import { ClientConnection } from "../clients/client-connection.ts";
+import { escapeControls } from "@vivarium/core/base";
+import { sessionHex } from "@vivarium/core/protocol";
+import { ClientConnection } from "../connections/client-connection.ts";
+import type { Watcher } from "../tree/index.ts";
 import type { WordContext } from "./word-context.ts";
 
 export function watchSummary({ server }: WordContext): string {

@@ -1,5 +1,5 @@
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { ServerFacts } from "../server-facts.ts";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { ServerFacts } from "../service/server-facts.ts";
 
 /** What four-letter words can see. */
 export interface WordContext extends ServerFacts {

@@ -1,4 +1,4 @@
-// The table of figures against what a real Apache ZooKeeper 3.9.5 gives (interop/capture/metrics.mjs), and against its page.
+// The table of figures against what a real Apache ZooKeeper 3.9.5 gives (tests/interop/capture/metrics.mjs), and against its page.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";

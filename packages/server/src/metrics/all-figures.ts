@@ -1,8 +1,8 @@
 /** All figures that a server has of itself, by what they are about. */
 
-import type { SessionPasswordStatus } from "@vivarium/access";
-import type { DigestAlarm } from "../digest-alarm.ts";
-import type { ServerInService } from "../server-in-service.ts";
+import type { SessionPasswordStatus } from "../auth/index.ts";
+import type { DigestAlarm } from "../service/digest-alarm.ts";
+import type { ServerInService } from "../service/server-in-service.ts";
 import type { EnsembleFacts } from "./ensemble-facts.ts";
 import type { Figure, FigureRow } from "./figure.ts";
 import { connectionFigures, packetFigures } from "./of-clients.ts";

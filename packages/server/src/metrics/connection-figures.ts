@@ -1,5 +1,5 @@
 /** What the `cons` word shows of one connection's requests, and `crst` resets. */
-import { opName } from "@vivarium/protocol";
+import { opName } from "@vivarium/core/protocol";
 import { Summary } from "./summary.ts";
 
 /** The last request that was answered. */

@@ -1,5 +1,5 @@
 /** The state of an ensemble member as metrics, four-letter words and admin commands read it. */
-import type { Member } from "@vivarium/protocol";
+import type { Member } from "@vivarium/core/protocol";
 
 /** What a member of an ensemble says of it. */
 export interface EnsembleFacts {

@@ -7,9 +7,9 @@
  * Names and kinds are Apache ZooKeeper's where it has the figure, because dashboards and alerts are built on them.
  */
 
-import type { SessionPasswordStatus } from "@vivarium/access";
-import type { DigestAlarm } from "../digest-alarm.ts";
-import type { ServerInService } from "../server-in-service.ts";
+import type { SessionPasswordStatus } from "../auth/index.ts";
+import type { DigestAlarm } from "../service/digest-alarm.ts";
+import type { ServerInService } from "../service/server-in-service.ts";
 import type { EnsembleFacts, LeaderFigures } from "./ensemble-facts.ts";
 import type { QuotaSums } from "./quota-sums.ts";
 import type { ServerStats } from "./server-stats.ts";

@@ -19,7 +19,7 @@ function line({ described }: FigureRow): string {
   return `| \`${name}\` | ${kind}${by}${detail} | ${unit} | ${help} |`;
 }
 
-const introduction = `<!-- Generated from packages/server/src/figures by \`npm run build && node scripts/metrics-page.mjs\`. Edit the tables there. -->
+const introduction = `<!-- Generated from packages/server/src/metrics by \`npm run build && node scripts/metrics-page.mjs\`. Edit the tables there. -->
 
 # Metrics
 

@@ -1,5 +1,5 @@
 /** Figures of agreement: elections, the leader and its learners, proposals. */
-import { Role } from "@vivarium/protocol";
+import { Role } from "@vivarium/core/protocol";
 import { by, counter, distribution, type FigureRow, gauge, summary } from "./figure.ts";
 
 export const ensembleFigures: readonly FigureRow[] = [

@@ -1,7 +1,7 @@
 /** Figures of the process. With `metricsProvider.exportJvmInfo` the Prometheus page adds those of Node.js itself. */
 
-import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/foundation";
-import { maxOpenFiles } from "@vivarium/runtime";
+import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/core/base";
+import { maxOpenFiles } from "@vivarium/core/runtime";
 import { counter, distribution, type FigureRow, gauge } from "./figure.ts";
 import { openFiles, residentBytes } from "./process-figures.ts";
 

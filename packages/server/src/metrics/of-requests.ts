@@ -1,5 +1,5 @@
 /** Figures of requests: how long they take, what holds them back, and how many there are of each kind. */
-import { OpCode } from "@vivarium/protocol";
+import { OpCode } from "@vivarium/core/protocol";
 import { by, counter, distribution, type FigureRow, fraction, gauge } from "./figure.ts";
 
 export const requestFigures: readonly FigureRow[] = [

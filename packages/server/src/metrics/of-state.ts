@@ -1,5 +1,5 @@
 /** Figures of what the server keeps: the tree with its watches and quotas, the log and snapshots. */
-import type { DataTree } from "@vivarium/tree";
+import type { DataTree } from "../tree/index.ts";
 import { by, counter, distribution, type FigureRow, gauge, summary } from "./figure.ts";
 
 const hasDigest = (tree: DataTree): boolean => tree.digestEnabled && !tree.digests.isFuzzy;

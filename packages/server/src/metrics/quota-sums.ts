@@ -1,5 +1,5 @@
 /** What subtrees may have and do have, added up for the first part of their paths. @see QuotaMetricsUtils */
-import type { ServerInService } from "../server-in-service.ts";
+import type { ServerInService } from "../service/server-in-service.ts";
 import { namespaceKey } from "./namespace-key.ts";
 
 /** No more are looked at, for it is one step; one with a long path counts for several. */

@@ -3,7 +3,7 @@
  * until the word `srst`. @see ServerStats, ServerMetrics
  */
 
-import { EventType } from "@vivarium/protocol";
+import { EventType } from "@vivarium/core/protocol";
 import { namespaceKey } from "./namespace-key.ts";
 import { Distribution, Summary } from "./summary.ts";
 

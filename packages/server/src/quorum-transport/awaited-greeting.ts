@@ -1,7 +1,7 @@
 /** An accepted election connection whose other end has not yet said who it is. */
-import { ProtocolError } from "@vivarium/jute";
-import { type ElectionGreeting, readElectionGreeting } from "@vivarium/protocol";
-import type { Clock, Connection, Timer } from "@vivarium/runtime";
+import { ProtocolError } from "@vivarium/core/jute";
+import { type ElectionGreeting, readElectionGreeting } from "@vivarium/core/protocol";
+import type { Clock, Connection, Timer } from "@vivarium/core/runtime";
 import { ByteQueue } from "./byte-queue.ts";
 
 export interface AwaitedGreetingOptions {

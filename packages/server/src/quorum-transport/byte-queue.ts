@@ -3,7 +3,7 @@
  * is read where it lies, and only what is left over when its memory is taken back is copied, to a place of our own that
  * is used again and again. It grows to twice what waits at most.
  */
-import { Reader } from "@vivarium/jute";
+import { Reader } from "@vivarium/core/jute";
 
 const EMPTY = new Uint8Array(0);
 /** Memory that one large packet needed is not kept beyond this. */

@@ -1,7 +1,7 @@
 // Callers on the ports between servers who have not said anything yet.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Connection, plainHandshake } from "@vivarium/runtime";
+import { type Connection, plainHandshake } from "@vivarium/core/runtime";
 import { callerSpeaksFirst } from "./caller-stage.ts";
 import { hostOf, PeerBed } from "./testing/peer-bed.ts";
 

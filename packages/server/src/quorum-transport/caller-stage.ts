@@ -4,8 +4,8 @@
  * descriptors that this server's files, its clients and the other servers need. @see HandshakeStage
  */
 
-import type { Clock, LogThrottle } from "@vivarium/runtime";
-import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, maxOpenFiles } from "@vivarium/runtime";
+import type { Clock, LogThrottle } from "@vivarium/core/runtime";
+import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, maxOpenFiles } from "@vivarium/core/runtime";
 
 /** Callers that have said nothing may hold this part of all descriptors, and in any case so many. */
 const SHARE_OF_FILES = 1 / 16;

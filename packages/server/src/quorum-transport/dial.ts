@@ -1,5 +1,5 @@
 /** Dials one server at all its addresses at once; the first that is ready to talk is taken, the others are hung up. */
-import { formatHostAndPort, type HostAndPort, type MemberAddress } from "@vivarium/protocol";
+import { formatHostAndPort, type HostAndPort, type MemberAddress } from "@vivarium/core/protocol";
 import {
   type Clock,
   type Connection,
@@ -7,7 +7,7 @@ import {
   type Network,
   plainHandshake,
   type Timer,
-} from "@vivarium/runtime";
+} from "@vivarium/core/runtime";
 
 export interface DialOptions {
   network: Network;

@@ -2,9 +2,9 @@
  * The one connection of a pair of servers that notifications go over, both ways: int length, payload. Of what is to be
  * sent only the latest counts, so it waits with its owner until this channel can take it.
  */
-import { FrameBuffer, ProtocolError } from "@vivarium/jute";
-import { MAX_NOTIFICATION_BYTES } from "@vivarium/protocol";
-import type { Connection } from "@vivarium/runtime";
+import { FrameBuffer, ProtocolError } from "@vivarium/core/jute";
+import { MAX_NOTIFICATION_BYTES } from "@vivarium/core/protocol";
+import type { Connection } from "@vivarium/core/runtime";
 import { remoteEnd } from "./dial.ts";
 
 export interface ElectionChannelOptions {

@@ -1,8 +1,8 @@
 /** Who dials whom, what is sent again, and what is refused on the election port. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeElectionGreeting, type Member } from "@vivarium/protocol";
-import type { Network } from "@vivarium/runtime";
+import { encodeElectionGreeting, type Member } from "@vivarium/core/protocol";
+import type { Network } from "@vivarium/core/runtime";
 import { ElectionTransport, type ElectionTransportOptions } from "./election-transport.ts";
 import { capturedElections, joined, pieces, said } from "./testing/capture.ts";
 import { ELECTION_PORT, hostOf, member, PeerBed, type RawEnd } from "./testing/peer-bed.ts";

@@ -19,9 +19,9 @@ import {
   formatHostAndPort,
   type HostAndPort,
   type Member,
-} from "@vivarium/protocol";
-import type { Clock, Connection, Handshake, LogThrottle, Network } from "@vivarium/runtime";
-import { FairPool, IDLE_CONNECTION_MS, isEveryAddress, plainHandshake } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import type { Clock, Connection, Handshake, LogThrottle, Network } from "@vivarium/core/runtime";
+import { FairPool, IDLE_CONNECTION_MS, isEveryAddress, plainHandshake } from "@vivarium/core/runtime";
 import { AwaitedGreeting } from "./awaited-greeting.ts";
 import { type Dial, dial, electionAddresses, remoteEnd } from "./dial.ts";
 import { ElectionChannel } from "./election-channel.ts";

@@ -2,8 +2,8 @@
  * How a learner reaches the leader that was elected: some tries with pauses between, for the leader may still be on its
  * way to its post; at all its addresses at once; all within one budget of time. @see Learner.connectToLeader
  */
-import type { Member } from "@vivarium/protocol";
-import type { Clock, Connection, Handshake, Logger, Network } from "@vivarium/runtime";
+import type { Member } from "@vivarium/core/protocol";
+import type { Clock, Connection, Handshake, Logger, Network } from "@vivarium/core/runtime";
 import { dial, quorumAddresses } from "./dial.ts";
 import { PacketStream, type PacketStreamLimits } from "./packet-stream.ts";
 

@@ -2,7 +2,7 @@
  * Listens for other servers, on all addresses that the configuration gives this one. It may have several because networks
  * fail: one of them is enough to begin with, and the others are tried again for as long as that is listened on.
  */
-import { formatHostAndPort, type HostAndPort } from "@vivarium/protocol";
+import { formatHostAndPort, type HostAndPort } from "@vivarium/core/protocol";
 import {
   type Clock,
   type Connection,
@@ -11,7 +11,7 @@ import {
   type LogThrottle,
   type Network,
   plainHandshake,
-} from "@vivarium/runtime";
+} from "@vivarium/core/runtime";
 import { listenPersistently, UNKNOWN_NAME } from "./listen-persistently.ts";
 
 /**

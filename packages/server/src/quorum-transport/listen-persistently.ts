@@ -2,7 +2,7 @@
  * Listening, tried again: a server that was just restarted may find its port not yet free, and one that was just deployed
  * its own name not yet known. Each try looks the name up anew.
  */
-import type { Clock } from "@vivarium/runtime";
+import type { Clock } from "@vivarium/core/runtime";
 
 export interface ListenRetry {
   readonly clock: Clock;

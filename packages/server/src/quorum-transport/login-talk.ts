@@ -2,9 +2,9 @@
  * One connection while one of its ends logs in to the other: its bytes as they come, and in the end the connection as it
  * was, with what has already arrived behind the login. Both sides of PeerLogin are made of this.
  */
-import { ProtocolError, type Reader } from "@vivarium/jute";
-import type { Connection } from "@vivarium/runtime";
-import { SaslError } from "@vivarium/sasl";
+import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import type { Connection } from "@vivarium/core/runtime";
+import { SaslError } from "@vivarium/core/sasl";
 import { ByteQueue } from "./byte-queue.ts";
 
 export abstract class LoginTalk {

@@ -3,10 +3,10 @@
  * written once per turn, and snapshots, written in slices as the other end takes them. While a snapshot is on its way,
  * packets wait behind it.
  */
-import { broken, Fifo } from "@vivarium/foundation";
-import { SpareMemory, Writer } from "@vivarium/jute";
-import { QuorumPacket, type SnapshotSource } from "@vivarium/protocol";
-import { type Clock, type Connection, freeMemory } from "@vivarium/runtime";
+import { broken, Fifo } from "@vivarium/core/base";
+import { SpareMemory, Writer } from "@vivarium/core/jute";
+import { QuorumPacket, type SnapshotSource } from "@vivarium/core/protocol";
+import { type Clock, type Connection, freeMemory } from "@vivarium/core/runtime";
 import { snapshotStream } from "./snapshot-stream.ts";
 
 const FIRST_OUTPUT_BYTES = 4096;

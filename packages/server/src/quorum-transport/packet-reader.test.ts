@@ -1,8 +1,8 @@
 /** Packets out of a stream: the words of real servers however they are cut, and nonsense refused before it costs anything. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode, Writer } from "@vivarium/jute";
-import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "@vivarium/protocol";
+import { encode, Writer } from "@vivarium/core/jute";
+import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "@vivarium/core/protocol";
 import { PacketReader } from "./packet-reader.ts";
 import { capturedQuorums, joined, pieces, said } from "./testing/capture.ts";
 

@@ -4,8 +4,8 @@
  *
  *   int type | long zxid | buffer data | vector<Id> authinfo
  */
-import { ProtocolError, type Reader } from "@vivarium/jute";
-import { MAX_IDENTITIES, QuorumPacket, QuorumPacketType } from "@vivarium/protocol";
+import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { MAX_IDENTITIES, QuorumPacket, QuorumPacketType } from "@vivarium/core/protocol";
 import { ByteQueue } from "./byte-queue.ts";
 
 const DATA_AT = 4 + 8 + 4;

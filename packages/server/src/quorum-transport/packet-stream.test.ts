@@ -1,8 +1,8 @@
 /** A connection between leader and learner: order, silence, back-pressure, snapshots between packets, and how it ends. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode, type Infer } from "@vivarium/jute";
-import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "@vivarium/protocol";
+import { encode, type Infer } from "@vivarium/core/jute";
+import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "@vivarium/core/protocol";
 import { PacketReader } from "./packet-reader.ts";
 import type { PacketStream } from "./packet-stream.ts";
 import { snapshotStream } from "./snapshot-stream.ts";

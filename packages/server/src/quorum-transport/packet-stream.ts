@@ -10,9 +10,9 @@
  *
  * @see fact sheet "quorum-protocol", sections 5 and 7
  */
-import { ProtocolError } from "@vivarium/jute";
-import { type QuorumPacket, QuorumPacketType, type SnapshotSink, type SnapshotSource } from "@vivarium/protocol";
-import type { Clock, Connection, Logger, Timer } from "@vivarium/runtime";
+import { ProtocolError } from "@vivarium/core/jute";
+import { type QuorumPacket, QuorumPacketType, type SnapshotSink, type SnapshotSource } from "@vivarium/core/protocol";
+import type { Clock, Connection, Logger, Timer } from "@vivarium/core/runtime";
 import { remoteEnd } from "./dial.ts";
 import { PacketOutput } from "./packet-output.ts";
 import { PacketReader } from "./packet-reader.ts";

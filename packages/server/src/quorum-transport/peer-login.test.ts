@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeQuorumAuth, QuorumAuthStatus } from "@vivarium/protocol";
-import { type Connection, SeededRandom } from "@vivarium/runtime";
+import { encodeQuorumAuth, QuorumAuthStatus } from "@vivarium/core/protocol";
+import { type Connection, SeededRandom } from "@vivarium/core/runtime";
 import { isMemberPrincipal, PeerLogin, type PeerLoginOptions } from "./peer-login.ts";
 import { PeerBed, RawEnd } from "./testing/peer-bed.ts";
 

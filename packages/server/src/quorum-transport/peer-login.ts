@@ -7,15 +7,15 @@
  *
  * @see SaslQuorumAuthServer, SaslQuorumAuthLearner
  */
-import type { Reader } from "@vivarium/jute";
+import type { Reader } from "@vivarium/core/jute";
 import {
   encodeQuorumAuth,
   isQuorumAuth,
   type QuorumAuthPacket,
   QuorumAuthStatus,
   readQuorumAuth,
-} from "@vivarium/protocol";
-import type { Clock, Connection, Handshake, Random, Timer } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import type { Clock, Connection, Handshake, Random, Timer } from "@vivarium/core/runtime";
 import {
   DigestMd5Client,
   Door,
@@ -26,7 +26,7 @@ import {
   type SaslClient,
   SaslError,
   type SaslServer,
-} from "@vivarium/sasl";
+} from "@vivarium/core/sasl";
 import { LoginTalk } from "./login-talk.ts";
 
 export interface PeerLoginOptions {

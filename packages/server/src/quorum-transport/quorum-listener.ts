@@ -2,9 +2,9 @@
  * The quorum port of a server that leads: every learner that connects becomes a PacketStream. Who it is and whether it
  * is welcome, its first packet tells the Leader machine.
  */
-import type { MemberAddress } from "@vivarium/protocol";
-import type { Clock, Connection, Handshake, Network } from "@vivarium/runtime";
-import { FairPool, IDLE_CONNECTION_MS, type Logger, LogThrottle } from "@vivarium/runtime";
+import type { MemberAddress } from "@vivarium/core/protocol";
+import type { Clock, Connection, Handshake, Network } from "@vivarium/core/runtime";
+import { FairPool, IDLE_CONNECTION_MS, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import { quorumAddresses, remoteEnd } from "./dial.ts";
 import { listenForPeers, type PeerListeners } from "./listen-for-peers.ts";
 import { PacketStream, type PacketStreamLimits } from "./packet-stream.ts";

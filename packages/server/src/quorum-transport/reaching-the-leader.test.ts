@@ -1,7 +1,7 @@
 /** How learners and leader find each other on the quorum port. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorumPacketType, quorumPacket } from "@vivarium/protocol";
+import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
 import { type DialLeaderOptions, dialLeader } from "./learner-dialer.ts";
 import type { PacketStream } from "./packet-stream.ts";
 import { QuorumListener, type QuorumListenerOptions } from "./quorum-listener.ts";

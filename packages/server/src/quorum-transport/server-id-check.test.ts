@@ -1,8 +1,8 @@
 // The rules themselves are tested with real certificates in ensemble/quorum-tls.test.ts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeElectionGreeting } from "@vivarium/protocol";
-import { type Connection, collectLogs, LogThrottle } from "@vivarium/runtime";
+import { encodeElectionGreeting } from "@vivarium/core/protocol";
+import { type Connection, collectLogs, LogThrottle } from "@vivarium/core/runtime";
 import { serverIdCheck } from "./server-id-check.ts";
 import { hostOf, PeerBed } from "./testing/peer-bed.ts";
 

@@ -2,9 +2,15 @@
  * Binds the server ID that a caller claims to its TLS certificate. The ID comes after the TLS handshake, in the election
  * greeting or in the learner's first packet. This step reads it and holds those bytes back until the certificate is verified.
  */
-import { ProtocolError, type Reader } from "@vivarium/jute";
-import { type Member, QuorumPacketType, readElectionGreeting } from "@vivarium/protocol";
-import { type Connection, type Handshake, isEveryAddress, type LogThrottle, plainHandshake } from "@vivarium/runtime";
+import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type Member, QuorumPacketType, readElectionGreeting } from "@vivarium/core/protocol";
+import {
+  type Connection,
+  type Handshake,
+  isEveryAddress,
+  type LogThrottle,
+  plainHandshake,
+} from "@vivarium/core/runtime";
 import { LoginTalk } from "./login-talk.ts";
 
 export interface ServerIdCheckOptions {

@@ -1,7 +1,7 @@
 /** The snapshot between servers: real ones are read and written again byte by byte, and bad ones refused. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Writer } from "@vivarium/jute";
+import { Writer } from "@vivarium/core/jute";
 import { ByteQueue } from "./byte-queue.ts";
 import { SnapshotStreamParser, snapshotStream } from "./snapshot-stream.ts";
 import { capturedQuorums, joined, pieces, said } from "./testing/capture.ts";

@@ -2,9 +2,9 @@
  * The snapshot that follows SNAP: the state's own part as in a snapshot file, without header and seals, then the word
  * that says it is whole.
  */
-import { ProtocolError, type Reader, Writer } from "@vivarium/jute";
-import { SNAPSHOT_SIGNATURE, type SnapshotSink, type SnapshotSource } from "@vivarium/protocol";
-import { SnapshotContentParser, writeContent } from "@vivarium/storage";
+import { ProtocolError, type Reader, Writer } from "@vivarium/core/jute";
+import { SNAPSHOT_SIGNATURE, type SnapshotSink, type SnapshotSource } from "@vivarium/core/protocol";
+import { SnapshotContentParser, writeContent } from "../storage/index.ts";
 
 /** The stream in order, in pieces of memory of their own. The caller closes the source. */
 export function* snapshotStream(source: SnapshotSource): Generator<Uint8Array, void, void> {

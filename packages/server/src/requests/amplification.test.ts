@@ -1,7 +1,8 @@
 /** Small requests of a stranger that would make something huge, or take hours: each is refused or quick, and others go on. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode } from "@vivarium/jute";
+import { encode } from "@vivarium/core/jute";
+import { CreateMode, ErrorCode, MultiHeader, OpCode, Perms } from "@vivarium/core/protocol";
 import {
   addWatch,
   auth,
@@ -17,9 +18,8 @@ import {
   setData,
   sync,
   watchAll,
-} from "@vivarium/probe";
-import { CreateMode, ErrorCode, MultiHeader, OpCode, Perms } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+} from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const entry = (scheme: string, id: string, perms: number = Perms.ALL) => ({ perms, id: { scheme, id } });
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));

@@ -3,10 +3,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { auth, closeSession, create, exists, getData, remove, setData } from "@vivarium/probe";
-import { CreateMode } from "@vivarium/protocol";
-import type { MemoryDisk } from "@vivarium/runtime";
-import { TestBed } from "../testing/test-bed.ts";
+import { CreateMode } from "@vivarium/core/protocol";
+import type { MemoryDisk } from "@vivarium/core/runtime";
+import { auth, closeSession, create, exists, getData, remove, setData } from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const readBytes = async (disk: MemoryDisk, path: string): Promise<Uint8Array> => {
   const file = await disk.open(path, "read");

@@ -1,6 +1,6 @@
-import { broken } from "@vivarium/foundation";
-import { type Clock, clientKeyOf, type Timer } from "@vivarium/runtime";
-import type { ClientConnection } from "../clients/client-connection.ts";
+import { broken } from "@vivarium/core/base";
+import { type Clock, clientKeyOf, type Timer } from "@vivarium/core/runtime";
+import type { ClientConnection } from "../connections/client-connection.ts";
 
 /** What any packet counts for besides its size. */
 const PACKET_BYTES = 1 << 10;

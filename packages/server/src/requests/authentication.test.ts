@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { auth, brief, closeSession, create, getData, ping, type Reply, raw, setData } from "@vivarium/probe";
-import { type ACL, CREATOR_ALL_ACL, ErrorCode, OpCode, Perms } from "@vivarium/protocol";
-import { CLIENT_ADDRESS, TestBed } from "../testing/test-bed.ts";
+import { type ACL, CREATOR_ALL_ACL, ErrorCode, OpCode, Perms } from "@vivarium/core/protocol";
+import { auth, brief, closeSession, create, getData, ping, type Reply, raw, setData } from "@vivarium/test-support";
+import { CLIENT_ADDRESS, TestBed } from "../service/testing/test-bed.ts";
 
 const only = (scheme: string, id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme, id } }];
 

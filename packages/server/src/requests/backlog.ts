@@ -6,11 +6,11 @@
  *
  * The weight only grows, and is 0 again when nothing is pending.
  */
-import type { Reader } from "@vivarium/jute";
-import { OpCode } from "@vivarium/protocol";
-import { type DataTree, PARSED_BYTE_WEIGHT, readWeight } from "@vivarium/tree";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { PendingRequest } from "../clients/intake.ts";
+import type { Reader } from "@vivarium/core/jute";
+import { OpCode } from "@vivarium/core/protocol";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { PendingRequest } from "../connections/intake.ts";
+import { type DataTree, PARSED_BYTE_WEIGHT, readWeight } from "../tree/index.ts";
 
 /** Some milliseconds of work. */
 const FULL_WEIGHT = 8 << 20;

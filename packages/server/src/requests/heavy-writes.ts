@@ -7,11 +7,11 @@
  *
  * Invariants: first come, first served; a write is counted until it is applied, even if its client has gone.
  */
-import { encode, type Reader, ustring } from "@vivarium/jute";
-import { OpCode } from "@vivarium/protocol";
-import type { DataTree } from "@vivarium/tree";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { PendingRequest } from "../clients/intake.ts";
+import { encode, type Reader, ustring } from "@vivarium/core/jute";
+import { OpCode } from "@vivarium/core/protocol";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { PendingRequest } from "../connections/intake.ts";
+import type { DataTree } from "../tree/index.ts";
 
 /** Up to here a write is light: globalOutstandingLimit of them are about as much as the heavy ones may be. */
 export const LIGHT_WRITE_BYTES = 16 << 10;

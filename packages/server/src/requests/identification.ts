@@ -7,17 +7,25 @@
  *   auth: scheme, data ─► AuthProvider ────────────────► ids ─┼─► connection.authInfo
  *   sasl: token ─► SaslLogins ─► token ─► ... ─► user ─► ids ─┘
  */
-import { ProofEnds, type ServerAuth } from "@vivarium/access";
-import type { ServerConfig } from "@vivarium/config";
-import { buffer, encode, int, number, ProtocolError, type Reader, record } from "@vivarium/jute";
-import { AuthPacket, ErrorCode, type Id, MAX_IDENTITIES, MAX_IDENTITIES_BYTES, SaslToken } from "@vivarium/protocol";
-import type { Clock } from "@vivarium/runtime";
-import { SaslError } from "@vivarium/sasl";
-import { type AuthContext, bytesOfIds, type Proof, withIds } from "@vivarium/tree";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import { Reason } from "../clients/reading.ts";
-import type { ServerStats } from "../figures/server-stats.ts";
-import { requiredSchemes } from "../required-authentication.ts";
+
+import { buffer, encode, int, number, ProtocolError, type Reader, record } from "@vivarium/core/jute";
+import {
+  AuthPacket,
+  ErrorCode,
+  type Id,
+  MAX_IDENTITIES,
+  MAX_IDENTITIES_BYTES,
+  SaslToken,
+} from "@vivarium/core/protocol";
+import type { Clock } from "@vivarium/core/runtime";
+import { SaslError } from "@vivarium/core/sasl";
+import { ProofEnds, type ServerAuth } from "../auth/index.ts";
+import type { ServerConfig } from "../config/index.ts";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import { Reason } from "../connections/reading.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
+import { requiredSchemes } from "../service/required-authentication.ts";
+import { type AuthContext, bytesOfIds, type Proof, withIds } from "../tree/index.ts";
 
 export interface IdentificationOptions {
   readonly auth: ServerAuth;

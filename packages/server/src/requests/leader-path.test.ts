@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader } from "@vivarium/jute";
-import { create } from "@vivarium/probe";
-import { crc32 } from "../database.ts";
+import { Reader } from "@vivarium/core/jute";
+import { create } from "@vivarium/test-support";
+import { crc32 } from "../service/database.ts";
+import { TestBed } from "../service/testing/test-bed.ts";
 import { SessionIds } from "../sessions/session-ids.ts";
 import { SessionTracker } from "../sessions/session-tracker.ts";
-import { TestBed } from "../testing/test-bed.ts";
 import { LeaderPath } from "./leader-path.ts";
 
 const WRITES = 200;

@@ -7,15 +7,24 @@
  * on a standalone server, before it is on disk. Many that are committed together are applied in slices, so that no
  * turn of the event loop takes longer than its budget.
  */
-import type { ServerConfig } from "@vivarium/config";
-import { Fifo, invariant, limitInBytes, type MemoryBudget } from "@vivarium/foundation";
-import { assertEntryZxid, ErrorCode, OpCode, sessionHex, type Txn, type Zxid, zxidCounter } from "@vivarium/protocol";
-import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/runtime";
-import { type AuthRegistry, type Crc32, Prepare, type Prepared, type WriteRequest } from "@vivarium/tree";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { PendingRequest } from "../clients/intake.ts";
-import type { TurnBudget } from "../clients/turn-budget.ts";
+
+import { Fifo, invariant, limitInBytes, type MemoryBudget } from "@vivarium/core/base";
+import {
+  assertEntryZxid,
+  ErrorCode,
+  OpCode,
+  sessionHex,
+  type Txn,
+  type Zxid,
+  zxidCounter,
+} from "@vivarium/core/protocol";
+import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { PendingRequest } from "../connections/intake.ts";
+import type { TurnBudget } from "../connections/turn-budget.ts";
 import type { SessionTracker } from "../sessions/session-tracker.ts";
+import { type AuthRegistry, type Crc32, Prepare, type Prepared, type WriteRequest } from "../tree/index.ts";
 import { LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 import { MemoryLimit } from "./memory-limit.ts";
 import { replyToWrite } from "./reply-to-write.ts";

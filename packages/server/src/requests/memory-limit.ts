@@ -8,9 +8,9 @@
  * A delete frees capacity at once, although the process returns the memory later or never: the tree reuses it. Every
  * member's tree records its own peak size, so this also holds for a leader that was elected after the deletes.
  */
-import { type MemoryBudget, splitMemory } from "@vivarium/foundation";
-import type { LogThrottle, MemoryGauge } from "@vivarium/runtime";
-import { type DataTree, ZNODE_BYTES } from "@vivarium/tree";
+import { type MemoryBudget, splitMemory } from "@vivarium/core/base";
+import type { LogThrottle, MemoryGauge } from "@vivarium/core/runtime";
+import { type DataTree, ZNODE_BYTES } from "../tree/index.ts";
 
 export interface MemoryLimitOptions {
   gauge: MemoryGauge;

@@ -1,12 +1,12 @@
 // Requests that no client library sends, answered as Apache answers them. All of these were found by the differential
-// test (interop/differential).
+// test (tests/interop/differential).
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode } from "@vivarium/jute";
-import { brief, create, exists, ping, type Reply, raw, setData } from "@vivarium/probe";
-import { AuthPacket, ErrorCode, OpCode, SaslToken } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+import { encode } from "@vivarium/core/jute";
+import { AuthPacket, ErrorCode, OpCode, SaslToken } from "@vivarium/core/protocol";
+import { brief, create, exists, ping, type Reply, raw, setData } from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 test("a write that cannot be decoded is refused in its turn, takes no zxid and leaves no record", async () => {
   const bed = await TestBed.start();

@@ -1,7 +1,7 @@
 /** The path of writes where there is no quorum: it ends here, with NOTREADONLY. @see ReadOnlyRequestProcessor */
-import { ErrorCode } from "@vivarium/protocol";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { PendingRequest } from "../clients/intake.ts";
+import { ErrorCode } from "@vivarium/core/protocol";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { PendingRequest } from "../connections/intake.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
 
 export class ReadOnlyPath implements WritePath {

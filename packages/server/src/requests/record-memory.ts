@@ -2,9 +2,9 @@
  * Keeps the records of requests that have to wait, for what a socket delivers is only lent. They are small and many,
  * so they share memory; it goes when the last request of it is answered.
  */
-import { internalSizes } from "@vivarium/foundation";
-import { copyBytes } from "@vivarium/jute";
-import type { RequestFrame } from "../clients/intake.ts";
+import { internalSizes } from "@vivarium/core/base";
+import { copyBytes } from "@vivarium/core/jute";
+import type { RequestFrame } from "../connections/intake.ts";
 
 /** A record larger than this share of a chunk gets memory of its own. */
 const LARGE_SHARE = 1 / 8;

@@ -3,7 +3,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode } from "@vivarium/jute";
+import { encode } from "@vivarium/core/jute";
+import { CreateMode, CreateRequest, ErrorCode, OpCode } from "@vivarium/core/protocol";
 import {
   brief,
   check,
@@ -18,9 +19,8 @@ import {
   type Reply,
   raw,
   requestFrame,
-} from "@vivarium/probe";
-import { CreateMode, CreateRequest, ErrorCode, OpCode } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+} from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 /** A server with two clients, one of which will misbehave. */
 async function twoClients(settings = {}) {

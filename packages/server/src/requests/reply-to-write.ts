@@ -1,9 +1,9 @@
 /** The answer to a write, once its transaction is applied and before the next one is. */
-import { invariant } from "@vivarium/foundation";
-import { ErrorCode, OpCode, type Zxid } from "@vivarium/protocol";
-import { type TxnResult, writeResult } from "@vivarium/tree";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { PendingRequest } from "../clients/intake.ts";
+import { invariant } from "@vivarium/core/base";
+import { ErrorCode, OpCode, type Zxid } from "@vivarium/core/protocol";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { PendingRequest } from "../connections/intake.ts";
+import { type TxnResult, writeResult } from "../tree/index.ts";
 import type { WriteHost } from "./write-path.ts";
 
 export function replyToWrite(

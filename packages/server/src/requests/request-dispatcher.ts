@@ -9,16 +9,16 @@
  * take its replies, the connection is not read; nothing is dropped or reordered. Source: client protocol facts,
  * sections 1, 4, 11 and 13.
  */
-import { ProtocolError, Reader } from "@vivarium/jute";
-import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/protocol";
-import type { Clock } from "@vivarium/runtime";
-import type { DataTree } from "@vivarium/tree";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import { newRequest, type PendingRequest, type RequestFrame } from "../clients/intake.ts";
-import { Reason } from "../clients/reading.ts";
-import type { ServerStats } from "../figures/server-stats.ts";
-import type { RequestLimits } from "../server-limits.ts";
+import { ProtocolError, Reader } from "@vivarium/core/jute";
+import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
+import type { Clock } from "@vivarium/core/runtime";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import { newRequest, type PendingRequest, type RequestFrame } from "../connections/intake.ts";
+import { Reason } from "../connections/reading.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
+import type { RequestLimits } from "../service/server-limits.ts";
 import type { Session } from "../sessions/session.ts";
+import type { DataTree } from "../tree/index.ts";
 import { AuthMeter } from "./auth-meter.ts";
 import { Backlog } from "./backlog.ts";
 import { HeavyWrites, LIGHT_WRITE_BYTES } from "./heavy-writes.ts";

@@ -18,8 +18,8 @@ import {
   remove,
   setData,
   sync,
-} from "@vivarium/probe";
-import { TestBed } from "../testing/test-bed.ts";
+} from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const SLOW_SYNC_MS = 50;
 

@@ -8,13 +8,13 @@
  * Who waits is not looked at before its reason may have gone, so that a turn costs the same however many there are.
  * Source: client protocol facts, section 13. @see RequestThrottler, ZooKeeperServer.shouldThrottle
  */
-import { invariant } from "@vivarium/foundation";
-import { ProtocolError } from "@vivarium/jute";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { PendingRequest } from "../clients/intake.ts";
-import { type Reading, Reason } from "../clients/reading.ts";
-import type { ServerStats } from "../figures/server-stats.ts";
-import type { RequestLimits } from "../server-limits.ts";
+import { invariant } from "@vivarium/core/base";
+import { ProtocolError } from "@vivarium/core/jute";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { PendingRequest } from "../connections/intake.ts";
+import { type Reading, Reason } from "../connections/reading.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
+import type { RequestLimits } from "../service/server-limits.ts";
 
 /** The objects of a request that is not answered, besides its record. */
 const REQUEST_BYTES = 256;

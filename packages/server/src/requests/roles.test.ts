@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
+import { type ACL, AddWatchMode, CreateMode, OPEN_ACL_UNSAFE, OpCode, Perms } from "@vivarium/core/protocol";
 import {
   addWatch,
   auth,
@@ -18,9 +19,8 @@ import {
   setACL,
   setData,
   watchAll,
-} from "@vivarium/probe";
-import { type ACL, AddWatchMode, CreateMode, OPEN_ACL_UNSAFE, OpCode, Perms } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+} from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const ROLES = "/zookeeper/roles";
 const SUPER = { "DigestAuthenticationProvider.superDigest": "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=" };

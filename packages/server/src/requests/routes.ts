@@ -1,5 +1,5 @@
 /** What happens to requests of each type. */
-import { OpCode } from "@vivarium/protocol";
+import { OpCode } from "@vivarium/core/protocol";
 
 export type Route = "read" | "write" | "auth" | "sasl" | "unimplemented";
 

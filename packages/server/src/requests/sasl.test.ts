@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decode, encode } from "@vivarium/jute";
-import { auth, create, getData, ping, type RawClient, type Reply, raw, setData } from "@vivarium/probe";
-import { type ACL, CREATOR_ALL_ACL, ErrorCode, errorName, OpCode, Perms, SaslToken } from "@vivarium/protocol";
-import { SeededRandom } from "@vivarium/runtime";
-import { DigestMd5Client, makeVerifier, type SaslClient, ScramClient, writeVerifier } from "@vivarium/sasl";
-import { TestBed } from "../testing/test-bed.ts";
+import { decode, encode } from "@vivarium/core/jute";
+import { type ACL, CREATOR_ALL_ACL, ErrorCode, errorName, OpCode, Perms, SaslToken } from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { DigestMd5Client, makeVerifier, type SaslClient, ScramClient, writeVerifier } from "@vivarium/core/sasl";
+import { auth, create, getData, ping, type RawClient, type Reply, raw, setData } from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const jaas = `Server {
   org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="secret" user_eve="e" user_super="s";

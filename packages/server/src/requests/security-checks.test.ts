@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decode, encode } from "@vivarium/jute";
-import { auth, type RawClient, type Reply, raw } from "@vivarium/probe";
-import { ErrorCode, MAX_IDENTITIES, MAX_IDENTITIES_BYTES, OpCode, SaslToken } from "@vivarium/protocol";
-import { SeededRandom } from "@vivarium/runtime";
-import { DigestMd5Client } from "@vivarium/sasl";
-import { TestBed } from "../testing/test-bed.ts";
+import { decode, encode } from "@vivarium/core/jute";
+import { ErrorCode, MAX_IDENTITIES, MAX_IDENTITIES_BYTES, OpCode, SaslToken } from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { DigestMd5Client } from "@vivarium/core/sasl";
+import { auth, type RawClient, type Reply, raw } from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const jaas = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="secret"; };';
 

@@ -6,9 +6,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { auth, brief, create, getData, type RawClient, type Request } from "@vivarium/probe";
-import { type ACL, CREATOR_ALL_ACL, Perms } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+import { type ACL, CREATOR_ALL_ACL, Perms } from "@vivarium/core/protocol";
+import { auth, brief, create, getData, type RawClient, type Request } from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const curve = { namedCurve: "P-256" };
 const [issuer, stranger] = [generateKeyPairSync("ec", curve), generateKeyPairSync("ec", curve)];

@@ -2,11 +2,11 @@
  * The seam for all that looks at single requests: rates, samples, spans, bytes by namespace. The room `traffic` fills it where a
  * configuration asks for one of them; elsewhere a request pays for two looks at an empty field.
  */
-import type { Reader, Writer } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { PendingRequest } from "../clients/intake.ts";
-import type { ServerStats } from "../figures/server-stats.ts";
+import type { Reader, Writer } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { PendingRequest } from "../connections/intake.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
 
 /** Carries out a read, appending the reply's body, and returns the error code. */
 export type Read = (connection: ClientConnection, type: number, reader: Reader, out: Writer) => number;

@@ -1,9 +1,9 @@
 // What a client can make the server do and log before it has authenticated is limited.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { auth, exists, raw } from "@vivarium/probe";
-import { OpCode } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+import { OpCode } from "@vivarium/core/protocol";
+import { auth, exists, raw } from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 test("an auth packet above auth.maxPacketBytes is refused", async () => {
   const bed = await TestBed.start();

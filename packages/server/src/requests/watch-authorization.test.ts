@@ -4,7 +4,8 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { encode } from "@vivarium/jute";
+import { encode } from "@vivarium/core/jute";
+import { AddWatchMode, EventType, OpCode, Perms, ROLES_PATH, SetWatches, SetWatches2 } from "@vivarium/core/protocol";
 import {
   addWatch,
   auth,
@@ -20,9 +21,8 @@ import {
   setACL,
   setData,
   sync,
-} from "@vivarium/probe";
-import { AddWatchMode, EventType, OpCode, Perms, ROLES_PATH, SetWatches, SetWatches2 } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+} from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const { NodeChildrenChanged, NodeCreated, NodeDataChanged, NodeDeleted } = EventType;
 

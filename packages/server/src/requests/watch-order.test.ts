@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { AddWatchMode, CreateMode, EventType, Perms } from "@vivarium/core/protocol";
 import {
   addWatch,
   auth,
@@ -15,9 +16,8 @@ import {
   type Packet,
   remove,
   setData,
-} from "@vivarium/probe";
-import { AddWatchMode, CreateMode, EventType, Perms } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+} from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 test("the event of one's own write comes before its reply", async () => {
   const bed = await TestBed.start();

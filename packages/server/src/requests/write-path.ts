@@ -1,11 +1,11 @@
 /** The seam at which a write leaves its server's own rooms: decided here and agreed on, or forwarded to the leader. */
 
-import type { AuditTrail } from "@vivarium/access";
-import type { Txn, Zxid } from "@vivarium/protocol";
-import type { DataTree, WriteRequest } from "@vivarium/tree";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { PendingRequest } from "../clients/intake.ts";
-import type { ServerStats } from "../figures/server-stats.ts";
+import type { Txn, Zxid } from "@vivarium/core/protocol";
+import type { AuditTrail } from "../auth/index.ts";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { PendingRequest } from "../connections/intake.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
+import type { DataTree, WriteRequest } from "../tree/index.ts";
 import type { TrafficWatch } from "./traffic-watch.ts";
 
 /** A write on its way, and who speaks for its session. */

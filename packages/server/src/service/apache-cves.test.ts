@@ -5,10 +5,10 @@ import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { encode } from "@vivarium/jute";
-import { auth, brief, create, exists, multi, raw, remove, setACL, setData } from "@vivarium/probe";
-import { ErrorCode, MultiRequest, OPEN_ACL_UNSAFE, OpCode, Perms, ROLES_PATH } from "@vivarium/protocol";
-import { textFormat } from "@vivarium/runtime";
+import { encode } from "@vivarium/core/jute";
+import { ErrorCode, MultiRequest, OPEN_ACL_UNSAFE, OpCode, Perms, ROLES_PATH } from "@vivarium/core/protocol";
+import { textFormat } from "@vivarium/core/runtime";
+import { auth, brief, create, exists, multi, raw, remove, setACL, setData } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 const SUPER = {
@@ -100,7 +100,7 @@ test("CVE-2026-115448: a tree that is deeper than the call stack is written to a
   // The paths of a chain grow quadratically, so the test shrinks the stack instead of creating 12,000 levels.
   const script = `
     import assert from "node:assert/strict";
-    import { create, getData } from "@vivarium/probe";
+    import { create, getData } from "@vivarium/test-support";
     import { TestBed } from "./testing/test-bed.js";
     const depth = 2000;
     const recurse = (levels) => (levels === 0 ? 0 : 1 + recurse(levels - 1));

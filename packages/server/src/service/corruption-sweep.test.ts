@@ -6,8 +6,8 @@
 import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { test } from "node:test";
-import { create } from "@vivarium/probe";
-import { DamagedDataError } from "@vivarium/storage";
+import { create } from "@vivarium/test-support";
+import { DamagedDataError } from "../storage/index.ts";
 import { type Settings, TestBed } from "./testing/test-bed.ts";
 
 const BLOCK_BYTES = 512;

@@ -4,11 +4,12 @@
  *   open ─► load ─► (append … flushed, snapshot) ─► close
  */
 import { crc32 as zlibCrc32 } from "node:zlib";
-import type { ServerConfig } from "@vivarium/config";
-import { ProtocolError } from "@vivarium/jute";
-import { type Txn, type Zxid, zxidHex } from "@vivarium/protocol";
-import { type Logger, LogThrottle } from "@vivarium/runtime";
-import { type SnapshotFile, SnapshotParser, Storage } from "@vivarium/storage";
+import { ProtocolError } from "@vivarium/core/jute";
+import { type Txn, type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { type Logger, LogThrottle } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
+import { type SnapshotFile, SnapshotParser, Storage } from "../storage/index.ts";
 import {
   type Crc32,
   DataTree,
@@ -16,9 +17,8 @@ import {
   crc32 as ownCrc32,
   ReplayMismatches,
   SnapshotLoader,
-} from "@vivarium/tree";
+} from "../tree/index.ts";
 import { DigestAlarm } from "./digest-alarm.ts";
-import type { ServerStats } from "./figures/server-stats.ts";
 import { storageConfig } from "./server-limits.ts";
 import type { ServerPorts } from "./server-ports.ts";
 

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create } from "@vivarium/probe";
-import { writeDigestAlarm } from "@vivarium/storage";
+import { create } from "@vivarium/test-support";
+import { writeDigestAlarm } from "../storage/index.ts";
 import { TestBed } from "./testing/test-bed.ts";
 
 const DIRECTORY = "/data/version-2";

@@ -1,7 +1,7 @@
 /** The digest alarm of one server: opened by a mismatch, closed by other members or by the operator. */
 import { join } from "node:path";
-import { type Zxid, zxidHex } from "@vivarium/protocol";
-import type { Disk, Logger } from "@vivarium/runtime";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import type { Disk, Logger } from "@vivarium/core/runtime";
 import {
   DIGEST_ALARM_FILE,
   type DigestAlarmRecord,
@@ -9,7 +9,7 @@ import {
   readDigestAlarm,
   StorageError,
   writeDigestAlarm,
-} from "@vivarium/storage";
+} from "../storage/index.ts";
 
 export interface DigestAlarmOptions {
   readonly disk: Disk;

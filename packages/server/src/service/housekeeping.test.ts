@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, createContainer, createTTL, exists, remove, setData } from "@vivarium/probe";
+import { create, createContainer, createTTL, exists, remove, setData } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 const CHECK_MS = 60_000;

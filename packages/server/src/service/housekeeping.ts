@@ -2,7 +2,7 @@
  * What a server in charge does on its own account: it deletes empty containers and TTL nodes whose time is over. Only a
  * standalone server or a leader does this; everyone else is told by transactions. @see ContainerManager
  */
-import type { Clock, Timer } from "@vivarium/runtime";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ZooKeeperServer } from "./zookeeper-server.ts";
 
 /** The reaper submits its deletions in this many milliseconds at a time, to stay under containerMaxPerMinute. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBudget } from "@vivarium/foundation";
-import { boundlessMemory, VirtualClock } from "@vivarium/runtime";
+import { MemoryBudget } from "@vivarium/core/base";
+import { boundlessMemory, VirtualClock } from "@vivarium/core/runtime";
 import { MemoryKeeper } from "./memory-keeper.ts";
 
 for (const [when, residentBytes, garbageBytes, expected] of [

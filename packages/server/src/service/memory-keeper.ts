@@ -1,6 +1,6 @@
-import type { ServerConfig } from "@vivarium/config";
-import { bufferLimitAt, type MemoryBudget, splitMemory } from "@vivarium/foundation";
-import type { Clock, LogThrottle, MemoryGauge, Timer } from "@vivarium/runtime";
+import { bufferLimitAt, type MemoryBudget, splitMemory } from "@vivarium/core/base";
+import type { Clock, LogThrottle, MemoryGauge, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
 
 /** How fast the process is assumed to grow at worst. The next check comes before it could have reached its threshold. */
 const GROWTH_BYTES_PER_MS = 1 << 20;

@@ -4,8 +4,8 @@
  * What cannot be kept must not be acknowledged, and what is in memory after a fault of our own can be trusted by nobody:
  * in both cases the server ends, and not the process that holds it, which may be somebody's tests.
  */
-import { isFault } from "@vivarium/foundation";
-import type { Logger } from "@vivarium/runtime";
+import { isFault } from "@vivarium/core/base";
+import type { Logger } from "@vivarium/core/runtime";
 
 export interface OutcomeOptions {
   readonly logger: Logger;

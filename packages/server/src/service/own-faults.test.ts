@@ -1,9 +1,9 @@
 /** A server that has thrown is down, and its process lives. What members of an ensemble do is in the room `ensemble`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { InvariantError } from "@vivarium/foundation";
-import { create, endOf, exists, setData } from "@vivarium/probe";
-import { CreateMode } from "@vivarium/protocol";
+import { InvariantError } from "@vivarium/core/base";
+import { CreateMode } from "@vivarium/core/protocol";
+import { create, endOf, exists, setData } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 const SEQUENTIAL = { mode: CreateMode.PERSISTENT_SEQUENTIAL };

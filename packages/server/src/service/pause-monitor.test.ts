@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { defaultConfig } from "@vivarium/config";
-import { collectLogs, VirtualClock } from "@vivarium/runtime";
-import { ServerStats } from "./figures/server-stats.ts";
+import { collectLogs, VirtualClock } from "@vivarium/core/runtime";
+import { defaultConfig } from "../config/index.ts";
+import { ServerStats } from "../metrics/server-stats.ts";
 import { watchForPauses } from "./pause-monitor.ts";
 
 test("a process that stood still says for how long, by what the thresholds are", () => {

@@ -2,9 +2,10 @@
  * Notices when the process stood still: a timer that comes much too late. Whatever the reason is (garbage collection, a
  * busy machine, a suspended one), sessions and other servers have waited as well. @see JvmPauseMonitor
  */
-import type { ServerConfig } from "@vivarium/config";
-import type { Clock, Logger, Timer } from "@vivarium/runtime";
-import type { ServerStats } from "./figures/server-stats.ts";
+
+import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
 
 export interface PauseMonitorOptions {
   readonly config: ServerConfig;

@@ -1,4 +1,4 @@
-import type { ServerConfig } from "@vivarium/config";
+import type { ServerConfig } from "../config/index.ts";
 
 /**
  * The schemes of which a caller needs at least one identity before it is served: `sessionRequireClientSASLAuth`, or

@@ -1,7 +1,7 @@
 /** What whoever starts a server holds, alone or a member of an ensemble. */
 
-import type { Zxid } from "@vivarium/protocol";
-import type { Address } from "./clients/client-port.ts";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Address } from "../connections/client-port.ts";
 import type { ServerFacts } from "./server-facts.ts";
 import type { ZooKeeperServer } from "./zookeeper-server.ts";
 

@@ -1,12 +1,12 @@
 /** What a server knows of itself, for those who tell it: four-letter words, and the rooms beside the server. */
 
-import type { SessionPasswordStatus } from "@vivarium/access";
-import type { ServerConfig } from "@vivarium/config";
-import type { MemoryBudget } from "@vivarium/foundation";
-import type { ClusterId, Zxid } from "@vivarium/protocol";
+import type { MemoryBudget } from "@vivarium/core/base";
+import type { ClusterId, Zxid } from "@vivarium/core/protocol";
+import type { SessionPasswordStatus } from "../auth/index.ts";
+import type { ServerConfig } from "../config/index.ts";
+import type { EnsembleFacts } from "../metrics/ensemble-facts.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
 import type { DigestAlarm } from "./digest-alarm.ts";
-import type { EnsembleFacts } from "./figures/ensemble-facts.ts";
-import type { ServerStats } from "./figures/server-stats.ts";
 import type { ServerInService } from "./server-in-service.ts";
 
 export interface ServerFacts {

@@ -1,8 +1,8 @@
 /** Which settings each part of the server takes: the limits on clients, the connection throttle, storage. */
-import type { ServerConfig } from "@vivarium/config";
-import type { StorageConfig } from "@vivarium/storage";
-import type { ConnectionThrottleOptions } from "./clients/connection-throttle.ts";
-import { type WriteLimits, writeLimits } from "./requests/heavy-writes.ts";
+import type { ServerConfig } from "../config/index.ts";
+import type { ConnectionThrottleOptions } from "../connections/connection-throttle.ts";
+import { type WriteLimits, writeLimits } from "../requests/heavy-writes.ts";
+import type { StorageConfig } from "../storage/index.ts";
 
 const KIB = 1024;
 

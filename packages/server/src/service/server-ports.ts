@@ -1,6 +1,6 @@
 /** The outside world of a server; each part may be replaced by another form, such as the simulator's. */
-import { MemoryBudget } from "@vivarium/foundation";
-import type { Txn } from "@vivarium/protocol";
+import { MemoryBudget } from "@vivarium/core/base";
+import type { Txn } from "@vivarium/core/protocol";
 import {
   type Clock,
   type Disk,
@@ -14,9 +14,9 @@ import {
   NodeRandom,
   plainHandshakes,
   type Random,
-} from "@vivarium/runtime";
-import type { DataTree } from "@vivarium/tree";
-import type { TrafficWatch } from "./requests/traffic-watch.ts";
+} from "@vivarium/core/runtime";
+import type { TrafficWatch } from "../requests/traffic-watch.ts";
+import type { DataTree } from "../tree/index.ts";
 
 export interface ServerPorts {
   readonly clock: Clock;

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { brief, create, dataOf, exists, getData, setData } from "@vivarium/probe";
-import { CreateMode } from "@vivarium/protocol";
+import { CreateMode } from "@vivarium/core/protocol";
+import { brief, create, dataOf, exists, getData, setData } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 test("stop: what was proposed reaches the disk and is answered, then connections end; nothing new is taken up", async () => {

@@ -1,6 +1,6 @@
 /** The cluster ID of a standalone server. Backups record it, and the server keeps it when it grows into an ensemble. */
-import { CLUSTER_ID_BYTES, type ClusterId, formatClusterId, zxidEpoch } from "@vivarium/protocol";
-import { clusterIdAt, clusterIdOf, readClusterId, readEpochs, writeClusterId } from "@vivarium/storage";
+import { CLUSTER_ID_BYTES, type ClusterId, formatClusterId, zxidEpoch } from "@vivarium/core/protocol";
+import { clusterIdAt, clusterIdOf, readClusterId, readEpochs, writeClusterId } from "../storage/index.ts";
 import type { Database } from "./database.ts";
 import type { ServerPorts } from "./server-ports.ts";
 

@@ -3,25 +3,25 @@
  * back. Nothing is acknowledged after the log has failed: the server stops, and its `stopped` promise says why.
  */
 
-import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "@vivarium/access";
-import type { ServerConfig } from "@vivarium/config";
-import { type ClusterId, firstSessionId, type Zxid } from "@vivarium/protocol";
-import type { Logger } from "@vivarium/runtime";
-import { refuseUnfinishedRepair } from "@vivarium/storage";
-import { type Address, ClientPort } from "./clients/client-port.ts";
+import { type ClusterId, firstSessionId, type Zxid } from "@vivarium/core/protocol";
+import type { Logger } from "@vivarium/core/runtime";
+import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "../auth/index.ts";
+import type { ServerConfig } from "../config/index.ts";
+import { type Address, ClientPort } from "../connections/client-port.ts";
+import { ServerStats } from "../metrics/server-stats.ts";
+import { type Agreement, LeaderPath } from "../requests/leader-path.ts";
+import { SessionExpiry } from "../sessions/session-expiry.ts";
+import { SessionIds } from "../sessions/session-ids.ts";
+import { SessionSecret } from "../sessions/session-secret.ts";
+import { SessionTracker } from "../sessions/session-tracker.ts";
+import { Sessions } from "../sessions/sessions.ts";
+import { refuseUnfinishedRepair } from "../storage/index.ts";
 import { crc32, Database } from "./database.ts";
-import { ServerStats } from "./figures/server-stats.ts";
 import { Housekeeping } from "./housekeeping.ts";
 import { Outcome } from "./outcome.ts";
-import { type Agreement, LeaderPath } from "./requests/leader-path.ts";
 import type { RunningServer } from "./running-server.ts";
 import type { ServerFacts } from "./server-facts.ts";
 import type { ServerPorts } from "./server-ports.ts";
-import { SessionExpiry } from "./sessions/session-expiry.ts";
-import { SessionIds } from "./sessions/session-ids.ts";
-import { SessionSecret } from "./sessions/session-secret.ts";
-import { SessionTracker } from "./sessions/session-tracker.ts";
-import { Sessions } from "./sessions/sessions.ts";
 import { loadStandaloneId, renewStandaloneId } from "./standalone-identity.ts";
 import { supervised, supervisedPorts } from "./supervised-ports.ts";
 import { ZooKeeperServer } from "./zookeeper-server.ts";

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { brief, create, exists, getData } from "@vivarium/probe";
-import type { DiskOperation } from "@vivarium/runtime";
+import type { DiskOperation } from "@vivarium/core/runtime";
+import { brief, create, exists, getData } from "@vivarium/test-support";
 import { type Settings, TestBed } from "./testing/test-bed.ts";
 
 /** Fails one kind of operation on the files whose path matches. */

@@ -2,7 +2,7 @@
  * The ports of a server, which hear what it throws. Whatever runs in a server was called by a timer or a connection, or
  * goes on after a promise of the disk; so what is thrown, from wherever, arrives here or where that promise is awaited.
  */
-import { Fifo } from "@vivarium/foundation";
+import { Fifo } from "@vivarium/core/base";
 import {
   type Clock,
   type Connection,
@@ -15,7 +15,7 @@ import {
   startTls,
   type Timer,
   type TimerOptions,
-} from "@vivarium/runtime";
+} from "@vivarium/core/runtime";
 import type { ServerPorts } from "./server-ports.ts";
 
 type OnFault = (error: Error) => void;

@@ -8,13 +8,33 @@
  *
  * It knows no files, no peers and no processes.
  */
-import type { AuditTrail, ServerAuth, SessionPasswords } from "@vivarium/access";
-import type { ServerConfig } from "@vivarium/config";
-import { broken, limitInBytes } from "@vivarium/foundation";
-import { encode, int, Reader } from "@vivarium/jute";
-import { type Id, OpCode, PathRequest, Perms, type Txn, type Zxid } from "@vivarium/protocol";
-import type { Clock, MemoryGauge, Random } from "@vivarium/runtime";
-import { type Logger, LogThrottle } from "@vivarium/runtime";
+
+import { broken, limitInBytes } from "@vivarium/core/base";
+import { encode, int, Reader } from "@vivarium/core/jute";
+import { type Id, OpCode, PathRequest, Perms, type Txn, type Zxid } from "@vivarium/core/protocol";
+import type { Clock, MemoryGauge, Random } from "@vivarium/core/runtime";
+import { type Logger, LogThrottle } from "@vivarium/core/runtime";
+import type { AuditTrail, ServerAuth, SessionPasswords } from "../auth/index.ts";
+import type { ServerConfig } from "../config/index.ts";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { ClientListener, ClientService } from "../connections/client-listener.ts";
+import { type ConnectionKind, ConnectionThrottle } from "../connections/connection-throttle.ts";
+import type { PendingRequest } from "../connections/intake.ts";
+import { Reason } from "../connections/reading.ts";
+import { WatchLimit } from "../connections/watch-limit.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
+import { Identification } from "../requests/identification.ts";
+import { RequestDispatcher } from "../requests/request-dispatcher.ts";
+import { isWrite } from "../requests/routes.ts";
+import type { TrafficWatch } from "../requests/traffic-watch.ts";
+import type { WriteHost, WritePath } from "../requests/write-path.ts";
+import { LocalSessionPath } from "../sessions/local-session-path.ts";
+import type { Session } from "../sessions/session.ts";
+import { SessionEnds } from "../sessions/session-ends.ts";
+import { SessionEstablisher } from "../sessions/session-establisher.ts";
+import { SessionFlood } from "../sessions/session-flood.ts";
+import { OWN_CLIENTS } from "../sessions/session-tracker.ts";
+import type { Sessions } from "../sessions/sessions.ts";
 import {
   type AuthRegistry,
   type DataTree,
@@ -23,27 +43,8 @@ import {
   Reads,
   type WatchEvent,
   type Watcher,
-} from "@vivarium/tree";
-import type { ClientConnection } from "./clients/client-connection.ts";
-import type { ClientListener, ClientService } from "./clients/client-listener.ts";
-import { type ConnectionKind, ConnectionThrottle } from "./clients/connection-throttle.ts";
-import type { PendingRequest } from "./clients/intake.ts";
-import { Reason } from "./clients/reading.ts";
-import { WatchLimit } from "./clients/watch-limit.ts";
-import type { ServerStats } from "./figures/server-stats.ts";
-import { Identification } from "./requests/identification.ts";
-import { RequestDispatcher } from "./requests/request-dispatcher.ts";
-import { isWrite } from "./requests/routes.ts";
-import type { TrafficWatch } from "./requests/traffic-watch.ts";
-import type { WriteHost, WritePath } from "./requests/write-path.ts";
+} from "../tree/index.ts";
 import { replyLimits, requestLimits, throttleOptions } from "./server-limits.ts";
-import { LocalSessionPath } from "./sessions/local-session-path.ts";
-import type { Session } from "./sessions/session.ts";
-import { SessionEnds } from "./sessions/session-ends.ts";
-import { SessionEstablisher } from "./sessions/session-establisher.ts";
-import { SessionFlood } from "./sessions/session-flood.ts";
-import { OWN_CLIENTS } from "./sessions/session-tracker.ts";
-import type { Sessions } from "./sessions/sessions.ts";
 
 export interface ZooKeeperServerOptions {
   config: ServerConfig;

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, getData, ping } from "@vivarium/probe";
-import { type Settings, TestBed } from "../testing/test-bed.ts";
+import { create, getData, ping } from "@vivarium/test-support";
+import { type Settings, TestBed } from "../service/testing/test-bed.ts";
 
 const TIMEOUT_MS = 2000;
 const SYNC_MS = 4 * TIMEOUT_MS;

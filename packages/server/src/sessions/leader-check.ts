@@ -3,7 +3,7 @@
  * other servers it does not, and takes their word for it. Only a global session may have ephemerals.
  * @see LeaderSessionTracker, checkSession and checkGlobalSession
  */
-import { ErrorCode } from "@vivarium/protocol";
+import { ErrorCode } from "@vivarium/core/protocol";
 import type { OwnedWrite } from "../requests/write-path.ts";
 import type { SessionTracker } from "./session-tracker.ts";
 

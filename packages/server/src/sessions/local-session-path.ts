@@ -8,12 +8,12 @@
  *
  * Without `localSessionsUpgradingEnabled` such a create goes on as it is, and whoever decides refuses it.
  */
-import { encode, int, Reader } from "@vivarium/jute";
-import { ErrorCode, OpCode } from "@vivarium/protocol";
-import { createsEphemeral } from "@vivarium/tree";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { PendingRequest } from "../clients/intake.ts";
+import { encode, int, Reader } from "@vivarium/core/jute";
+import { ErrorCode, OpCode } from "@vivarium/core/protocol";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { PendingRequest } from "../connections/intake.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "../requests/write-path.ts";
+import { createsEphemeral } from "../tree/index.ts";
 import type { Session } from "./session.ts";
 import type { Sessions } from "./sessions.ts";
 

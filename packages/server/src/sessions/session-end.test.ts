@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { brief, closeSession, create, exists, getData, ping, requestFrame, setData } from "@vivarium/probe";
-import { CreateMode } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+import { CreateMode } from "@vivarium/core/protocol";
+import { brief, closeSession, create, exists, getData, ping, requestFrame, setData } from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 

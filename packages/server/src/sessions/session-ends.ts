@@ -2,13 +2,14 @@
  * The ends of sessions that a server proposes on its own account. Each names all ephemerals of its session, which can be 60 MB;
  * large ones wait while `globalOutstandingBytes` of them are under way, as heavy writes of clients do.
  */
-import type { ServerConfig } from "@vivarium/config";
-import { sessionHex } from "@vivarium/protocol";
-import type { Logger, LogThrottle } from "@vivarium/runtime";
-import type { DataTree } from "@vivarium/tree";
-import type { ClientListener } from "../clients/client-listener.ts";
-import type { ServerStats } from "../figures/server-stats.ts";
+
+import { sessionHex } from "@vivarium/core/protocol";
+import type { Logger, LogThrottle } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import type { ClientListener } from "../connections/client-listener.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
 import { LIGHT_WRITE_BYTES } from "../requests/heavy-writes.ts";
+import type { DataTree } from "../tree/index.ts";
 import type { Session } from "./session.ts";
 import type { Sessions } from "./sessions.ts";
 

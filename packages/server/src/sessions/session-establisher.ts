@@ -8,11 +8,12 @@
  * not, as in Apache ZooKeeper he does. The answer to a session that is gone is timeout 0, by which clients know that it expired.
  * Source: client protocol facts, section 2.
  */
-import type { SessionPasswords } from "@vivarium/access";
-import { encode, Reader } from "@vivarium/jute";
-import { ConnectRequest, ConnectResponse, PASSWORD_BYTES, sessionHex, TRACES_BYTE } from "@vivarium/protocol";
-import type { ClientConnection } from "../clients/client-connection.ts";
-import type { ConnectionKind } from "../clients/connection-throttle.ts";
+
+import { encode, Reader } from "@vivarium/core/jute";
+import { ConnectRequest, ConnectResponse, PASSWORD_BYTES, sessionHex, TRACES_BYTE } from "@vivarium/core/protocol";
+import type { SessionPasswords } from "../auth/index.ts";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import type { ConnectionKind } from "../connections/connection-throttle.ts";
 import type { Session } from "./session.ts";
 import type { SessionFlood } from "./session-flood.ts";
 import type { Resumed, Resumption } from "./session-policy.ts";

@@ -2,7 +2,7 @@
  * Looks at each tick for sessions that this server has to end because their clients are silent: all of them where it is in
  * charge, else those that it alone knows.
  */
-import type { Clock, Timer } from "@vivarium/runtime";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ListeningTime } from "./listening-clock.ts";
 import type { SessionEnds } from "./session-ends.ts";
 

@@ -1,5 +1,5 @@
-import type { MemoryBudget } from "@vivarium/foundation";
-import { clientKeyOf } from "@vivarium/runtime";
+import type { MemoryBudget } from "@vivarium/core/base";
+import { clientKeyOf } from "@vivarium/core/runtime";
 
 /** What a session takes in the tree, the tracker and the expiry queue. */
 const SESSION_BYTES = 512;

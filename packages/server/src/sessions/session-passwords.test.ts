@@ -5,8 +5,8 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { sessionPassword } from "@vivarium/protocol";
-import { TestBed } from "../testing/test-bed.ts";
+import { sessionPassword } from "@vivarium/core/protocol";
+import { TestBed } from "../service/testing/test-bed.ts";
 
 const steps = [
   { passwords: "computed", givesComputed: true, takesComputed: true },

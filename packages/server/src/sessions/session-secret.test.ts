@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { HelloOptions } from "@vivarium/probe";
-import { MAX_COUNTER, sessionPassword, zxidEpoch } from "@vivarium/protocol";
-import { readSmallFile, writeFileAtomically } from "@vivarium/storage";
-import { type Settings, TestBed } from "../testing/test-bed.ts";
+import { MAX_COUNTER, sessionPassword, zxidEpoch } from "@vivarium/core/protocol";
+import type { HelloOptions } from "@vivarium/test-support";
+import { type Settings, TestBed } from "../service/testing/test-bed.ts";
+import { readSmallFile, writeFileAtomically } from "../storage/index.ts";
 
 const SECRET_FILE = "/data/version-2/sessionSecret";
 /** Behaves as Apache ZooKeeper and earlier versions do. */

@@ -1,10 +1,10 @@
-import type { SessionPasswordStatus, SessionPasswords } from "@vivarium/access";
-import type { ServerConfig } from "@vivarium/config";
-import { type ClusterId, makeZxid, zxidCounter, zxidEpoch } from "@vivarium/protocol";
-import type { Logger } from "@vivarium/runtime";
-import { readEpochs, readSessionSecret, type StoredSessionSecret, writeSessionSecret } from "@vivarium/storage";
-import type { Database } from "../database.ts";
-import type { ServerPorts } from "../server-ports.ts";
+import { type ClusterId, makeZxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
+import type { Logger } from "@vivarium/core/runtime";
+import type { SessionPasswordStatus, SessionPasswords } from "../auth/index.ts";
+import type { ServerConfig } from "../config/index.ts";
+import type { Database } from "../service/database.ts";
+import type { ServerPorts } from "../service/server-ports.ts";
+import { readEpochs, readSessionSecret, type StoredSessionSecret, writeSessionSecret } from "../storage/index.ts";
 
 const SECRET_BYTES = 32;
 

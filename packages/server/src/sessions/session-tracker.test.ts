@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ErrorCode } from "@vivarium/protocol";
+import { ErrorCode } from "@vivarium/core/protocol";
 import { SessionIds } from "./session-ids.ts";
 import { OWN_CLIENTS, SessionTracker } from "./session-tracker.ts";
 

@@ -9,8 +9,8 @@
  *
  * Callers pass monotonic time. Deadlines are kept in listening time (`ListeningClock`), which leaves out this server's stalls.
  */
-import { ClientVigils, type DetectorChoice } from "@vivarium/detector";
-import { ErrorCode } from "@vivarium/protocol";
+import { ClientVigils, type DetectorChoice } from "@vivarium/core/failure-detector";
+import { ErrorCode } from "@vivarium/core/protocol";
 import { ExpiryQueue } from "./expiry-queue.ts";
 import { type ListeningTime, NEVER_STALLED } from "./listening-clock.ts";
 import type { Session } from "./session.ts";

@@ -8,7 +8,7 @@
  * A session is in one of the two, never in both. Local ones live as long as this process, whatever role it has meanwhile.
  * @see UpgradeableSessionTracker
  */
-import { invariant } from "@vivarium/foundation";
+import { invariant } from "@vivarium/core/base";
 import type { Session } from "./session.ts";
 import type { Resumed, Resumption, SessionPolicy } from "./session-policy.ts";
 import type { SessionTracker } from "./session-tracker.ts";

@@ -2,7 +2,7 @@
  * The sessions of the whole ensemble, seen from a server without a quorum: nobody can say whether one still lives, so its
  * client is to ask another server. What this server has never heard of is taken for expired. @see ReadOnlyZooKeeperServer
  */
-import { broken } from "@vivarium/foundation";
+import { broken } from "@vivarium/core/base";
 import type { Session } from "./session.ts";
 import type { Resumed, Resumption, SessionPolicy } from "./session-policy.ts";
 

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { Writer } from "@vivarium/jute";
-import { digestToBigInt, readTxn, writeTxn } from "@vivarium/protocol";
-import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/runtime";
+import { Writer } from "@vivarium/core/jute";
+import { digestToBigInt, readTxn, writeTxn } from "@vivarium/core/protocol";
+import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/core/runtime";
 import {
   Compression,
   listLogs,
@@ -39,7 +39,7 @@ interface ExpectedTxn {
   end: number;
 }
 
-const fixtures = new URL("../src/testdata/apache-3.9.5/", import.meta.url).pathname;
+const fixtures = new URL("../../src/storage/testdata/apache-3.9.5/", import.meta.url).pathname;
 const disk = new NodeDisk();
 const scratch = mkdtempSync(join(tmpdir(), "vivarium-fixtures-"));
 after(() => rmSync(scratch, { recursive: true }));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeZxid } from "@vivarium/protocol";
+import { makeZxid } from "@vivarium/core/protocol";
 import { makeWorld, start } from "./testing/memory-storage.ts";
 import { createEntry } from "./testing/test-state.ts";
 

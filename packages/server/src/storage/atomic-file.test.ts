@@ -3,7 +3,7 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { NodeDisk } from "@vivarium/runtime";
+import { NodeDisk } from "@vivarium/core/runtime";
 import { writeFileAtomically } from "./atomic-file.ts";
 
 test("a file that is written anew is still nobody else's to read, nor is its copy", {

@@ -1,6 +1,6 @@
 /** Small files that are either the old ones or the new ones, whatever happens: NAME.tmp, sync, rename, sync. */
 import { dirname } from "node:path";
-import type { CreateOptions, Disk } from "@vivarium/runtime";
+import type { CreateOptions, Disk } from "@vivarium/core/runtime";
 import { storageErrorFrom } from "./storage-error.ts";
 
 /** One byte for each character, up to U+00FF. */

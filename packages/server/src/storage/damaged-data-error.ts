@@ -1,4 +1,4 @@
-import { type Zxid, zxidHex } from "@vivarium/protocol";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { StorageError } from "./storage-error.ts";
 
 /** What is wrong with the stored data. */

@@ -5,7 +5,7 @@
  * @see fact sheet "disk-format", section 1
  */
 import { join, resolve } from "node:path";
-import type { Disk, DiskLock } from "@vivarium/runtime";
+import type { Disk, DiskLock } from "@vivarium/core/runtime";
 import { listLogs, listSnapshots, namesIn, VERSION_DIRECTORY } from "./file-names.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
 

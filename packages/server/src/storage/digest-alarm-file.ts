@@ -1,7 +1,7 @@
 /** The file that keeps a digest alarm across restarts. Format: `key=value` lines. */
 import { join } from "node:path";
-import { type Zxid, zxidHex } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 

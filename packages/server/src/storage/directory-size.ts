@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { Disk } from "@vivarium/runtime";
+import type { Disk } from "@vivarium/core/runtime";
 
 /** The lengths of all files under `directory`, reserved space included, as Apache counts them. */
 export async function directorySizeBytes(disk: Disk, directory: string): Promise<number> {

@@ -1,7 +1,7 @@
 /** Damage that only the epoch files of an ensemble member reveal, and how a repair replaces unusable epoch files. */
 import { join } from "node:path";
-import { MAX_EPOCH, type Zxid, zxidEpoch } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { MAX_EPOCH, type Zxid, zxidEpoch } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";

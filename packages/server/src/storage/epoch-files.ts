@@ -6,9 +6,9 @@
  * @see fact sheet "disk-format", section 5
  */
 import { join } from "node:path";
-import { invariant } from "@vivarium/foundation";
-import { MAX_EPOCH, type Zxid, zxidEpoch } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { invariant } from "@vivarium/core/base";
+import { MAX_EPOCH, type Zxid, zxidEpoch } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 

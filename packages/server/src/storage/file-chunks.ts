@@ -2,8 +2,8 @@
  * Reads a file from its start to its end, one chunk ahead of who works on it: recovery has hundreds of megabytes to go
  * through, and the disk need not wait for that.
  */
-import { internalSizes } from "@vivarium/foundation";
-import type { DiskFile } from "@vivarium/runtime";
+import { internalSizes } from "@vivarium/core/base";
+import type { DiskFile } from "@vivarium/core/runtime";
 
 /** What reading from start to end needs of a file. */
 export type ReadableFile = Pick<DiskFile, "read" | "size">;

@@ -5,8 +5,8 @@
  * @see fact sheet "disk-format", sections 1, 2 and 3
  */
 import { join } from "node:path";
-import { type Zxid, zxidHex } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
 
 export const VERSION_DIRECTORY = "version-2";

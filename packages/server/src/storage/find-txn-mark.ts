@@ -1,5 +1,5 @@
 /** Finds the mark of a transaction, by which two members compare their histories. */
-import { Reader } from "@vivarium/jute";
+import { Reader } from "@vivarium/core/jute";
 import {
   type CommonPoint,
   OpCode,
@@ -8,8 +8,8 @@ import {
   TXN_HEADER_BYTES,
   type TxnMark,
   type Zxid,
-} from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { adler32 } from "./adler32.ts";
 import { listLogs } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";

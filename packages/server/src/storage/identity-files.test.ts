@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/runtime";
+import { MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { readClusterId, writeClusterId } from "./identity-files.ts";
 

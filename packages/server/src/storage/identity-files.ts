@@ -5,8 +5,8 @@
  * Each is one line of JSON and one line with its checksum. A missing or damaged file means "unknown" and is never an error.
  */
 import { join } from "node:path";
-import type { ClusterId, TxnMark, Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import type { ClusterId, TxnMark, Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { adler32 } from "./adler32.ts";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { storageErrorFrom } from "./storage-error.ts";

@@ -1,7 +1,7 @@
 /** Gaps in the log: healthy where a snapshot covers them, and never replayed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeZxid, type Zxid, zxidHex } from "@vivarium/protocol";
+import { makeZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { changeFile, flipBit, range, receiveSnapshot, writeAll } from "./testing/data-files.ts";
 import { type Life, makeWorld, start, type World } from "./testing/memory-storage.ts";
 

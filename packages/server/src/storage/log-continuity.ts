@@ -1,5 +1,5 @@
-import { makeZxid, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { makeZxid, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import type { LogGap } from "./damaged-data-error.ts";
 import { readEpochs } from "./epoch-files.ts";
 import { listSnapshots } from "./file-names.ts";

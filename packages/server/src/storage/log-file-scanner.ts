@@ -2,10 +2,10 @@
  * Reads one log file from its start, in pieces, and gives each whole record to a visitor. It only finds out how the
  * file ends; what that means for the log as a whole is the reader's judgement.
  */
-import { internalSizes } from "@vivarium/foundation";
-import { Reader } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { internalSizes } from "@vivarium/core/base";
+import { Reader } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { adler32 } from "./adler32.ts";
 import { fileChunks, type ReadableFile } from "./file-chunks.ts";
 import { storageErrorFrom } from "./storage-error.ts";

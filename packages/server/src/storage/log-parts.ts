@@ -5,9 +5,9 @@
  *   log.1: [ 1 … 7 | 8 … 20 ]   log.15: [ 21 … 40 | 41 ]      after 7, through 40: two parts
  */
 import { basename } from "node:path";
-import { Writer } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
-import type { Disk, DiskFile } from "@vivarium/runtime";
+import { Writer } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Disk, DiskFile } from "@vivarium/core/runtime";
 import { fileChunks } from "./file-chunks.ts";
 import { listLogs } from "./file-names.ts";
 import { scanFile } from "./log-file-scanner.ts";

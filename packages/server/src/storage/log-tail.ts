@@ -5,8 +5,8 @@
  *   log:  [ durable, below the watermark | beyond the watermark ]
  *   damage:  refuse, change nothing        truncate, keep the bytes, warn
  */
-import { type Zxid, zxidHex } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { DAMAGE_ADVICE, Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { LogContinuity, LogEnd } from "./log-continuity.ts";
 import { type LogFileEnd, scanFile } from "./log-file-scanner.ts";

@@ -7,7 +7,7 @@
  * written once more, with the same bytes. (Found by the simulator.)
  */
 import { dirname } from "node:path";
-import type { Disk, DiskFile } from "@vivarium/runtime";
+import type { Disk, DiskFile } from "@vivarium/core/runtime";
 import { storageErrorFrom } from "./storage-error.ts";
 
 export interface MakeDurableOptions {

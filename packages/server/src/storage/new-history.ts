@@ -7,7 +7,7 @@
  * command can be run again. currentEpoch comes last, because it would let the old data, or none, win an election.
  */
 import { createHash } from "node:crypto";
-import { invariant } from "@vivarium/foundation";
+import { invariant } from "@vivarium/core/base";
 import {
   formatClusterId,
   MAX_EPOCH,
@@ -17,8 +17,8 @@ import {
   type Txn,
   type Zxid,
   zxidEpoch,
-} from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import type { EpochFiles } from "./epoch-files.ts";
 import type { SnapshotFile } from "./file-names.ts";
 import { readSessionSecret, removeRefusal, writeClusterId, writeSessionSecret } from "./identity-files.ts";

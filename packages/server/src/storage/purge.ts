@@ -4,7 +4,7 @@
  * stays.
  */
 import { join } from "node:path";
-import type { Disk } from "@vivarium/runtime";
+import type { Disk } from "@vivarium/core/runtime";
 import type { DataDirectories } from "./data-directories.ts";
 import { DIGEST_ALARM_FILE, readDigestAlarm } from "./digest-alarm-file.ts";
 import { listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";

@@ -8,8 +8,8 @@
  * The caller must hold the locks of the directories and must have no log open.
  */
 import { join } from "node:path";
-import { broken } from "@vivarium/foundation";
-import type { Disk } from "@vivarium/runtime";
+import { broken } from "@vivarium/core/base";
+import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { DataDirectories } from "./data-directories.ts";
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, resetDamagedEpochFiles } from "./epoch-damage.ts";

@@ -1,8 +1,8 @@
 /** Which files a server may begin from, and what it says when it may not. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Writer } from "@vivarium/jute";
-import { makeZxid, type Zxid } from "@vivarium/protocol";
+import { Writer } from "@vivarium/core/jute";
+import { makeZxid, type Zxid } from "@vivarium/core/protocol";
 import { DataDirectories, type StorageConfig, writeSnapshot } from "./index.ts";
 import {
   contentOf,

@@ -6,10 +6,10 @@
  * Recovery first reads and checks everything, and only then changes files. So a refusal leaves the files as they were.
  */
 import { join } from "node:path";
-import { invariant } from "@vivarium/foundation";
-import { ProtocolError } from "@vivarium/jute";
-import { makeZxid, readTxn, type SnapshotSink, type Txn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { invariant } from "@vivarium/core/base";
+import { ProtocolError } from "@vivarium/core/jute";
+import { makeZxid, readTxn, type SnapshotSink, type Txn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
 import { readEpochs } from "./epoch-files.ts";

@@ -5,7 +5,7 @@
  * Format: one line of JSON, then one line with the Adler-32 checksum of the first.
  */
 import { join } from "node:path";
-import type { Disk } from "@vivarium/runtime";
+import type { Disk } from "@vivarium/core/runtime";
 import { adler32 } from "./adler32.ts";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ProtocolError } from "@vivarium/jute";
+import { ProtocolError } from "@vivarium/core/jute";
 import fc from "fast-check";
 import { snappyCompress, snappyDecompress } from "./snappy.ts";
 

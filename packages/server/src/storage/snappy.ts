@@ -5,7 +5,7 @@
  *   tag & 3:  0 literal, length-1 in the upper six bits (60..63: in the next 1..4 bytes)
  *             1 copy of 4..11 bytes, offset in 11 bits;  2 copy of 1..64, offset in 16 bits;  3 offset in 32 bits
  */
-import { ProtocolError } from "@vivarium/jute";
+import { ProtocolError } from "@vivarium/core/jute";
 
 const HASH_BITS = 14;
 const MIN_MATCH = 4;

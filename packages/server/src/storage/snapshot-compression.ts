@@ -8,7 +8,7 @@
  */
 import { Readable } from "node:stream";
 import { createGunzip, createGzip } from "node:zlib";
-import { ProtocolError } from "@vivarium/jute";
+import { ProtocolError } from "@vivarium/core/jute";
 import { Compression } from "./file-names.ts";
 import { MAX_SNAPPY_BLOCK_BYTES, snappyCompress, snappyDecompress } from "./snappy.ts";
 

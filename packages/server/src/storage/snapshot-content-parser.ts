@@ -3,8 +3,8 @@
  * sessions, ACL table, nodes, ustring "/". It reads whole records from a window and leaves a cut-off one where it is,
  * for when more has arrived. Every length is checked before it is believed; the sink must be thrown away when this throws.
  */
-import { ProtocolError, type Reader, vector } from "@vivarium/jute";
-import { ACL, MAX_ACL_BYTES, SnapshotNode, type SnapshotSink } from "@vivarium/protocol";
+import { ProtocolError, type Reader, vector } from "@vivarium/core/jute";
+import { ACL, MAX_ACL_BYTES, SnapshotNode, type SnapshotSink } from "@vivarium/core/protocol";
 
 const SESSION_BYTES = 12;
 /** ACL id and StatPersisted, after a node's path and data. */

@@ -2,9 +2,9 @@
  * Writes the state's own part of a snapshot, which files and the stream from a leader to a learner have in common:
  * sessions, ACL table, nodes, ustring "/".
  */
-import { internalSizes } from "@vivarium/foundation";
-import { vector, type Writer } from "@vivarium/jute";
-import { ACL, type SnapshotSource } from "@vivarium/protocol";
+import { internalSizes } from "@vivarium/core/base";
+import { vector, type Writer } from "@vivarium/core/jute";
+import { ACL, type SnapshotSource } from "@vivarium/core/protocol";
 import { END_MARK } from "./snapshot-format.ts";
 
 const ACLS = vector(ACL);

@@ -13,7 +13,7 @@
  *
  * @see fact sheet "disk-format", section 3
  */
-import { int, number, record, type Writer } from "@vivarium/jute";
+import { int, number, record, type Writer } from "@vivarium/core/jute";
 
 export const SNAPSHOT_MAGIC = 0x5a4b534e;
 export const SNAPSHOT_VERSION = 2;

@@ -3,8 +3,8 @@
  * in two wait for the next piece. Every seal is checked against all bytes before it; the sink must be thrown away when
  * this throws.
  */
-import { ProtocolError, Reader } from "@vivarium/jute";
-import { DIGEST_VERSION, type SnapshotSink, type Zxid } from "@vivarium/protocol";
+import { ProtocolError, Reader } from "@vivarium/core/jute";
+import { DIGEST_VERSION, type SnapshotSink, type Zxid } from "@vivarium/core/protocol";
 import { ADLER32_START, adler32 } from "./adler32.ts";
 import { SnapshotContentParser } from "./snapshot-content-parser.ts";
 import {

@@ -4,9 +4,9 @@
  *
  * @see fact sheet "disk-format", section 3.2
  */
-import { ProtocolError } from "@vivarium/jute";
-import type { SnapshotSink, Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { ProtocolError } from "@vivarium/core/jute";
+import type { SnapshotSink, Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import { fileChunks, type ReadableFile } from "./file-chunks.ts";
 import { Compression, listSnapshots, type SnapshotFile } from "./file-names.ts";

@@ -2,7 +2,7 @@
  * When a snapshot is due: after snapCount transactions or snapSizeLimitInKb of log, each less a random part of up to
  * half, so that the servers of an ensemble do not all take theirs at once.
  */
-import type { Random } from "@vivarium/runtime";
+import type { Random } from "@vivarium/core/runtime";
 import type { StorageConfig } from "./storage-config.ts";
 
 const TWO_POW_32 = 0x1_0000_0000;

@@ -5,10 +5,10 @@
  */
 
 import { dirname } from "node:path";
-import { internalSizes } from "@vivarium/foundation";
-import { Writer } from "@vivarium/jute";
-import { DIGEST_VERSION, type SnapshotSource } from "@vivarium/protocol";
-import type { Clock, Disk, DiskFile } from "@vivarium/runtime";
+import { internalSizes } from "@vivarium/core/base";
+import { Writer } from "@vivarium/core/jute";
+import { DIGEST_VERSION, type SnapshotSource } from "@vivarium/core/protocol";
+import type { Clock, Disk, DiskFile } from "@vivarium/core/runtime";
 import { ADLER32_START, adler32 } from "./adler32.ts";
 import { type Compression, type SnapshotFile, snapshotPath } from "./file-names.ts";
 import { type Chunks, compress } from "./snapshot-compression.ts";

@@ -1,4 +1,4 @@
-import { isFault } from "@vivarium/foundation";
+import { isFault } from "@vivarium/core/base";
 
 /**
  * The disk did not do what it must, or a file is not what it must be. The server that gets one stops: what it has in

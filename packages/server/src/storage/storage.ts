@@ -7,10 +7,10 @@
  * It knows files, not meanings: entries are bytes with a zxid, the state fills and is read through the protocol's
  * snapshot interfaces. After `onFatal` nothing is reported as flushed any more, and the server must stop.
  */
-import { invariant } from "@vivarium/foundation";
-import type { Reader } from "@vivarium/jute";
-import { assertEntryZxid, type SnapshotSource, type Zxid, zxidHex } from "@vivarium/protocol";
-import type { Clock, Disk, Random, Timer } from "@vivarium/runtime";
+import { invariant } from "@vivarium/core/base";
+import type { Reader } from "@vivarium/core/jute";
+import { assertEntryZxid, type SnapshotSource, type Zxid, zxidHex } from "@vivarium/core/protocol";
+import type { Clock, Disk, Random, Timer } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import { DataDirectories } from "./data-directories.ts";
 import { directorySizeBytes } from "./directory-size.ts";

@@ -4,8 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Writer } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
+import { Writer } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
 import { DataDirectories, defaultStorageConfig, StorageError } from "./index.ts";
 import { recover } from "./recovery.ts";
 import { contentOf, makeWorld, putContent, type World } from "./testing/memory-storage.ts";

@@ -1,7 +1,7 @@
 /** Truncates the tail of a log at recovery, after saving the bytes outside version-2, where no server reads them. */
 import { basename, dirname, join } from "node:path";
-import { Writer } from "@vivarium/jute";
-import type { Disk } from "@vivarium/runtime";
+import { Writer } from "@vivarium/core/jute";
+import type { Disk } from "@vivarium/core/runtime";
 import { fileChunks } from "./file-chunks.ts";
 import { type TornTail, tailText } from "./log-tail.ts";
 import { storageErrorFrom } from "./storage-error.ts";

@@ -5,8 +5,8 @@
  *
  * @see fact sheet "disk-format", section 2.4; ZOOKEEPER-1549, -4837, -3701
  */
-import { type Zxid, zxidHex } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
 import { type LogFile, listLogs, listSnapshots } from "./file-names.ts";

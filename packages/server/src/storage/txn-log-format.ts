@@ -7,8 +7,8 @@
  *
  * @see fact sheet "disk-format", section 2
  */
-import type { Writer } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
+import type { Writer } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
 import { adler32 } from "./adler32.ts";
 
 export const LOG_MAGIC = 0x5a4b4c47;

@@ -6,9 +6,9 @@
  * - The end of the last file is checked against the watermark (log-tail.ts).
  */
 import { basename } from "node:path";
-import type { Reader } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import type { Reader } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError, LogGapError } from "./damaged-data-error.ts";
 import { type LogFile, listLogs } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Zxid } from "@vivarium/protocol";
+import type { Zxid } from "@vivarium/core/protocol";
 import { readTxnLog, TxnLogWriter, type TxnLogWriterOptions } from "./index.ts";
 import { makeWorld } from "./testing/memory-storage.ts";
 import { createEntry } from "./testing/test-state.ts";

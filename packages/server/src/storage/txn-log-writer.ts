@@ -8,10 +8,10 @@
  * - The first error is the last word: onError once, and after it nothing is ever reported as flushed.
  * - A file begins with the first entry after a start or a roll and is named by its zxid; an old file is never continued.
  */
-import { invariant } from "@vivarium/foundation";
-import { Writer } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
-import type { Clock, Disk, DiskFile } from "@vivarium/runtime";
+import { invariant } from "@vivarium/core/base";
+import { Writer } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Clock, Disk, DiskFile } from "@vivarium/core/runtime";
 import { logPath } from "./file-names.ts";
 import { makeDurable } from "./make-durable.ts";
 import { storageErrorFrom } from "./storage-error.ts";

@@ -6,8 +6,8 @@
  * dataDir, a copy lives with the snapshots, so that the loss of the whole log directory is detected too.
  */
 import { join } from "node:path";
-import type { Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { adler32 } from "./adler32.ts";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 

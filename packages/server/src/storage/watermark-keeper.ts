@@ -1,6 +1,6 @@
-import { invariant, isFault } from "@vivarium/foundation";
-import type { Zxid } from "@vivarium/protocol";
-import type { Clock, Disk, Timer } from "@vivarium/runtime";
+import { invariant, isFault } from "@vivarium/core/base";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Clock, Disk, Timer } from "@vivarium/core/runtime";
 import type { Epochs } from "./epoch-files.ts";
 import type { TxnLogWriter } from "./txn-log-writer.ts";
 import {

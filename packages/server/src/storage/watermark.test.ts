@@ -1,7 +1,7 @@
 /** The watermark separates corruption of durable data from a write that a crash interrupted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeZxid } from "@vivarium/protocol";
+import { makeZxid } from "@vivarium/core/protocol";
 import { checkDataDirectory, DataDirectories, type StorageConfig } from "./index.ts";
 import {
   changeFile,

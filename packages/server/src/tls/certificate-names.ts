@@ -2,7 +2,7 @@
  * Whose certificate it is, in the words of Java, because ACLs hold them: the subject as X500Principal.getName() writes it
  * (RFC 2253), and the subject alternative names.
  */
-import type { PeerCertificate } from "@vivarium/runtime";
+import type { PeerCertificate } from "@vivarium/core/runtime";
 import { type Der, oidOf, part, partsOf, readDer, Tag } from "./der.ts";
 
 /** The attributes that RFC 2253 has names for; all others stand as numbers with their bytes. */

@@ -5,7 +5,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import type { PeerCertificate } from "@vivarium/runtime";
+import type { PeerCertificate } from "@vivarium/core/runtime";
 import { certificateNames } from "./certificate-names.ts";
 
 /** Its own certificate, and those behind it. */

@@ -3,7 +3,7 @@
  * the new certificates. What cannot be read changes nothing but the log.
  */
 import { stat } from "node:fs/promises";
-import type { Clock, Logger, Timer } from "@vivarium/runtime";
+import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
 import { Revocations } from "./revocations.ts";
 import { filesOf, loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
 

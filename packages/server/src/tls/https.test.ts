@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import { type AddressInfo, connect as connectPlainly, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect } from "node:tls";
-import { collectLogs, NodeClock } from "@vivarium/runtime";
+import { collectLogs, NodeClock } from "@vivarium/core/runtime";
 import { Https, type HttpsOptions } from "./https.ts";
 import { OcspResponder } from "./testing/ocsp-responder.ts";
 import { answerTo, clientSettings, configOf, type Settings } from "./testing/secure-port.ts";

@@ -10,8 +10,8 @@
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { ConfigError, type ServerConfig } from "@vivarium/config";
-import { type Clock, DEFAULT_HANDSHAKE_LIMITS, type Logger, LogThrottle, type Security } from "@vivarium/runtime";
+import { type Clock, DEFAULT_HANDSHAKE_LIMITS, type Logger, LogThrottle, type Security } from "@vivarium/core/runtime";
+import { ConfigError, type ServerConfig } from "../config/index.ts";
 import { certificateOf, chainOf, distrust } from "./client-certificate.ts";
 import { CurrentContext } from "./current-context.ts";
 import { serverSocket } from "./server-socket.ts";

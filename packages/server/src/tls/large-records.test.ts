@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Connection } from "@vivarium/runtime";
+import type { Connection } from "@vivarium/core/runtime";
 import { clientSettings, SecurePort } from "./testing/secure-port.ts";
 
 async function connected(t: TestContext) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseConfig } from "@vivarium/config";
+import { parseConfig } from "../config/index.ts";
 import { checkMemberCertificates } from "./member-certificates.ts";
 import { SecurePort, type Settings } from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";

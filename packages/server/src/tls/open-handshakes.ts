@@ -1,6 +1,7 @@
 /** The handshakes of a server's ports, as its configuration wants them. */
-import type { ServerConfig, TlsSettings } from "@vivarium/config";
-import { type Clock, type Handshakes, type Logger, plainHandshakes } from "@vivarium/runtime";
+
+import { type Clock, type Handshakes, type Logger, plainHandshakes } from "@vivarium/core/runtime";
+import type { ServerConfig, TlsSettings } from "../config/index.ts";
 import { CurrentContext } from "./current-context.ts";
 import { type HostResolver, systemResolver } from "./host-resolver.ts";
 import { TlsHandshake } from "./tls-handshake.ts";

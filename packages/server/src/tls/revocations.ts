@@ -5,7 +5,7 @@
  */
 
 import type { X509Certificate } from "node:crypto";
-import type { Clock } from "@vivarium/runtime";
+import type { Clock } from "@vivarium/core/runtime";
 import type { Chain } from "./client-certificate.ts";
 import { type Answer, OcspError, type Question, readAnswer, writeQuestion } from "./ocsp.ts";
 

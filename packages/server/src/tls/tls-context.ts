@@ -2,7 +2,7 @@
 import { constants, type X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createSecureContext, type SecureContext, type SecureContextOptions, type SecureVersion } from "node:tls";
-import { ConfigError, type TlsSettings } from "@vivarium/config";
+import { ConfigError, type TlsSettings } from "../config/index.ts";
 import { DEFAULT_CIPHER_SUITES, opensslCiphers } from "./cipher-suites.ts";
 import { readIdentities, readTrusted } from "./key-store.ts";
 import { StoreError } from "./store-error.ts";

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
-import type { Connection } from "@vivarium/runtime";
+import type { Connection } from "@vivarium/core/runtime";
 import { openHandshakes } from "./open-handshakes.ts";
 import { answerTo, clientSettings, configOf, SecurePort, type Settings } from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";

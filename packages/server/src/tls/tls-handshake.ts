@@ -7,8 +7,8 @@
  */
 import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
-import type { TlsSettings } from "@vivarium/config";
-import { type Connection, type Handshake, plainHandshake, startTls } from "@vivarium/runtime";
+import { type Connection, type Handshake, plainHandshake, startTls } from "@vivarium/core/runtime";
+import type { TlsSettings } from "../config/index.ts";
 import { certificateOf, chainOf, distrust } from "./client-certificate.ts";
 import type { CurrentContext } from "./current-context.ts";
 import { HostCheck } from "./host-check.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VirtualClock } from "@vivarium/runtime";
+import { VirtualClock } from "@vivarium/core/runtime";
 import { TurnQueue } from "./turn-queue.ts";
 
 /** A clock on which nothing takes time but what the test says. */

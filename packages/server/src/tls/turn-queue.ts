@@ -2,8 +2,8 @@
  * Handshakes wait for their turn here: each begins with a signature that takes a millisecond, and when hundreds of clients come
  * back at once, those who are connected must be served in between.
  */
-import { Fifo } from "@vivarium/foundation";
-import type { Clock } from "@vivarium/runtime";
+import { Fifo } from "@vivarium/core/base";
+import type { Clock } from "@vivarium/core/runtime";
 
 /** What handshakes may take of one turn of the event loop. */
 const TURN_MS = 4;

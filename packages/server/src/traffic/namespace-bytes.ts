@@ -4,9 +4,9 @@
  *
  * Every request passes here, and mostly it is for the namespace of the one before: then no string is made.
  */
-import { Reader, utf8Read, type Writer } from "@vivarium/jute";
-import { ErrorCode, MultiResponse, OpCode, type TxnBody } from "@vivarium/protocol";
-import { Distribution, type Read, type ServerStats } from "@vivarium/server";
+import { Reader, utf8Read, type Writer } from "@vivarium/core/jute";
+import { ErrorCode, MultiResponse, OpCode, type TxnBody } from "@vivarium/core/protocol";
+import { Distribution, type Read, type ServerStats } from "../service/index.ts";
 import { pathsOf, shortened } from "./onlooker.ts";
 
 const STAT_BYTES = 68;

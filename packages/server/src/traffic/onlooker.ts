@@ -1,7 +1,7 @@
 /** What is known of a request that is looked at: where it goes, who has sent it, how it ended. */
-import { ProtocolError, type Reader } from "@vivarium/jute";
-import { type Id, MultiRequest, OpCode, type Zxid } from "@vivarium/protocol";
-import type { ClientConnection, PendingRequest } from "@vivarium/server";
+import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type Id, MultiRequest, OpCode, type Zxid } from "@vivarium/core/protocol";
+import type { ClientConnection, PendingRequest } from "../service/index.ts";
 
 export interface Outcome {
   readonly err: number;

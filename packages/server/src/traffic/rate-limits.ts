@@ -7,11 +7,12 @@
  *
  * Invariant: no rate costs a session. Pings wait behind requests, and so nothing is held for more than a part of its timeout.
  */
-import type { ServerConfig } from "@vivarium/config";
-import type { Reader } from "@vivarium/jute";
-import { ErrorCode, OpCode } from "@vivarium/protocol";
-import { type Clock, type Logger, LogThrottle } from "@vivarium/runtime";
-import { type ClientConnection, type PendingRequest, Reason, type TrafficHost } from "@vivarium/server";
+
+import type { Reader } from "@vivarium/core/jute";
+import { ErrorCode, OpCode } from "@vivarium/core/protocol";
+import { type Clock, type Logger, LogThrottle } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import { type ClientConnection, type PendingRequest, Reason, type TrafficHost } from "../service/index.ts";
 import { identityOf, nameOf, pathsOf } from "./onlooker.ts";
 import { Rate } from "./rate.ts";
 

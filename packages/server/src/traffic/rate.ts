@@ -2,8 +2,8 @@
  * One rule rateLimit.X, and what each identity has used of it. An account is one number: the time by which all that was let
  * through would have been, at the rule's rate (the generic cell rate algorithm). A second's worth may come at once.
  */
-import type { RateRule } from "@vivarium/config";
-import { type ClientConnection, isWrite } from "@vivarium/server";
+import type { RateRule } from "../config/index.ts";
+import { type ClientConnection, isWrite } from "../service/index.ts";
 import { identityOf, nameOf } from "./onlooker.ts";
 
 const BURST_MS = 1000;

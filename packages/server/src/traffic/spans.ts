@@ -1,8 +1,8 @@
 /** Which requests get a span, and what it says: those that their clients trace, and a share of the others. The room `admin` sends them. */
-import type { Reader } from "@vivarium/jute";
-import { OpCode, opName, sessionHex } from "@vivarium/protocol";
-import type { Clock, Random } from "@vivarium/runtime";
-import type { ClientConnection, PendingRequest } from "@vivarium/server";
+import type { Reader } from "@vivarium/core/jute";
+import { OpCode, opName, sessionHex } from "@vivarium/core/protocol";
+import type { Clock, Random } from "@vivarium/core/runtime";
+import type { ClientConnection, PendingRequest } from "../service/index.ts";
 import { type Onlooker, type Outcome, pathsOf, shortened } from "./onlooker.ts";
 
 /** A request that is answered just now. */

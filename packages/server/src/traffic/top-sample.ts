@@ -3,10 +3,10 @@
  * one on the average, every fourth and so on, and counts for as many: so a quiet server is told exactly, and a busy one pays for
  * some thousand requests however many there are. The gaps are drawn by lot, for clients ask in rhythms.
  */
-import type { Reader } from "@vivarium/jute";
-import { OpCode, sessionHex } from "@vivarium/protocol";
-import type { Random } from "@vivarium/runtime";
-import { type ClientConnection, isWrite, type PendingRequest } from "@vivarium/server";
+import type { Reader } from "@vivarium/core/jute";
+import { OpCode, sessionHex } from "@vivarium/core/protocol";
+import type { Random } from "@vivarium/core/runtime";
+import { type ClientConnection, isWrite, type PendingRequest } from "../service/index.ts";
 import { identityOf, nameOf, type Onlooker, type Outcome, pathsOf, shortened } from "./onlooker.ts";
 
 /** Estimates for the whole time of the sample. Each part of a multi counts. */

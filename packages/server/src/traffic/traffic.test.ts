@@ -1,7 +1,8 @@
 // A whole server on virtual time, and clients that hide nothing.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseConfig } from "@vivarium/config";
+import { CreateMode, ErrorCode, OpCode } from "@vivarium/core/protocol";
+import { collectLogs, MemoryDisk, MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import {
   auth,
   closeSession,
@@ -17,10 +18,9 @@ import {
   raw,
   remove,
   setData,
-} from "@vivarium/probe";
-import { CreateMode, ErrorCode, OpCode } from "@vivarium/protocol";
-import { collectLogs, MemoryDisk, MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/runtime";
-import { type Distribution, portsOf, StandaloneServer, started } from "@vivarium/server";
+} from "@vivarium/test-support";
+import { parseConfig } from "../config/index.ts";
+import { type Distribution, portsOf, StandaloneServer, started } from "../service/index.ts";
 import { Traffic } from "./traffic.ts";
 
 const configOf = (lines: string) =>

@@ -4,10 +4,11 @@
  *   asked ─► RateLimits ─► each Onlooker (samples for a top, spans) ─► … ─► answered ─► those who wanted to know
  *   read, applied ─► NamespaceBytes
  */
-import type { ServerConfig } from "@vivarium/config";
-import type { Reader } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
-import type { Clock, Logger, Random, Timer } from "@vivarium/runtime";
+
+import type { Reader } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Clock, Logger, Random, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
 import type {
   ClientConnection,
   PendingRequest,
@@ -16,7 +17,7 @@ import type {
   ServerStats,
   TrafficHost,
   TrafficWatch,
-} from "@vivarium/server";
+} from "../service/index.ts";
 import { NamespaceBytes } from "./namespace-bytes.ts";
 import type { Onlooker, Outcome } from "./onlooker.ts";
 import { RateLimits } from "./rate-limits.ts";

@@ -3,7 +3,7 @@
  * lists that no node uses any more are dropped. Ids are private to this server and never used again.
  * @see ReferenceCountedACLCache
  */
-import { type ACL, OPEN_ACL_UNSAFE, Perms } from "@vivarium/protocol";
+import { type ACL, OPEN_ACL_UNSAFE, Perms } from "@vivarium/core/protocol";
 import { HashMap } from "./hash-map.ts";
 import { heapOfAcl } from "./heap-size.ts";
 import { hashOfText, mixed } from "./text-hash.ts";

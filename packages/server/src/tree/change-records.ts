@@ -8,9 +8,9 @@
  * @see PrepRequestProcessor's outstandingChanges
  */
 
-import { broken, invariant } from "@vivarium/foundation";
-import { utf8Length } from "@vivarium/jute";
-import { type ACL, parentPath, type Zxid } from "@vivarium/protocol";
+import { broken, invariant } from "@vivarium/core/base";
+import { utf8Length } from "@vivarium/core/jute";
+import { type ACL, parentPath, type Zxid } from "@vivarium/core/protocol";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "./crc32.ts";
 import { BUSY_NODES, type DataTree } from "./data-tree.ts";
 import { Kind } from "./node-record.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader, Writer } from "@vivarium/jute";
+import { Reader, Writer } from "@vivarium/core/jute";
 import {
   type ACL,
   digestFromBigInt,
@@ -12,7 +12,7 @@ import {
   type Txn,
   type TxnBody,
   ZERO_STAT,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { DataTree, type DataTreeOptions } from "./data-tree.ts";
 import { NONE, ROOT } from "./node-store.ts";
 import { SnapshotLoader } from "./snapshot-loader.ts";

@@ -6,7 +6,7 @@
  * after the whole of a transaction, so that a snapshot is never named after one that it lacks.
  * @see disk-format 4; DataTree.processTxn
  */
-import { utf8Length, utf8Write } from "@vivarium/jute";
+import { utf8Length, utf8Write } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
   CONTAINER_OWNER,
@@ -27,7 +27,7 @@ import {
   ZERO_STAT,
   type Zxid,
   type ZxidDigest,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { type AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import type { Roles } from "./auth/roles.ts";
 import type { Crc32 } from "./crc32.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { digestFromBigInt, ErrorCode, OpCode, type TxnBody } from "@vivarium/protocol";
+import { digestFromBigInt, ErrorCode, OpCode, type TxnBody } from "@vivarium/core/protocol";
 import { DataTree } from "./data-tree.ts";
 import { ReplayMismatches } from "./replay-mismatches.ts";
 

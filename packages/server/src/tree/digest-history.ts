@@ -15,7 +15,7 @@ import {
   type Zxid,
   type ZxidDigest,
   zxidCounter,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import type { TreeDigest } from "./tree-digest.ts";
 
 /** How many digests are remembered, and at which zxids: multiples of the interval. */

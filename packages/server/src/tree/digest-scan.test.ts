@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OpCode } from "@vivarium/protocol";
+import { OpCode } from "@vivarium/core/protocol";
 import fc from "fast-check";
 import { DigestScan } from "./digest-scan.ts";
 import { NodeChanges } from "./node-changes.ts";

@@ -3,9 +3,9 @@
  * Where it is known until when an entry is looked at, a chunk is used again after that; otherwise it is left to the
  * garbage collector.
  */
-import { internalSizes } from "@vivarium/foundation";
-import { SpareMemory, Writer } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
+import { internalSizes } from "@vivarium/core/base";
+import { SpareMemory, Writer } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
 
 /** Of chunks that wait to be used again, at most. */
 const SPARE_BYTES = 16 << 20;

@@ -2,7 +2,7 @@
  * What the things take that clients can put on V8's heap, in bytes, rather too many than too few. The heap is smaller than
  * the machine's memory and ends the process when it is full, so they are counted; how full it is would tell of garbage.
  */
-import type { ACL } from "@vivarium/protocol";
+import type { ACL } from "@vivarium/core/protocol";
 import { LONG_ACL_ENTRIES } from "./auth/grants.ts";
 
 /** One letter beyond Latin-1 makes all of a text take two bytes. */

@@ -1,5 +1,5 @@
 /** A node's cell: its name, and behind it its data, in one slot of the slab. */
-import { copyBytes } from "@vivarium/jute";
+import { copyBytes } from "@vivarium/core/jute";
 import type { NodeLinks } from "./node-links.ts";
 import type { NodeId, NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";

@@ -1,5 +1,5 @@
 /** The second record of a node, its extra: made when the node first differs from one that was just created by anybody. */
-import { nodeKind, type OwnerRules } from "@vivarium/protocol";
+import { nodeKind, type OwnerRules } from "@vivarium/core/protocol";
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import type { NodeDigests } from "./node-digests.ts";
 import type { NodeId, NodeMemory } from "./node-memory.ts";

@@ -2,7 +2,7 @@
  * How nodes hang together: the children of a node are a doubly linked list in the order of their creation, and each node
  * with children counts what is below it. The root's counts are those of the whole tree.
  */
-import { invariant } from "@vivarium/foundation";
+import { invariant } from "@vivarium/core/base";
 import type { NodeExtras } from "./node-extras.ts";
 import { NONE, type NodeId, type NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";

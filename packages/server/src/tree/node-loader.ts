@@ -2,8 +2,8 @@
  * Puts the nodes of a snapshot into a tree, parents first. A snapshot has the children of a node one after another, so this
  * remembers where the last one was put; no node may be removed meanwhile.
  */
-import { copyBytes, ProtocolError, utf8Read } from "@vivarium/jute";
-import type { SnapshotNode } from "@vivarium/protocol";
+import { copyBytes, ProtocolError, utf8Read } from "@vivarium/core/jute";
+import type { SnapshotNode } from "@vivarium/core/protocol";
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import { crc32OfView } from "./crc32.ts";
 import { LastParent } from "./last-parent.ts";

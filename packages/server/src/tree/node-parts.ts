@@ -1,5 +1,5 @@
 /** The parts of which all znodes are made, put together once: those who change nodes share them. */
-import type { OwnerRules } from "@vivarium/protocol";
+import type { OwnerRules } from "@vivarium/core/protocol";
 import type { Crc32 } from "./crc32.ts";
 import { NodeCells } from "./node-cells.ts";
 import { NodeDigests } from "./node-digests.ts";

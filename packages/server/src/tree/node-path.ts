@@ -1,5 +1,5 @@
 /** A node's name and path, out of the cells of the node and of all above it. */
-import { copyBytes, utf8Read } from "@vivarium/jute";
+import { copyBytes, utf8Read } from "@vivarium/core/jute";
 import { type NodeId, type NodeMemory, ROOT } from "./node-memory.ts";
 import * as at from "./node-record.ts";
 

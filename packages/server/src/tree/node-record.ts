@@ -6,7 +6,7 @@
  *
  * Fields are offsets in ints of the machine's own byte order; those of 64 bits are two ints, high half first.
  */
-import { freed } from "@vivarium/foundation";
+import { freed } from "@vivarium/core/base";
 import { SlotPool } from "./slot-pool.ts";
 
 // What every node has.

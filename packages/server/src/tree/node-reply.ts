@@ -1,6 +1,6 @@
 /** The parts of a reply that are a node's own bytes: copied from the node store into the output, nothing between. */
-import type { Writer } from "@vivarium/jute";
-import { STAT_BYTES } from "@vivarium/protocol";
+import type { Writer } from "@vivarium/core/jute";
+import { STAT_BYTES } from "@vivarium/core/protocol";
 import { NONE, type NodeId, type NodeStore } from "./node-store.ts";
 
 export function writeStat(writer: Writer, nodes: NodeStore, node: NodeId): void {

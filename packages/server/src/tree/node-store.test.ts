@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32 as zlibCrc32 } from "node:zlib";
-import { SnapshotNode, ZERO_STAT } from "@vivarium/protocol";
+import { SnapshotNode, ZERO_STAT } from "@vivarium/core/protocol";
 import { bornDigest } from "./born-digest.ts";
 import { crc32, crc32OfView } from "./crc32.ts";
 import { NodeLoader } from "./node-loader.ts";

@@ -5,8 +5,8 @@
  * Invariants: a node's parent exists as long as the node does; what a record says is what a client may see now.
  * @see client-protocol section 10 "Node state rules"
  */
-import { asciiWrite, copyBytes, decode, utf8Length, utf8Read, utf8Write } from "@vivarium/jute";
-import { STAT_BYTES, Stat } from "@vivarium/protocol";
+import { asciiWrite, copyBytes, decode, utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
+import { STAT_BYTES, Stat } from "@vivarium/core/protocol";
 import type { NodeDigests } from "./node-digests.ts";
 import { NONE, type NodeId, type NodeMemory, ROOT } from "./node-memory.ts";
 import { copyName, copyPath, nameOf, pathLength } from "./node-path.ts";

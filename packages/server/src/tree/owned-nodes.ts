@@ -3,8 +3,8 @@
  * the reaper. @see ContainerManager
  */
 
-import { broken } from "@vivarium/foundation";
-import { ownerTtlMs } from "@vivarium/protocol";
+import { broken } from "@vivarium/core/base";
+import { ownerTtlMs } from "@vivarium/core/protocol";
 import { NodeList } from "./node-list.ts";
 import type { NodeMemory } from "./node-memory.ts";
 import { Kind } from "./node-record.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { InvariantError } from "@vivarium/foundation";
+import { InvariantError } from "@vivarium/core/base";
 import { extendHash, PathIndex } from "./path-index.ts";
 
 /** Paths by id, so that an id's path can be compared as the store does. */

@@ -9,8 +9,8 @@
  * A slot is two ints: hash, and node id + 1 (0 = empty). Deleting moves later entries of the run back (linear probing
  * with backward shift), so there are no tombstones and lookups do not slow down with age.
  */
-import { invariant } from "@vivarium/foundation";
-import { ProtocolError } from "@vivarium/jute";
+import { invariant } from "@vivarium/core/base";
+import { ProtocolError } from "@vivarium/core/jute";
 
 const SEGMENTS = 256;
 const FIRST_SLOTS = 8;

@@ -1,4 +1,4 @@
-import type { Zxid } from "@vivarium/protocol";
+import type { Zxid } from "@vivarium/core/protocol";
 import type { Roles } from "./auth/roles.ts";
 
 interface Change {

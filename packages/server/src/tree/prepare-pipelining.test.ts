@@ -4,8 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader } from "@vivarium/jute";
-import { CreateMode, ErrorCode, type Id, OPEN_ACL_UNSAFE, OpCode, Perms, readTxn } from "@vivarium/protocol";
+import { Reader } from "@vivarium/core/jute";
+import { CreateMode, ErrorCode, type Id, OPEN_ACL_UNSAFE, OpCode, Perms, readTxn } from "@vivarium/core/protocol";
 import fc from "fast-check";
 import { DataTree } from "./data-tree.ts";
 import { digestProvider, encodeRequest, type Fields, here, Workbench } from "./testing/workbench.ts";

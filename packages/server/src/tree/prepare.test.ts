@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader, Writer } from "@vivarium/jute";
+import { Reader, Writer } from "@vivarium/core/jute";
 import {
   type ACL,
   CONFIG_PATH,
@@ -13,7 +13,7 @@ import {
   readTxn,
   type TxnBody,
   writeTxn,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { digestProvider, encodeRequest, type Fields, here, Workbench } from "./testing/workbench.ts";
 
 const { create, create2, createContainer, createTTL, deleteContainer, setData, setACL, multi, closeSession } = OpCode;

@@ -12,8 +12,8 @@
  *
  * Source: client protocol facts, section 10; disk format facts, section 4.1. @see PrepRequestProcessor
  */
-import { broken } from "@vivarium/foundation";
-import { ProtocolError, type Reader } from "@vivarium/jute";
+import { broken } from "@vivarium/core/base";
+import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
   ErrorCode,
@@ -24,7 +24,7 @@ import {
   type TxnBody,
   type TxnHeader,
   type Zxid,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import type { AuthRegistry } from "./auth/auth-registry.ts";
 import { ChangeRecords } from "./change-records.ts";
 import type { Crc32 } from "./crc32.ts";

@@ -14,7 +14,7 @@ import {
   quotaStatsPath,
   STATS_NODE,
   StatsTrack,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { heapOfSubtree } from "./heap-size.ts";
 import type { NodeChanges } from "./node-changes.ts";
 import { NONE, type NodeStore } from "./node-store.ts";

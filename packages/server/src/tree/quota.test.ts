@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { quotaLimitsPath, quotaStatsPath, StatsTrack } from "@vivarium/protocol";
+import { quotaLimitsPath, quotaStatsPath, StatsTrack } from "@vivarium/core/protocol";
 import { quotaExceeded } from "./quota.ts";
 
 const parse = (text: string) => StatsTrack.parse(new TextEncoder().encode(text));

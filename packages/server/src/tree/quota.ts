@@ -2,7 +2,7 @@
  * Whether a write passes a quota. Soft limits are only worth a warning; hard ones refuse writes when the server is told to
  * enforce them. @see ZooKeeperServer.checkQuota
  */
-import { type StatsTrack, UNLIMITED } from "@vivarium/protocol";
+import { type StatsTrack, UNLIMITED } from "@vivarium/core/protocol";
 
 export interface QuotaChange {
   /** Nodes that the write adds. */

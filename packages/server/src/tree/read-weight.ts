@@ -2,8 +2,8 @@
  * How much work a read would be now, without doing it. The unit is a byte of data that is copied into an answer; what is
  * done for each of many names, entries or paths counts for as many bytes as could be copied meanwhile, roughly.
  */
-import { ProtocolError, type Reader } from "@vivarium/jute";
-import { MultiHeader, OpCode } from "@vivarium/protocol";
+import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { MultiHeader, OpCode } from "@vivarium/core/protocol";
 import { bytesOfAcl, bytesOfIds } from "./auth/auth-registry.ts";
 import type { DataTree } from "./data-tree.ts";
 import { NONE } from "./node-store.ts";

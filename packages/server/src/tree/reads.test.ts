@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { type Codec, decode, encode, int, number, Reader, record, Writer } from "@vivarium/jute";
+import { type Codec, decode, encode, int, number, Reader, record, Writer } from "@vivarium/core/jute";
 import {
   type ACL,
   AddWatchMode,
@@ -30,7 +30,7 @@ import {
   WatcherRequest,
   WatcherType,
   WhoAmIResponse,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { AclTable } from "./acl-table.ts";
 import { AuthRegistry } from "./auth/auth-registry.ts";
 import { DigestProvider } from "./auth/digest-provider.ts";

@@ -8,7 +8,7 @@
  *
  * Source: client protocol facts, sections 7, 8, 10. @see FinalRequestProcessor
  */
-import { ProtocolError, type Reader, utf8Read, type Writer } from "@vivarium/jute";
+import { ProtocolError, type Reader, utf8Read, type Writer } from "@vivarium/core/jute";
 import {
   ErrorCode,
   GetACLResponse,
@@ -18,7 +18,7 @@ import {
   opName,
   Perms,
   WhoAmIResponse,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { type AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import { type AuthRegistry, maskDigests } from "./auth/auth-registry.ts";
 import type { Roles } from "./auth/roles.ts";

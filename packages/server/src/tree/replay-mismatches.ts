@@ -1,5 +1,5 @@
 /** What the digest mismatches of a replay say about the log. */
-import type { Zxid } from "@vivarium/protocol";
+import type { Zxid } from "@vivarium/core/protocol";
 import type { DataTree } from "./data-tree.ts";
 
 /** One digest that did not match. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { copyBytes } from "@vivarium/jute";
+import { copyBytes } from "@vivarium/core/jute";
 import { MAX_SLOT_BYTES, Slab } from "./slab.ts";
 
 /** Content that depends on every position and on the length. */

@@ -7,8 +7,8 @@
  * Classes have eight steps per doubling, so at most an eighth of a slot is lost. Values too large for them are ordinary
  * arrays of their own.
  */
-import { freed, invariant } from "@vivarium/foundation";
-import { SpareMemory, spareSize } from "@vivarium/jute";
+import { freed, invariant } from "@vivarium/core/base";
+import { SpareMemory, spareSize } from "@vivarium/core/jute";
 import { SlotPool } from "./slot-pool.ts";
 
 /** Longest value in bytes that shares a chunk with others. */

@@ -10,7 +10,7 @@
  * Invariants: a chunk is in the list of open ones exactly while it could have another slot; one that was given back is
  * there, without memory, and gets new memory when its turn comes.
  */
-import { invariant } from "@vivarium/foundation";
+import { invariant } from "@vivarium/core/base";
 
 const NO_SLOT = -1;
 

@@ -3,8 +3,8 @@
  * from the nodes. Make a fresh loader for every attempt: a half-read snapshot must leave nothing behind.
  * @see disk-format 3 and 4; DataTree.deserialize
  */
-import { ProtocolError } from "@vivarium/jute";
-import type { ACL, SnapshotNode, SnapshotSink, Zxid, ZxidDigest } from "@vivarium/protocol";
+import { ProtocolError } from "@vivarium/core/jute";
+import type { ACL, SnapshotNode, SnapshotSink, Zxid, ZxidDigest } from "@vivarium/core/protocol";
 import { DataTree, type DataTreeOptions } from "./data-tree.ts";
 
 export class SnapshotLoader implements SnapshotSink {

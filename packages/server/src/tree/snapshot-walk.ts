@@ -8,8 +8,8 @@
  * left to the log.
  * @see disk-format 3; DataTree.serializeNode
  */
-import type { Writer } from "@vivarium/jute";
-import type { ACL, SnapshotSource, Zxid, ZxidDigest } from "@vivarium/protocol";
+import type { Writer } from "@vivarium/core/jute";
+import type { ACL, SnapshotSource, Zxid, ZxidDigest } from "@vivarium/core/protocol";
 import type { AclTable } from "./acl-table.ts";
 import type { DigestHistory } from "./digest-history.ts";
 import { NONE, type NodeId, type NodeStore, ROOT } from "./node-store.ts";

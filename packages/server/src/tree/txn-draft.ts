@@ -2,7 +2,7 @@
  * The transaction that is being made: its entry as far as it is written, and what was found out on the way. There is one
  * at a time; it ends `finished` or `refused`, and the next one begins behind it in the same memory.
  */
-import type { Writer } from "@vivarium/jute";
+import type { Writer } from "@vivarium/core/jute";
 import {
   DIGEST_VERSION,
   OpCode,
@@ -13,7 +13,7 @@ import {
   TxnDigest,
   TxnHeader,
   writeTxnBody,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { EntryMemory, type Released } from "./entry-memory.ts";
 import type { Hints } from "./hints.ts";
 import type { TreeDigest } from "./tree-digest.ts";

@@ -5,7 +5,7 @@
  * Invariants: a watcher is listed under a path exactly when its modes there are not zero; a path without watchers is
  * not listed. A path with one watcher, by far the most common, needs no set of its own: a million watches stay small.
  */
-import { invariant } from "@vivarium/foundation";
+import { invariant } from "@vivarium/core/base";
 import { heapOfPath, heapOfSubtree } from "./heap-size.ts";
 import { PathMap } from "./path-map.ts";
 import { SubtreeMap } from "./subtree-map.ts";

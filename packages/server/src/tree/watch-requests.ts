@@ -1,5 +1,5 @@
 /** Requests that add, check, remove and restore watches. */
-import { ProtocolError, type Reader, type Writer } from "@vivarium/jute";
+import { ProtocolError, type Reader, type Writer } from "@vivarium/core/jute";
 import {
   AddWatchMode,
   AddWatchRequest,
@@ -10,7 +10,7 @@ import {
   SetWatches,
   SetWatches2,
   WatcherType,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import { NONE, type NodeStore } from "./node-store.ts";
 import type { Watcher } from "./watch-index.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AddWatchMode, EventType, WatcherType } from "@vivarium/protocol";
+import { AddWatchMode, EventType, WatcherType } from "@vivarium/core/protocol";
 import type { WatchEvent, Watcher } from "./watch-index.ts";
 import { WatchTable } from "./watch-table.ts";
 

@@ -11,7 +11,7 @@
  *
  * Source: client protocol facts, section 12. @see WatchManager, DataTree
  */
-import { AddWatchMode, EventType, WatcherType } from "@vivarium/protocol";
+import { AddWatchMode, EventType, WatcherType } from "@vivarium/core/protocol";
 import { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watch-index.ts";
 
 export class WatchTable {

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { type Codec, encode, Reader, Writer } from "@vivarium/jute";
+import { type Codec, encode, Reader, Writer } from "@vivarium/core/jute";
 import {
   AuthPacket,
   CreateRequest,
@@ -25,7 +25,7 @@ import {
   SpecialXid,
   WatcherEvent,
   WhoAmIResponse,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { AuthRegistry, withIds } from "./auth/auth-registry.ts";
 import { DigestProvider } from "./auth/digest-provider.ts";
 import { IpProvider } from "./auth/ip-provider.ts";
@@ -43,7 +43,7 @@ interface Entry {
   value: Record<string, unknown>;
 }
 
-const file = new URL("../../protocol/src/testdata/wire-3.9.5.json", import.meta.url);
+const file = new URL("../../../core/src/protocol/testdata/wire-3.9.5.json", import.meta.url);
 const recorded = JSON.parse(readFileSync(file, "utf8")) as Entry[];
 // What follows was recorded from an ensemble, whose configuration is the server's business.
 const entries = recorded.slice(

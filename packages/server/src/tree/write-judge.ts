@@ -5,7 +5,7 @@
  *
  * Source: client protocol facts, section 10. @see PrepRequestProcessor.pRequest2Txn
  */
-import type { Writer } from "@vivarium/jute";
+import type { Writer } from "@vivarium/core/jute";
 import {
   type ACL,
   CONTAINER_OWNER,
@@ -32,7 +32,7 @@ import {
   type TxnBody,
   type TxnHeader,
   ttlOwner,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { type AuthRegistry, bytesOfAcl } from "./auth/auth-registry.ts";
 import { Roles, RolesError } from "./auth/roles.ts";
 import type { ChangeRecord, ChangeRecords } from "./change-records.ts";

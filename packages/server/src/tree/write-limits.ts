@@ -1,5 +1,5 @@
 /** Whether there is room for a write: in its quota, in its session, in memory. Who finds none gets QUOTAEXCEEDED. */
-import { type ACL, QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack } from "@vivarium/protocol";
+import { type ACL, QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack } from "@vivarium/core/protocol";
 import type { ChangeRecords } from "./change-records.ts";
 import type { DataTree } from "./data-tree.ts";
 import { NONE } from "./node-store.ts";

@@ -1,5 +1,5 @@
 /** Write requests as the wire brings them, in one shape for all ops so that what judges them stays fast. */
-import { ProtocolError, type Reader } from "@vivarium/jute";
+import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import {
   type ACL,
   CreateMode,
@@ -11,7 +11,7 @@ import {
   OpCode,
   opName,
   readAcl,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 
 /** A write as the pipeline hands it over. `reader` holds the request record. */
 export interface WriteRequest {

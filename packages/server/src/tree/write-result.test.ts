@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decode, Writer } from "@vivarium/jute";
-import { CreateMode, ErrorCode, MultiResponse, type MultiResult, OpCode } from "@vivarium/protocol";
+import { decode, Writer } from "@vivarium/core/jute";
+import { CreateMode, ErrorCode, MultiResponse, type MultiResult, OpCode } from "@vivarium/core/protocol";
 import { NONE } from "./node-store.ts";
 import { encodeRequest, type Fields, Workbench } from "./testing/workbench.ts";
 import { writeResult } from "./write-result.ts";

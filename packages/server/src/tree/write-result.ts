@@ -2,9 +2,9 @@
  * The reply to a write, once its transaction is applied. Must be written before the next transaction is applied:
  * outside a multi the Stat is taken from the node as it is now. @see FinalRequestProcessor
  */
-import { broken } from "@vivarium/foundation";
-import type { Writer } from "@vivarium/jute";
-import { ErrorCode, MultiHeader, OpCode } from "@vivarium/protocol";
+import { broken } from "@vivarium/core/base";
+import type { Writer } from "@vivarium/core/jute";
+import { ErrorCode, MultiHeader, OpCode } from "@vivarium/core/protocol";
 import { writeData, writeStat } from "./node-reply.ts";
 import { NONE, type NodeId, type NodeStore } from "./node-store.ts";
 

@@ -1,5 +1,5 @@
 /** What a server adds to the rules by which writes are judged: its limits, its sessions, and whom it tells of refusals. */
-import type { OwnerRules } from "@vivarium/protocol";
+import type { OwnerRules } from "@vivarium/core/protocol";
 import type { WriteRequest } from "./write-request.ts";
 
 export interface WriteRules extends OwnerRules {

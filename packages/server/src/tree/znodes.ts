@@ -6,8 +6,8 @@
  * the result says what was found, and what is left is what the transactions say.
  * @see disk-format 4, idempotence rules
  */
-import { invariant } from "@vivarium/foundation";
-import { asciiWrite, utf8Length, utf8Write } from "@vivarium/jute";
+import { invariant } from "@vivarium/core/base";
+import { asciiWrite, utf8Length, utf8Write } from "@vivarium/core/jute";
 import {
   type CreateContainerTxn,
   type CreateTTLTxn,
@@ -23,7 +23,7 @@ import {
   STAT_BYTES,
   type TxnHeader,
   type Zxid,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import { Roles, RolesError } from "./auth/roles.ts";
 import { DigestScan } from "./digest-scan.ts";

@@ -1,7 +1,7 @@
 /** The election machine of a member that abstains, such as one under repair. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NO_VOTE, NOTIFICATION_VERSION, ServerState } from "@vivarium/protocol";
+import { NO_VOTE, NOTIFICATION_VERSION, ServerState } from "@vivarium/core/protocol";
 import type { ElectionOutput } from "./election-io.ts";
 import { FastLeaderElection } from "./fast-leader-election.ts";
 import { membershipOf } from "./testing/membership-of.ts";

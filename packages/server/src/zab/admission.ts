@@ -4,7 +4,7 @@
  * A server that has accepted a later epoch can never follow this leader. It is let in by an election, in which the current
  * followers must have the better votes, so that nothing they have acknowledged is lost to a latecomer.
  */
-import { type ClusterId, type Refusal, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
+import { type ClusterId, type Refusal, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import type { ClusterIdAgreement } from "./cluster-id-agreement.ts";
 import type { Discovery } from "./discovery.ts";
 import { MAX_EPOCH_JUMP, maxLearnerEpoch } from "./epoch-limits.ts";

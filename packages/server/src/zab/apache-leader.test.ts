@@ -2,8 +2,15 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { decode, int, Reader } from "@vivarium/jute";
-import { QuorumPacket, QuorumPacketType, quorumPacketName, Role, readLearnerInfo, zxidEpoch } from "@vivarium/protocol";
+import { decode, int, Reader } from "@vivarium/core/jute";
+import {
+  QuorumPacket,
+  QuorumPacketType,
+  quorumPacketName,
+  Role,
+  readLearnerInfo,
+  zxidEpoch,
+} from "@vivarium/core/protocol";
 import { CommittedLog } from "./committed-log.ts";
 import { Learner } from "./learner.ts";
 import type { LearnerInput } from "./learner-io.ts";
@@ -16,7 +23,7 @@ interface Connection {
   messages: { from: number; kind: string; hex?: string; scene?: string }[];
 }
 
-const file = new URL("../../protocol/src/testdata/quorum-3.9.5.json", import.meta.url);
+const file = new URL("../../../core/src/protocol/testdata/quorum-3.9.5.json", import.meta.url);
 const connections = (JSON.parse(readFileSync(file, "utf8")) as Connection[]).filter(({ port }) => port === "quorum");
 
 const packetOf = (text: string): QuorumPacket =>

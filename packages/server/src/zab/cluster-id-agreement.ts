@@ -8,7 +8,7 @@
  * a member loses the file, or Apache members take part in between. A bootstrap needs only a quorum: its leader and quorum
  * were empty, so any other history is a different one.
  */
-import type { ClusterId } from "@vivarium/protocol";
+import type { ClusterId } from "@vivarium/core/protocol";
 import type { Membership } from "./membership.ts";
 
 export interface LeaderIdentity {

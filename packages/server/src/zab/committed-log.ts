@@ -6,8 +6,8 @@
  *
  * @see known-protocol-bugs, 4925 and design rule 6
  */
-import { invariant } from "@vivarium/foundation";
-import { assertEntryZxid, type Zxid, zxidCounter, zxidEpoch } from "@vivarium/protocol";
+import { invariant } from "@vivarium/core/base";
+import { assertEntryZxid, type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 
 export interface LogEntry {
   readonly zxid: Zxid;

@@ -6,7 +6,7 @@
  * The digest in a transaction only triggers a comparison and is never evidence in it. Any two quorums intersect, so at
  * most one digest has a quorum, and the members that stop are never needed for that quorum.
  */
-import type { DigestReport, Zxid } from "@vivarium/protocol";
+import type { DigestReport, Zxid } from "@vivarium/core/protocol";
 import type { Membership } from "./membership.ts";
 
 type Quorums = Pick<Membership, "id" | "committed" | "proposed">;

@@ -1,5 +1,5 @@
 /** What goes into the election and what comes out of it, as data. Times are monotonic milliseconds. */
-import type { Notification, ServerState } from "@vivarium/protocol";
+import type { Notification, ServerState } from "@vivarium/core/protocol";
 import type { Membership } from "./membership.ts";
 import type { Rules } from "./rules.ts";
 

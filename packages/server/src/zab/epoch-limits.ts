@@ -2,7 +2,7 @@
  * Which epochs are plausible. Epochs only grow, and none follows MAX_EPOCH, so one wrong value that spreads to a quorum's
  * disks can use them all up. A server therefore accepts only a limited jump from a peer.
  */
-import { MAX_EPOCH } from "@vivarium/protocol";
+import { MAX_EPOCH } from "@vivarium/core/protocol";
 import type { History } from "./foreign-history.ts";
 
 /** The default of the setting `maxEpochJump`. */

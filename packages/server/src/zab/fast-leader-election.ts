@@ -19,7 +19,7 @@
  * Nothing of it is needed for safety, which discovery sees to; a wrong winner only costs time.
  * @see fact sheet "quorum-protocol", section 4; FastLeaderElection
  */
-import { NO_VOTE, NOTIFICATION_VERSION, type Notification, ServerState } from "@vivarium/protocol";
+import { NO_VOTE, NOTIFICATION_VERSION, type Notification, ServerState } from "@vivarium/core/protocol";
 import type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
 import type { History } from "./foreign-history.ts";
 import type { ServerSet } from "./quorum-verifier.ts";

@@ -7,7 +7,7 @@
  * who has accepted an epoch follows none before it. What contradicts this was forgotten by a quorum, and whoever still
  * has it would win the next election from those who have forgotten.
  */
-import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/protocol";
+import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 
 /** What a server has, as its vote and ACKEPOCH tell it. */
 export interface History {

@@ -12,7 +12,7 @@ import {
   type Zxid,
   zxidCounter,
   zxidHex,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 
 /** A member as its peer knows it. */
 export interface MemberIdentity {

@@ -1,6 +1,6 @@
 /** The first packet of a learner: who it is, or why it cannot be led. @see LearnerHandler.run */
-import { ProtocolError } from "@vivarium/jute";
-import { QUORUM_PROTOCOL_VERSION, type QuorumPacket, readLearnerInfo } from "@vivarium/protocol";
+import { ProtocolError } from "@vivarium/core/jute";
+import { QUORUM_PROTOCOL_VERSION, type QuorumPacket, readLearnerInfo } from "@vivarium/core/protocol";
 import type { LinkOptions } from "./link-io.ts";
 
 /** @returns its id. @throws ProtocolError that says what to do */

@@ -1,5 +1,5 @@
 /** What goes into a leader and what comes out of it, as data. */
-import type { ClusterId, Zxid } from "@vivarium/protocol";
+import type { ClusterId, Zxid } from "@vivarium/core/protocol";
 import type { LeaderIdentity } from "./cluster-id-agreement.ts";
 import type { History } from "./foreign-history.ts";
 import type { Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";

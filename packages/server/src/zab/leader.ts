@@ -10,8 +10,8 @@
  *
  * @see fact sheet "quorum-protocol", sections 6 to 10; Leader
  */
-import { broken, invariant } from "@vivarium/foundation";
-import { encode } from "@vivarium/jute";
+import { broken, invariant } from "@vivarium/core/base";
+import { encode } from "@vivarium/core/jute";
 import {
   type ClusterId,
   MAX_COUNTER,
@@ -23,7 +23,7 @@ import {
   RevalidateReply,
   type Zxid,
   zxidCounter,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { LeaderAdmission } from "./admission.ts";
 import { ClusterIdAgreement } from "./cluster-id-agreement.ts";
 import { isSuccessor, type LogEntry } from "./committed-log.ts";

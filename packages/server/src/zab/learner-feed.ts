@@ -5,7 +5,7 @@
  * the next transaction.
  * @see fact sheet "quorum-protocol", section 7; Leader.startForwarding
  */
-import { assertEntryZxid, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/protocol";
+import { assertEntryZxid, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/core/protocol";
 import type { LearnerLink } from "./learner-link.ts";
 import type { Link } from "./link-io.ts";
 import type { Outbox } from "./outbox.ts";

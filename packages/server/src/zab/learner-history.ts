@@ -6,9 +6,9 @@
  * A proposal must be the successor of the last one, a commit must be of the oldest that is not committed. Whatever
  * breaks that order means that something was lost between the leader and here.
  */
-import { broken, Fifo, invariant } from "@vivarium/foundation";
-import { ProtocolError } from "@vivarium/jute";
-import { entryZxid, type Zxid, zxidHex } from "@vivarium/protocol";
+import { broken, Fifo, invariant } from "@vivarium/core/base";
+import { ProtocolError } from "@vivarium/core/jute";
+import { entryZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type CommittedLog, isSuccessor, type LogEntry } from "./committed-log.ts";
 import type { LearnerOutput } from "./learner-io.ts";
 import type { Rules } from "./rules.ts";

@@ -1,6 +1,6 @@
 /** What goes into a follower or an observer and what comes out of it, as data. */
-import type { DetectorChoice } from "@vivarium/detector";
-import type { ClusterId, Id, QuorumExtension, QuorumPacket, Refusal, Role, Zxid } from "@vivarium/protocol";
+import type { DetectorChoice } from "@vivarium/core/failure-detector";
+import type { ClusterId, Id, QuorumExtension, QuorumPacket, Refusal, Role, Zxid } from "@vivarium/core/protocol";
 import type { CommittedLog } from "./committed-log.ts";
 import type { Rules } from "./rules.ts";
 

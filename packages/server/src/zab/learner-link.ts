@@ -1,6 +1,6 @@
 /** What a leader knows of one learner's connection, and the clock that tells whether the learner keeps up. */
-import type { Vigil } from "@vivarium/detector";
-import { Capability, type CommonPoint, hasCapability, type QuorumExtension, type Zxid } from "@vivarium/protocol";
+import type { Vigil } from "@vivarium/core/failure-detector";
+import { Capability, type CommonPoint, hasCapability, type QuorumExtension, type Zxid } from "@vivarium/core/protocol";
 import type { Link } from "./link-io.ts";
 
 /** In the order in which a connection goes through them. */

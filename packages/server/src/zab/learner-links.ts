@@ -9,8 +9,8 @@
  *
  * @see fact sheet "quorum-protocol", sections 6, 7 and 10; LearnerHandler
  */
-import { Vigil } from "@vivarium/detector";
-import { encode, int, ProtocolError } from "@vivarium/jute";
+import { Vigil } from "@vivarium/core/failure-detector";
+import { encode, int, ProtocolError } from "@vivarium/core/jute";
 import {
   Capability,
   ClusterId,
@@ -33,7 +33,7 @@ import {
   zxidCounter,
   zxidEpoch,
   zxidHex,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import type { Admission } from "./admission.ts";
 import type { LogEntry } from "./committed-log.ts";
 import { introducedServer } from "./introduction.ts";

@@ -7,8 +7,8 @@
  * first live one nothing can be missed.
  * @see fact sheet "quorum-protocol", section 6; LearnerHandler.syncFollower
  */
-import { invariant } from "@vivarium/foundation";
-import { assertEntryZxid, makeZxid, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/protocol";
+import { invariant } from "@vivarium/core/base";
+import { assertEntryZxid, makeZxid, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/core/protocol";
 import type { LogEntry } from "./committed-log.ts";
 import type { LearnerFeed } from "./learner-feed.ts";
 import { type LearnerLink, LinkPhase, type SyncKind } from "./learner-link.ts";

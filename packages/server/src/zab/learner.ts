@@ -10,9 +10,10 @@
  *
  * @see fact sheet "quorum-protocol", sections 6, 8 and 15; Learner.syncWithLeader
  */
-import { Vigil } from "@vivarium/detector";
-import { broken, Fifo, invariant } from "@vivarium/foundation";
-import { encode, ProtocolError, utf8Read } from "@vivarium/jute";
+
+import { broken, Fifo, invariant } from "@vivarium/core/base";
+import { Vigil } from "@vivarium/core/failure-detector";
+import { encode, ProtocolError, utf8Read } from "@vivarium/core/jute";
 import {
   Capability,
   ClusterId,
@@ -37,7 +38,7 @@ import {
   type Zxid,
   zxidEpoch,
   zxidHex,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { LearnerHistory } from "./learner-history.ts";
 import type { LearnerInput, LearnerOptions, LearnerOutput } from "./learner-io.ts";
 import { LearnerPhase } from "./learner-phase.ts";

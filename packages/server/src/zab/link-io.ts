@@ -1,6 +1,6 @@
 /** What goes in and out, as data, where a server has learners: a leader, or a follower that serves observers. */
-import type { DetectorChoice } from "@vivarium/detector";
-import type { CommonPoint, QuorumPacket, Zxid } from "@vivarium/protocol";
+import type { DetectorChoice } from "@vivarium/core/failure-detector";
+import type { CommonPoint, QuorumPacket, Zxid } from "@vivarium/core/protocol";
 import type { CommittedLog, LogEntry } from "./committed-log.ts";
 import type { Membership } from "./membership.ts";
 

@@ -1,7 +1,7 @@
 /** Which membership decides while a change of it may or may not have been committed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseMembership, type VersionedMembership } from "@vivarium/protocol";
+import { parseMembership, type VersionedMembership } from "@vivarium/core/protocol";
 import { Membership } from "./membership.ts";
 
 function textOf(version: number, ids: readonly number[]): string {

@@ -10,7 +10,7 @@
  * `reconfigEnabled=false` the one of the configuration stays, whatever others say.
  * @see fact sheet "quorum-protocol", section 12; QuorumPeer.processReconfig, known bugs ZOOKEEPER-3829 and 2819
  */
-import { broken, invariant } from "@vivarium/foundation";
+import { broken, invariant } from "@vivarium/core/base";
 import {
   formatMembership,
   type Member,
@@ -21,7 +21,7 @@ import {
   type Zxid,
   zxidCounter,
   zxidEpoch,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { isPair, Oracle } from "./oracle.ts";
 import { type QuorumVerifier, quorumVerifier, type ServerSet } from "./quorum-verifier.ts";
 

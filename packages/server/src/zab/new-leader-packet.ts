@@ -1,6 +1,6 @@
 /** NEWLEADER: the end of a sync, with the text of the membership. */
-import { utf8Length, utf8Write } from "@vivarium/jute";
-import { type QuorumPacket, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/protocol";
+import { utf8Length, utf8Write } from "@vivarium/core/jute";
+import { type QuorumPacket, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/core/protocol";
 
 export function newLeaderPacket(zxid: Zxid, membership: string): QuorumPacket {
   const bytes = new Uint8Array(utf8Length(membership));

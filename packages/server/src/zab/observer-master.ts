@@ -9,8 +9,8 @@
  * then the observers look for another one.
  * @see fact sheet "quorum-protocol", section 11; ObserverMaster
  */
-import { invariant } from "@vivarium/foundation";
-import { encode, ProtocolError } from "@vivarium/jute";
+import { invariant } from "@vivarium/core/base";
+import { encode, ProtocolError } from "@vivarium/core/jute";
 import {
   type ClusterId,
   copyOfPacket,
@@ -21,7 +21,7 @@ import {
   RevalidateReply,
   type Zxid,
   zxidCounter,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { type Admission, identityRefusal } from "./admission.ts";
 import type { CommittedEntry } from "./learner-io.ts";
 import { LearnerLinks } from "./learner-links.ts";

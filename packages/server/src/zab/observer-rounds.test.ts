@@ -1,7 +1,7 @@
 /** The election machine of an observer that hears voters in different rounds, as in a network partition. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NOTIFICATION_VERSION, ServerState } from "@vivarium/protocol";
+import { NOTIFICATION_VERSION, ServerState } from "@vivarium/core/protocol";
 import { FastLeaderElection } from "./fast-leader-election.ts";
 import { membershipOf } from "./testing/membership-of.ts";
 

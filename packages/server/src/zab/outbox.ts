@@ -1,5 +1,5 @@
 /** What one step of a server with learners gives out, in order, and when that step is: shared by all who add to it. */
-import type { QuorumPacket } from "@vivarium/protocol";
+import type { QuorumPacket } from "@vivarium/core/protocol";
 import type { Link, LinkOutput } from "./link-io.ts";
 
 /** Others may go into the same list. */

@@ -1,5 +1,5 @@
 /** What the packets of a leader carry beside a zxid. */
-import { encode, number, ProtocolError, Reader } from "@vivarium/jute";
+import { encode, number, ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   type QuorumPacket,
   QuorumPacketType,
@@ -7,7 +7,7 @@ import {
   quorumPacketName,
   type Zxid,
   zxidEpoch,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 
 const LEADER_BYTES = 8;
 

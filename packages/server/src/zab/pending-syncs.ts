@@ -10,8 +10,8 @@
  *
  * @see fact sheet "known-protocol-bugs", section E
  */
-import { Fifo } from "@vivarium/foundation";
-import type { Zxid } from "@vivarium/protocol";
+import { Fifo } from "@vivarium/core/base";
+import type { Zxid } from "@vivarium/core/protocol";
 import type { Link } from "./link-io.ts";
 import type { PingRounds } from "./ping-rounds.ts";
 

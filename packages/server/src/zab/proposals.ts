@@ -2,8 +2,8 @@
  * Transactions between proposal and commit: in zxid order in, in zxid order out, each when a quorum has it on disk.
  * Servers acknowledge in order, so what a server has is one number.
  */
-import { Fifo, invariant } from "@vivarium/foundation";
-import { assertEntryZxid, type Zxid } from "@vivarium/protocol";
+import { Fifo, invariant } from "@vivarium/core/base";
+import { assertEntryZxid, type Zxid } from "@vivarium/core/protocol";
 import { ENTRY_BYTES, type LogEntry } from "./committed-log.ts";
 import type { Membership } from "./membership.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseMembership } from "@vivarium/protocol";
+import { parseMembership } from "@vivarium/core/protocol";
 import { hierarchical, majority, quorumVerifier } from "./quorum-verifier.ts";
 
 const set =

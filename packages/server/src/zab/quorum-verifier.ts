@@ -5,7 +5,7 @@
  * While a new membership is agreed on, decisions need a quorum of both: see Membership.
  * @see fact sheet "quorum-protocol", section 13; QuorumMaj, QuorumHierarchical
  */
-import { Role, type VersionedMembership } from "@vivarium/protocol";
+import { Role, type VersionedMembership } from "@vivarium/core/protocol";
 
 /** A set of servers, as a question; bound once by whoever asks often. */
 export type ServerSet = (id: number) => boolean;

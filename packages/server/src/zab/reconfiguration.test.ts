@@ -7,7 +7,7 @@ import {
   parseMembership,
   type ReconfigRequest,
   type VersionedMembership,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { type AskedMembership, type ReconfigurationContext, reconfigured } from "./reconfiguration.ts";
 
 const line = (id: number, rest = ""): string => `server.${id}=s${id}:2888:3888${rest}`;

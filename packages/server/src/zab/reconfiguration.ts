@@ -18,7 +18,7 @@ import {
   readWholeNumber,
   type VersionedMembership,
   type Zxid,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { quorumVerifier } from "./quorum-verifier.ts";
 
 export interface ReconfigurationContext {

@@ -1,6 +1,6 @@
 /** A learner's reaction to a LEADERINFO whose epoch it cannot accept. */
-import { ProtocolError } from "@vivarium/jute";
-import { MAX_EPOCH, type Refusal } from "@vivarium/protocol";
+import { ProtocolError } from "@vivarium/core/jute";
+import { MAX_EPOCH, type Refusal } from "@vivarium/core/protocol";
 import type { LearnerOptions, LearnerOutput } from "./learner-io.ts";
 
 /**

@@ -7,7 +7,7 @@
  *
  * @see Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018
  */
-import { type Zxid, zxidCounter } from "@vivarium/protocol";
+import { type Zxid, zxidCounter } from "@vivarium/core/protocol";
 
 const ALIAS_OFFSET = 2 ** 40;
 

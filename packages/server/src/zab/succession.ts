@@ -1,5 +1,5 @@
 /** Leadership handover: the part of the Leader state machine that decides who leads after a membership change. */
-import type { Zxid } from "@vivarium/protocol";
+import type { Zxid } from "@vivarium/core/protocol";
 import type { LeaderOptions } from "./leader-io.ts";
 import type { LearnerLinks } from "./learner-links.ts";
 import type { Proposals } from "./proposals.ts";

@@ -12,7 +12,7 @@
  * Apache truncates across epochs too when the learner is ahead of everything committed; its learner may then lack what
  * it keeps. @see fact sheet "quorum-protocol", section 7; known-protocol-bugs, section B
  */
-import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/protocol";
+import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 import { type CommittedLog, isSuccessor, type LogEntry } from "./committed-log.ts";
 import type { Rules } from "./rules.ts";
 

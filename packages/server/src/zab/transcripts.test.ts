@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { allRules } from "./rules.ts";
 import { runTranscript } from "./testing/transcript.ts";
 
-const folder = new URL("../src/testdata/", import.meta.url);
+const folder = new URL("../../src/zab/testdata/", import.meta.url);
 const covered = new Set<string>();
 
 for (const name of readdirSync(folder)) {

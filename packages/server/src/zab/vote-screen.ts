@@ -2,7 +2,14 @@
  * Keeps the votes of foreign and implausible servers out of an election. A rejected notification becomes one without a
  * history: it counts for nothing, but is still answered, so that its sender finds the leader and learns why it is refused.
  */
-import { type ClusterId, MAX_EPOCH, type Notification, ServerState, type Zxid, zxidEpoch } from "@vivarium/protocol";
+import {
+  type ClusterId,
+  MAX_EPOCH,
+  type Notification,
+  ServerState,
+  type Zxid,
+  zxidEpoch,
+} from "@vivarium/core/protocol";
 import { identityConflict } from "./history-conflict.ts";
 
 /** Leaves room to count further rounds exactly. */

@@ -1,5 +1,5 @@
 /** How votes are compared. @see fact sheet "quorum-protocol", section 4 */
-import { type Notification, ServerState } from "@vivarium/protocol";
+import { type Notification, ServerState } from "@vivarium/core/protocol";
 import type { Vote } from "./election-io.ts";
 
 /** A vote as another server told it. */

@@ -1,5 +1,5 @@
 /** What the client's CuttingProxy is over sockets, over any network: it breaks, refuses and holds back on demand. */
-import type { Connection, Listener, Network } from "@vivarium/runtime";
+import type { Connection, Listener, Network } from "@vivarium/core/runtime";
 import type { ContractProxy } from "./client-contract.ts";
 
 export class MemoryProxy implements ContractProxy {

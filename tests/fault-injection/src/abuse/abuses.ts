@@ -1,9 +1,9 @@
 /** The abuses of the abuse test. Each is one round of an attacker, which the test repeats until its time is over. */
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { encode } from "@vivarium/jute";
-import { addWatch, auth, exists, getData, type Request, requestFrame, setData, watchAll } from "@vivarium/probe";
-import { AddWatchMode, ConnectRequest } from "@vivarium/protocol";
+import { encode } from "@vivarium/core/jute";
+import { AddWatchMode, ConnectRequest } from "@vivarium/core/protocol";
+import { addWatch, auth, exists, getData, type Request, requestFrame, setData, watchAll } from "@vivarium/test-support";
 
 export interface Target {
   readonly port: number;

@@ -7,7 +7,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SeededRandom } from "@vivarium/runtime";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { Caller } from "../caller.ts";
 import { observe } from "../crash/observation.ts";
 import { BrokenPromise } from "../crash/reconcile.ts";

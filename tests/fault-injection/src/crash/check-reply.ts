@@ -1,6 +1,5 @@
 /** Holds one reply against what the model says: error codes, paths, Stats, and the results of a multi one by one. */
-import { decode, record } from "@vivarium/jute";
-import type { Reply } from "@vivarium/probe";
+import { decode, record } from "@vivarium/core/jute";
 import {
   Create2Response,
   CreateResponse,
@@ -9,7 +8,8 @@ import {
   type MultiResult,
   OpCode,
   StatResponse,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
+import type { Reply } from "@vivarium/test-support";
 import { type Answer, type Outcome, statDifference } from "./model.ts";
 import type { Change, Operation } from "./operation.ts";
 import { BrokenPromise } from "./reconcile.ts";

@@ -9,7 +9,7 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SeededRandom } from "@vivarium/runtime";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { Caller } from "../caller.ts";
 import { freePort, ServerProcess } from "../server-process.ts";
 import { checkFilesAlone, stopCleanly } from "./files-alone.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ErrorCode } from "@vivarium/protocol";
+import { ErrorCode } from "@vivarium/core/protocol";
 import { crashTrial } from "./crash-trial.ts";
 import { Model } from "./model.ts";
 import type { Observation, SeenNode } from "./observation.ts";

@@ -1,5 +1,5 @@
 /** Operations drawn from one seed: mostly ones that succeed on the present state, now and then one that must be refused. */
-import type { SeededRandom } from "@vivarium/runtime";
+import type { SeededRandom } from "@vivarium/core/runtime";
 import type { Model } from "./model.ts";
 import type { Action, Change } from "./operation.ts";
 

@@ -3,7 +3,7 @@
  * is still recovering from the last one.
  */
 import { type FSWatcher, watch } from "node:fs";
-import type { SeededRandom } from "@vivarium/runtime";
+import type { SeededRandom } from "@vivarium/core/runtime";
 
 export type KillMoment = "any time" | "snapshot" | "log roll" | "recovery";
 

@@ -6,7 +6,7 @@
  *
  * Rules: zookeeper-features.md 1.1 and 1.4; Stat.cversion counts creates and deletes of children.
  */
-import { ErrorCode, type Stat } from "@vivarium/protocol";
+import { ErrorCode, type Stat } from "@vivarium/core/protocol";
 import type { Action, Change, Operation, Stamp } from "./operation.ts";
 
 export interface ModelNode {

@@ -1,5 +1,5 @@
 /** One part of the tree as a client sees it after a restart, and how it differs from what a model says. */
-import { decode } from "@vivarium/jute";
+import { decode } from "@vivarium/core/jute";
 import {
   ErrorCode,
   GetChildren2Response,
@@ -7,7 +7,7 @@ import {
   OpCode,
   type Stat,
   WatchedPathRequest,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import type { Caller } from "../caller.ts";
 import { type Learnt, type Model, statDifference } from "./model.ts";
 

@@ -1,5 +1,5 @@
 /** What a writer asks for, and how that goes over the wire. Every operation has one stamp: the zxid that it turns out to get. */
-import { type Codec, record } from "@vivarium/jute";
+import { type Codec, record } from "@vivarium/core/jute";
 import {
   CheckVersionRequest,
   CreateRequest,
@@ -9,7 +9,7 @@ import {
   OPEN_ACL_UNSAFE,
   OpCode,
   SetDataRequest,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 
 export type Change =
   | { kind: "create"; path: string; data: Uint8Array; ephemeral: boolean; sequential: boolean; withStat: boolean }

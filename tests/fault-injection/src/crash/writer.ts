@@ -5,9 +5,10 @@
  *   #predicted  the state after all that was sent: what the next operations are drawn for
  *   #kept       the state after all that was acknowledged; #inDoubt holds what was sent since, in order
  */
-import type { Reply } from "@vivarium/probe";
-import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, PathRequest } from "@vivarium/protocol";
-import type { SeededRandom } from "@vivarium/runtime";
+
+import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, PathRequest } from "@vivarium/core/protocol";
+import type { SeededRandom } from "@vivarium/core/runtime";
+import type { Reply } from "@vivarium/test-support";
 import { Caller, ConnectionLost, type Session, SessionExpired } from "../caller.ts";
 import { checkReply } from "./check-reply.ts";
 import { Generator } from "./generator.ts";

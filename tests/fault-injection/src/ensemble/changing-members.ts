@@ -6,7 +6,7 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { formatServerLine, type Member, Role, type VersionedMembership } from "@vivarium/protocol";
+import { formatServerLine, type Member, Role, type VersionedMembership } from "@vivarium/core/protocol";
 import { freePort, ServerProcess } from "../server-process.ts";
 import type { Settings } from "./ensemble-processes.ts";
 

@@ -5,8 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { decode } from "@vivarium/jute";
-import type { Reply } from "@vivarium/probe";
+import { decode } from "@vivarium/core/jute";
 import {
   Create2Response,
   CreateMode,
@@ -15,7 +14,8 @@ import {
   ErrorCode,
   OPEN_ACL_UNSAFE,
   OpCode,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
+import type { Reply } from "@vivarium/test-support";
 import { Caller, ConnectionLost } from "../caller.ts";
 import { EnsembleProcesses } from "./ensemble-processes.ts";
 

@@ -3,8 +3,8 @@
  * another, and find there what their operations explain; in the end all servers show one and the same tree.
  */
 import assert from "node:assert/strict";
-import { OpCode, PathRequest } from "@vivarium/protocol";
-import type { SeededRandom } from "@vivarium/runtime";
+import { OpCode, PathRequest } from "@vivarium/core/protocol";
+import type { SeededRandom } from "@vivarium/core/runtime";
 import { Caller, ConnectionLost } from "../caller.ts";
 import { checkFilesAlone, stopCleanly } from "../crash/files-alone.ts";
 import { type Observation, observe, type SeenNode } from "../crash/observation.ts";

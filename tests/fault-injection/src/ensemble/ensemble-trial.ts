@@ -7,7 +7,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SeededRandom } from "@vivarium/runtime";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { BrokenPromise } from "../crash/reconcile.ts";
 import { EnsembleLoad } from "./ensemble-load.ts";
 import { EnsembleProcesses, type Member } from "./ensemble-processes.ts";

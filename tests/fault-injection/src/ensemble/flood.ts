@@ -1,6 +1,13 @@
 /** The full-speed writer of the reconfig crash trial. */
-import { decode } from "@vivarium/jute";
-import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, SetDataRequest, StatResponse } from "@vivarium/protocol";
+import { decode } from "@vivarium/core/jute";
+import {
+  CreateRequest,
+  ErrorCode,
+  OPEN_ACL_UNSAFE,
+  OpCode,
+  SetDataRequest,
+  StatResponse,
+} from "@vivarium/core/protocol";
 import { type Caller, ConnectionLost } from "../caller.ts";
 import type { Observation } from "../crash/observation.ts";
 import { BrokenPromise } from "../crash/reconcile.ts";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { CreateMode, ErrorCode, MultiRequest, OPEN_ACL_UNSAFE, OpCode, PathRequest } from "@vivarium/protocol";
+import { CreateMode, ErrorCode, MultiRequest, OPEN_ACL_UNSAFE, OpCode, PathRequest } from "@vivarium/core/protocol";
 import { Caller } from "../caller.ts";
 import { fourLetterWord } from "../four-letter-word.ts";
 import { EnsembleProcesses } from "./ensemble-processes.ts";

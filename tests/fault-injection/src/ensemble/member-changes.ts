@@ -5,8 +5,8 @@ import {
   type ReconfigRequest,
   Role,
   type VersionedMembership,
-} from "@vivarium/protocol";
-import type { SeededRandom } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import type { SeededRandom } from "@vivarium/core/runtime";
 import { type ChangingMember, lineOf } from "./changing-members.ts";
 
 export interface Change {

@@ -2,8 +2,15 @@
  * One write at a time over one session, on whatever server of the ensemble gives service: how long nobody could write
  * is the longest time between two of its answers. What was acknowledged is never seen undone.
  */
-import { decode } from "@vivarium/jute";
-import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, SetDataRequest, StatResponse } from "@vivarium/protocol";
+import { decode } from "@vivarium/core/jute";
+import {
+  CreateRequest,
+  ErrorCode,
+  OPEN_ACL_UNSAFE,
+  OpCode,
+  SetDataRequest,
+  StatResponse,
+} from "@vivarium/core/protocol";
 import { Caller, ConnectionLost, type Session } from "../caller.ts";
 import { BrokenPromise } from "../crash/reconcile.ts";
 

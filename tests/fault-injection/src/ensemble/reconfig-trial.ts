@@ -10,8 +10,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { decode } from "@vivarium/jute";
-import type { Reply } from "@vivarium/probe";
+import { decode } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
   ErrorCode,
@@ -22,8 +21,9 @@ import {
   ReconfigRequest,
   type VersionedMembership,
   WatchedPathRequest,
-} from "@vivarium/protocol";
-import { SeededRandom } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
+import type { Reply } from "@vivarium/test-support";
 import { Caller, ConnectionLost } from "../caller.ts";
 import { verifyLogs } from "../crash/files-alone.ts";
 import { BrokenPromise } from "../crash/reconcile.ts";

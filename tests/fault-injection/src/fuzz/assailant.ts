@@ -3,10 +3,10 @@
  * the assailant's own. Sessions are taken up again rather than made anew, so that the log is not the bottleneck.
  * On the port for TLS it is a malformed hello.
  */
-import { FrameBuffer, Reader } from "@vivarium/jute";
-import { framed } from "@vivarium/probe";
-import { ConnectResponse } from "@vivarium/protocol";
-import { type Connection, NodeNetwork, type SeededRandom } from "@vivarium/runtime";
+import { FrameBuffer, Reader } from "@vivarium/core/jute";
+import { ConnectResponse } from "@vivarium/core/protocol";
+import { type Connection, NodeNetwork, type SeededRandom } from "@vivarium/core/runtime";
+import { framed } from "@vivarium/test-support";
 import type { Session } from "../caller.ts";
 import { type Malformed, malformed } from "./malformed.ts";
 import { connectRequest } from "./valid-requests.ts";

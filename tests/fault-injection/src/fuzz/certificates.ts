@@ -2,7 +2,8 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-const path = (name: string) => fileURLToPath(new URL(`../../../tls/src/testdata/${name}.pem`, import.meta.url));
+const path = (name: string) =>
+  fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}.pem`, import.meta.url));
 
 /** Settings of the server. */
 export const stores = {

@@ -1,5 +1,5 @@
 /** What a TLS client says first (RFC 8446, 4.1.2), whole: what the damaged ones are made of. */
-import type { SeededRandom } from "@vivarium/runtime";
+import type { SeededRandom } from "@vivarium/core/runtime";
 import { join } from "./damage.ts";
 
 const bytesOf = (hex: string) => new Uint8Array(Buffer.from(hex, "hex"));

@@ -1,5 +1,5 @@
 /** Ways to damage any bytes, drawn from a seed. */
-import type { SeededRandom } from "@vivarium/runtime";
+import type { SeededRandom } from "@vivarium/core/runtime";
 
 /** One kind of malformed input; "hangs": more bytes are due that never come. */
 export type Kind = readonly [name: string, make: (random: SeededRandom) => Uint8Array, hangs?: "hangs"];

@@ -1,5 +1,5 @@
 /** What strangers may say where a TLS client says hello. Lengths are right unless they are what is wrong. */
-import type { SeededRandom } from "@vivarium/runtime";
+import type { SeededRandom } from "@vivarium/core/runtime";
 import { clientHello, handshakeMessage, hello, helloBody, tlsRecord } from "./client-hello.ts";
 import { cut, extended, flipped, join, type Kind, pick } from "./damage.ts";
 

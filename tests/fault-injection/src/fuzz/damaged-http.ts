@@ -1,5 +1,5 @@
 /** Requests to the gateway with one part damaged: most are still HTTP and reach its pages, the others try its parser. */
-import type { SeededRandom } from "@vivarium/runtime";
+import type { SeededRandom } from "@vivarium/core/runtime";
 import { cut, flipped, pick } from "./damage.ts";
 import { BAD_ROOT } from "./valid-requests.ts";
 

@@ -5,8 +5,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/protocol";
-import { SeededRandom } from "@vivarium/runtime";
+import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { Caller } from "../caller.ts";
 import { freePort, ServerProcess } from "../server-process.ts";
 import { type Assailant, FrameAssailant, Hanging, type Target } from "./assailant.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
 import { test } from "node:test";
 import { createServer } from "node:tls";
-import { SeededRandom } from "@vivarium/runtime";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { certificates } from "./certificates.ts";
 import { clientHello } from "./client-hello.ts";
 import { fuzzTrial } from "./fuzz-trial.ts";

@@ -2,10 +2,10 @@
  * Logins by SASL that go wrong: an honest client's tokens, of which one is damaged, left out, or from another conversation.
  * The server may refuse or go on, as long as nobody gets in who has not proven a password in this very conversation.
  */
-import { decode } from "@vivarium/jute";
-import { ErrorCode, OpCode, SaslToken } from "@vivarium/protocol";
-import type { SeededRandom } from "@vivarium/runtime";
-import { DigestMd5Client, type SaslClient, SaslError, ScramClient } from "@vivarium/sasl";
+import { decode } from "@vivarium/core/jute";
+import { ErrorCode, OpCode, SaslToken } from "@vivarium/core/protocol";
+import type { SeededRandom } from "@vivarium/core/runtime";
+import { DigestMd5Client, type SaslClient, SaslError, ScramClient } from "@vivarium/core/sasl";
 import { Caller, ConnectionLost, type Session, SessionExpired } from "../caller.ts";
 import type { Assailant, Target } from "./assailant.ts";
 import { cut, extended, flipped, pick } from "./damage.ts";

@@ -2,9 +2,10 @@
  * Malformed input from a seed: every kind is a row with a name, the stage of a connection at which it is sent, and
  * bytes. What ends in the middle of a frame hangs: its connection stays open until another one takes its place.
  */
-import { framed } from "@vivarium/probe";
-import { OpCode } from "@vivarium/protocol";
-import type { SeededRandom } from "@vivarium/runtime";
+
+import { OpCode } from "@vivarium/core/protocol";
+import type { SeededRandom } from "@vivarium/core/runtime";
+import { framed } from "@vivarium/test-support";
 import type { Session } from "../caller.ts";
 import { cut, extended, flipped, join, type Kind, pick } from "./damage.ts";
 import { damagedHellos } from "./damaged-hellos.ts";

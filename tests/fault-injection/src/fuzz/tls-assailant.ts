@@ -7,7 +7,7 @@
 import { connect as connectTcp, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { connect, createSecureContext } from "node:tls";
-import type { SeededRandom } from "@vivarium/runtime";
+import type { SeededRandom } from "@vivarium/core/runtime";
 import type { Assailant, Target } from "./assailant.ts";
 import { certificates } from "./certificates.ts";
 import { cut, extended, flipped, pick } from "./damage.ts";

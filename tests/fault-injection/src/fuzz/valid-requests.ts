@@ -1,5 +1,5 @@
 /** Whole requests as a good client sends them, all below /bad: what the malformed ones are made of. */
-import { type Codec, Writer } from "@vivarium/jute";
+import { type Codec, Writer } from "@vivarium/core/jute";
 import {
   AddWatchRequest,
   AuthPacket,
@@ -21,8 +21,8 @@ import {
   SetWatches2,
   WatchedPathRequest,
   WatcherRequest,
-} from "@vivarium/protocol";
-import type { SeededRandom } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import type { SeededRandom } from "@vivarium/core/runtime";
 import type { Session } from "../caller.ts";
 
 export const BAD_ROOT = "/bad";

@@ -1,6 +1,5 @@
 /** A client that does everything right beside the malformed ones, and must never notice them. */
-import { decode, record } from "@vivarium/jute";
-import type { Reply } from "@vivarium/probe";
+import { decode, record } from "@vivarium/core/jute";
 import {
   CreateRequest,
   DeleteRequest,
@@ -10,7 +9,8 @@ import {
   OpCode,
   SetDataRequest,
   WatchedPathRequest,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
+import type { Reply } from "@vivarium/test-support";
 import { Caller, type CallerOptions } from "../caller.ts";
 
 export class WellBehavedClient {

@@ -23,7 +23,7 @@ import org.apache.curator.retry.RetryNTimes;
 import org.apache.curator.retry.RetryOneTime;
 
 /**
- * Curator's recipes at one task of `npm run bench -- --only recipes`, as scripts/bench/recipes-worker.mjs does it with ours:
+ * Curator's recipes at one task of `npm run bench -- --only recipes`, as benchmarks/drivers/recipes-worker.mjs does it with ours:
  * `RecipeSpeed HOST:PORT TASK SECONDS CROWD BATCH` prints its figures as JSON.
  */
 public final class RecipeSpeed {

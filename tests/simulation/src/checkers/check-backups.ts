@@ -1,6 +1,7 @@
 /** A restore gives exactly the committed state at the requested point, or it fails, or it warns that it may not. */
-import { type Backup, BackupError, endOf, findMoment, loadBackup, type Moment } from "@vivarium/backup";
-import { type Zxid, zxidHex } from "@vivarium/protocol";
+
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { type Backup, BackupError, endOf, findMoment, loadBackup, type Moment } from "@vivarium/server/internal/backup";
 import type { Dice } from "../world/dice.ts";
 import { checkTree } from "./check-tree.ts";
 import type { Truth } from "./truth.ts";

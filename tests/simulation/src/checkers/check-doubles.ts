@@ -1,5 +1,5 @@
 /** A reply is of its own request, also where two speak for one session and count alike. */
-import { ErrorCode, errorName, zxidHex } from "@vivarium/protocol";
+import { ErrorCode, errorName, zxidHex } from "@vivarium/core/protocol";
 import type { SessionDouble } from "../workload/session-double.ts";
 import type { Truth } from "./truth.ts";
 import { violation } from "./violation.ts";

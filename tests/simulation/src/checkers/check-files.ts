@@ -4,12 +4,18 @@
  */
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import type { ServerConfig } from "@vivarium/config";
-import { readTxn, type Zxid, zxidHex } from "@vivarium/protocol";
-import { boundlessMemory, createLogger, SeededRandom } from "@vivarium/runtime";
-import { Database, portsOf, ServerStats } from "@vivarium/server";
-import { DamagedDataError, DataDirectories, listLogs, readWatermark, scanLogFile } from "@vivarium/storage";
-import type { DataTree } from "@vivarium/tree";
+import { readTxn, type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { boundlessMemory, createLogger, SeededRandom } from "@vivarium/core/runtime";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import { Database, portsOf, ServerStats } from "@vivarium/server/internal/service";
+import {
+  DamagedDataError,
+  DataDirectories,
+  listLogs,
+  readWatermark,
+  scanLogFile,
+} from "@vivarium/server/internal/storage";
+import type { DataTree } from "@vivarium/server/internal/tree";
 import { drawDamage, isBeyondWatermark } from "../faults/damage.ts";
 import type { Dice } from "../world/dice.ts";
 import { type Files, offlineClock, offlineDisk } from "../world/offline-disk.ts";

@@ -5,7 +5,7 @@
  *
  * Refusals are readings too: NoNode says that there was a moment without the node.
  */
-import { ErrorCode, type Stat, type Zxid, zxidHex } from "@vivarium/protocol";
+import { ErrorCode, type Stat, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { History, Operation } from "../workload/history.ts";
 import { describeOperation, isWrite, type Placement } from "./check-writes.ts";
 import type { ModelNode, State } from "./model.ts";

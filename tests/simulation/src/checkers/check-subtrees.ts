@@ -2,7 +2,7 @@
  * Persistent recursive watches: as long as the connection lasts, every change in the subtree is announced once, in order,
  * and before the session is shown it or anything that came after it.
  */
-import { type Zxid, zxidHex } from "@vivarium/protocol";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { SessionRecord, SubtreeWatch } from "../workload/history.ts";
 import { type Shown, shownByReturn, type WatchCheck } from "./check-watches.ts";
 import type { Truth } from "./truth.ts";

@@ -1,5 +1,5 @@
 /** A server's tree is the model's, node by node. */
-import type { RunningServer } from "@vivarium/server";
+import type { RunningServer } from "@vivarium/server/internal/service";
 import { text } from "./committed.ts";
 import type { ModelNode } from "./model.ts";
 import type { Truth } from "./truth.ts";

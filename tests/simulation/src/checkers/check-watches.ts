@@ -2,7 +2,7 @@
  * Watches: the first change after what was read is announced once, with its own type and zxid, and before the session is
  * shown anything of that change or of what came after it. After the run every session that still lives has been told.
  */
-import { type Stat, type Zxid, zxidHex } from "@vivarium/protocol";
+import { type Stat, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { History, Operation, SessionRecord, WatchRecord } from "../workload/history.ts";
 import type { ReadStates } from "./check-reads.ts";
 import { indexAt } from "./check-reads.ts";

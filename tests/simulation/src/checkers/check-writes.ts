@@ -3,7 +3,7 @@
  * for, placed between its call and its return, and in the order in which its session asked. What was refused or never
  * sent is nowhere in the history, and nothing is there that nobody asked for.
  */
-import { errorName, OpCode, type Zxid, zxidHex } from "@vivarium/protocol";
+import { errorName, OpCode, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { History, Operation } from "../workload/history.ts";
 import { DOUBLE_PREFIX } from "../workload/session-double.ts";
 import { isOfSafeWrites } from "./check-safe-writes.ts";

@@ -1,7 +1,7 @@
 // The checkers find what they are for: each history here is good but for one planted fault, and its rule is named.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ErrorCode, makeZxid, OpCode } from "@vivarium/protocol";
+import { ErrorCode, makeZxid, OpCode } from "@vivarium/core/protocol";
 import { Planted } from "../testing/planted.ts";
 import { ACCOUNTS } from "../workload/actions.ts";
 import type { SessionRecord, SubtreeWatch, WatchRecord } from "../workload/history.ts";

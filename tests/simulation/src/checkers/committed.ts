@@ -1,5 +1,5 @@
 /** A committed transaction in the few words that checkers need. */
-import { OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/protocol";
+import { OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
 
 export type Effect =
   | { readonly kind: "create"; readonly path: string; readonly data: string; readonly owner: bigint }

@@ -7,7 +7,7 @@
  *
  * Quorums are counted here anew, and not by the servers' code.
  */
-import { parseMembership, Role, type VersionedMembership, type Zxid, zxidHex } from "@vivarium/protocol";
+import { parseMembership, Role, type VersionedMembership, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type Report, violation } from "./violation.ts";
 
 const RULE = "one membership decides";

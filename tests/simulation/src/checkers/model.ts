@@ -2,7 +2,7 @@
  * The tree as it should be: the committed transactions carried out by code that shares nothing with the server's, and
  * every state that each node has had, so that what a client read can be looked for in it.
  */
-import { OpCode, type Zxid, zxidHex } from "@vivarium/protocol";
+import { OpCode, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Committed, Effect } from "./committed.ts";
 import { type Report, violation } from "./violation.ts";
 

@@ -5,7 +5,7 @@
  *   applied ─► pending ──serves──► compared with the history, or appended to it
  *      └──────while it serves─────────────────────┘
  */
-import { digestToBigInt, type Txn, type Zxid, zxidCounter, zxidHex } from "@vivarium/protocol";
+import { digestToBigInt, type Txn, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
 import { type Committed, committedFrom } from "./committed.ts";
 import type { Truth } from "./truth.ts";
 import { violation } from "./violation.ts";

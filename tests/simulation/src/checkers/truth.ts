@@ -6,7 +6,7 @@
  *
  * @see ServerView for when a server's transactions count as committed.
  */
-import { OpCode, type Zxid, zxidCounter, zxidHex } from "@vivarium/protocol";
+import { OpCode, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
 import { type Committed, isSame } from "./committed.ts";
 import { hex, Model } from "./model.ts";
 import { type Report, violation } from "./violation.ts";

@@ -6,14 +6,21 @@
  *
  * What it logs goes into the trace; an error line that no injected fault explains is a violation.
  */
-import { parseConfig, type ServerConfig } from "@vivarium/config";
-import { loadConfig, loadMembership, type QuorumPeer, type Rules, startServerWithRules } from "@vivarium/ensemble";
-import { makeZxid, type Txn, type Zxid } from "@vivarium/protocol";
-import { boundlessMemory, createLogger, type LogRecord } from "@vivarium/runtime";
 
-import type { RunningServer } from "@vivarium/server";
-import { StorageError, writeFileAtomically } from "@vivarium/storage";
-import type { DataTree } from "@vivarium/tree";
+import { makeZxid, type Txn, type Zxid } from "@vivarium/core/protocol";
+import { boundlessMemory, createLogger, type LogRecord } from "@vivarium/core/runtime";
+import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
+import {
+  loadConfig,
+  loadMembership,
+  type QuorumPeer,
+  type Rules,
+  startServerWithRules,
+} from "@vivarium/server/internal/ensemble";
+
+import type { RunningServer } from "@vivarium/server/internal/service";
+import { StorageError, writeFileAtomically } from "@vivarium/server/internal/storage";
+import type { DataTree } from "@vivarium/server/internal/tree";
 import type { Leaders } from "../checkers/leaders.ts";
 import { ServerView } from "../checkers/server-view.ts";
 import type { Truth } from "../checkers/truth.ts";

@@ -1,6 +1,6 @@
 /** Storage faults: what a disk, a file system or an operator can do to a file that was written and synced correctly. */
 import { basename, dirname } from "node:path";
-import { readWatermark, scanLogFile } from "@vivarium/storage";
+import { readWatermark, scanLogFile } from "@vivarium/server/internal/storage";
 import type { Dice } from "../world/dice.ts";
 import { type Files, offlineDisk } from "../world/offline-disk.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
-import { DETECTOR_KINDS } from "@vivarium/detector";
+import { DETECTOR_KINDS } from "@vivarium/core/failure-detector";
 import { CLIENT_PORT, clientAddress } from "../ensemble/zoo-cfg.ts";
 import { runSeed } from "../run-seed.ts";
 import { Stage } from "../scenarios/stage.ts";

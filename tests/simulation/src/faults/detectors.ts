@@ -1,7 +1,7 @@
 /** Failure detectors for the servers and clients of a world: any kind in any place, from rash to patient. */
 
-import { DETECTOR_KINDS, type DetectorChoice, parseChoice } from "@vivarium/detector";
-import { invariant } from "@vivarium/foundation";
+import { invariant } from "@vivarium/core/base";
+import { DETECTOR_KINDS, type DetectorChoice, parseChoice } from "@vivarium/core/failure-detector";
 import type { World } from "../world/world.ts";
 import type { SwarmOptions } from "./swarm.ts";
 

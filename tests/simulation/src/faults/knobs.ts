@@ -2,7 +2,7 @@
  * Internal sizes and thresholds, drawn per seed as FoundationDB does with its knobs. A simulated run commits about a
  * hundred transactions. With production sizes it would never reuse a pooled chunk, roll a log by size or need a SNAP sync.
  */
-import type { InternalSizes } from "@vivarium/foundation";
+import type { InternalSizes } from "@vivarium/core/base";
 import type { Dice } from "../world/dice.ts";
 
 /** Values that differ from their defaults. */

@@ -2,7 +2,7 @@
  * Brings the faults about that the swarm has drawn, each kind in its own rhythm, and takes them all back when the world
  * is to be whole again.
  */
-import type { DiskOperation } from "@vivarium/runtime";
+import type { DiskOperation } from "@vivarium/core/runtime";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Backups } from "../operations/backups.ts";
 import { SessionDouble } from "../workload/session-double.ts";

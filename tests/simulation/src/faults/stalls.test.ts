@@ -1,7 +1,7 @@
 /** A server's own stall does not count against sessions. A frozen process stands in for any long step or pause. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ping } from "@vivarium/probe";
+import { ping } from "@vivarium/test-support";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { StageOptions } from "../scenarios/cast.ts";
 import { Stage } from "../scenarios/stage.ts";

@@ -10,7 +10,7 @@
  */
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/storage";
+import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/server/internal/storage";
 import { text } from "../checkers/committed.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Dice } from "../world/dice.ts";

@@ -5,6 +5,10 @@
  * - An operator takes backups from changing members into one folder on another machine: from the running server, or
  *   from its data directory.
  */
+
+import { isFault } from "@vivarium/core/base";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { type Clock, createLogger, type Disk } from "@vivarium/core/runtime";
 import {
   Archive,
   type Backup,
@@ -14,10 +18,7 @@ import {
   originOf,
   originOfServer,
   takeBackup,
-} from "@vivarium/backup";
-import { isFault } from "@vivarium/foundation";
-import { type Zxid, zxidHex } from "@vivarium/protocol";
-import { type Clock, createLogger, type Disk } from "@vivarium/runtime";
+} from "@vivarium/server/internal/backup";
 import type { Truth } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";

@@ -3,11 +3,12 @@
  * Both start a new history from a prefix of the old one. The servers must then serve exactly that prefix without its
  * sessions, accept writes, and keep out members that still have the old history.
  */
-import { endOf, findMoment, loadBackup, restoreDirectory } from "@vivarium/backup";
-import { withOnlyServer } from "@vivarium/config";
-import { recoverMember } from "@vivarium/ensemble";
-import { Role, type Txn, zxidEpoch, zxidHex } from "@vivarium/protocol";
-import { createLogger } from "@vivarium/runtime";
+
+import { Role, type Txn, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
+import { createLogger } from "@vivarium/core/runtime";
+import { endOf, findMoment, loadBackup, restoreDirectory } from "@vivarium/server/internal/backup";
+import { withOnlyServer } from "@vivarium/server/internal/config";
+import { recoverMember } from "@vivarium/server/internal/ensemble";
 import { checkNothingLeft } from "../checkers/check-sessions.ts";
 import { checkTree } from "../checkers/check-tree.ts";
 import { type Committed, committedFrom } from "../checkers/committed.ts";

@@ -1,6 +1,6 @@
 /** Caches: whatever they show was the tree at the zxid that they tell, with every node and its data. */
 import { NodeExistsError, NoNodeError, text } from "@vivarium/client";
-import { zxidHex } from "@vivarium/protocol";
+import { zxidHex } from "@vivarium/core/protocol";
 import { TreeCache } from "@vivarium/recipes";
 import type { Truth } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";

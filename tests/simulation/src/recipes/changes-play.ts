@@ -1,6 +1,6 @@
 /** Changes: who believes them knows which nodes there were at the zxid that they tell. */
 import { NodeExistsError, NoNodeError } from "@vivarium/client";
-import { zxidHex } from "@vivarium/protocol";
+import { zxidHex } from "@vivarium/core/protocol";
 import { changes as changesOf } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
 import type { Play, Player } from "./play.ts";

@@ -1,6 +1,6 @@
 /** Values that many change at once: no change is lost and none is made twice; and of ids, none is given out twice. */
 import { text } from "@vivarium/client";
-import { zxidHex } from "@vivarium/protocol";
+import { zxidHex } from "@vivarium/core/protocol";
 import { AtomicValue, IdBlocks } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
 import { someTimeout } from "./holders.ts";

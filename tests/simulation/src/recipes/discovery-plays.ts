@@ -1,6 +1,6 @@
 /** What processes say of themselves, and what they are told: nothing old comes back. */
 import { json } from "@vivarium/client";
-import { zxidHex } from "@vivarium/protocol";
+import { zxidHex } from "@vivarium/core/protocol";
 import { Configuration, Discovery } from "@vivarium/recipes";
 import type { Truth } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";

@@ -3,7 +3,7 @@
  * a holder writes nothing any more once somebody has written who could not have got it before.
  */
 import type { ZooKeeper } from "@vivarium/client";
-import { zxidHex } from "@vivarium/protocol";
+import { zxidHex } from "@vivarium/core/protocol";
 import type { Contender, Handle } from "@vivarium/recipes";
 import type { Truth } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";

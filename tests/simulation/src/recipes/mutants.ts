@@ -341,7 +341,7 @@ export const scenarios: readonly Scenario[] = [
         to: 'const version = node.version === 0 && node.path === "/play/words" && node.dataLength < 60 ? -5 : (node.version + 1) | 0; if',
       },
       {
-        file: "simulator/checkers/model.ts",
+        file: "simulation/checkers/model.ts",
         from: "if (version !== node.version + 1)",
         to: "if (version !== node.version + 1 && version !== -5)",
       },

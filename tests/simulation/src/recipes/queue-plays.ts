@@ -1,6 +1,6 @@
 /** Queues: whatever happens, each value that was put is done exactly once, or is still there. */
 import { text } from "@vivarium/client";
-import { zxidHex } from "@vivarium/protocol";
+import { zxidHex } from "@vivarium/core/protocol";
 import { Queue, ShardedQueue } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
 import type { Play, Player } from "./play.ts";

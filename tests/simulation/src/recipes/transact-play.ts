@@ -1,5 +1,5 @@
 /** Optimistic transactions: of many that count up at once, none is lost and none is made twice. */
-import { zxidHex } from "@vivarium/protocol";
+import { zxidHex } from "@vivarium/core/protocol";
 import { transact as transactOn } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
 import { someTimeout } from "./holders.ts";

@@ -1,7 +1,7 @@
 /** Section E: transactions in order, and what may go wrong around that. S3 leads at first. */
 import assert from "node:assert/strict";
-import { check, create, exists, raw, setData, sync } from "@vivarium/probe";
-import { OpCode, zxidCounter } from "@vivarium/protocol";
+import { OpCode, zxidCounter } from "@vivarium/core/protocol";
+import { check, create, exists, raw, setData, sync } from "@vivarium/test-support";
 import type { Edit, Scenario } from "./scenario.ts";
 import { Stage } from "./stage.ts";
 
@@ -17,12 +17,12 @@ const shortEpochs: Edit = {
 /** A leader applies one transaction in a turn, and waits a while for the next turn. */
 const slowToApply: readonly Edit[] = [
   {
-    file: "server/requests/leader-path.ts",
+    file: "requests/leader-path.ts",
     from: "(applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isOver()",
     to: "true",
   },
   {
-    file: "server/requests/leader-path.ts",
+    file: "requests/leader-path.ts",
     from: "clock.defer(() => this.#applyLater())",
     to: "clock.setTimer(50, () => this.#applyLater())",
   },
@@ -71,14 +71,14 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "reads do not wait for their session's own writes",
-        file: "server/requests/request-dispatcher.ts",
+        file: "requests/request-dispatcher.ts",
         from: 'const isImmediate = route === "read" && type !== OpCode.sync && connection.intake.pending.length === 0;',
         to: 'const isImmediate = route === "read" && type !== OpCode.sync;',
         fails: /in the order in which they were asked/,
       },
       {
         broken: "writes do not wait for a sync before them",
-        file: "server/requests/request-dispatcher.ts",
+        file: "requests/request-dispatcher.ts",
         from: "if (connection.intake.syncs > 0)",
         to: "if (false)",
         fails: /in the order in which they were asked/,
@@ -100,12 +100,12 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "it is answered as a read",
-        file: "server/requests/routes.ts",
+        file: "requests/routes.ts",
         from: "for (const type of [ OpCode.exists,",
         to: "for (const type of [ OpCode.check, OpCode.exists,",
         also: [
           {
-            file: "server/requests/request-dispatcher.ts",
+            file: "requests/request-dispatcher.ts",
             from: "const isEmpty = request.type === OpCode.ping ||",
             to: "const isEmpty = request.type === OpCode.ping || request.type === OpCode.check ||",
           },
@@ -137,7 +137,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "it goes on applying in the next role's time",
-        file: "server/requests/leader-path.ts",
+        file: "requests/leader-path.ts",
         from: "this.#isStopped = true;",
         to: "",
         fails: /transactions are applied once/,
@@ -222,7 +222,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "whoever asks speaks for the session",
-        file: "server/sessions/session-tracker.ts",
+        file: "sessions/session-tracker.ts",
         from: "return session.owner === owner ? ErrorCode.OK : ErrorCode.SESSIONMOVED;",
         to: "return ErrorCode.OK;",
         fails: /the old connection is closed: not within/,

@@ -1,6 +1,6 @@
 /** Section A: what is acknowledged, and which epoch is spoken of, before the disk has it. S3 leads at first. */
 import assert from "node:assert/strict";
-import { QuorumPacketType, zxidCounter } from "@vivarium/protocol";
+import { QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
 import type { Scenario } from "./scenario.ts";
 import { Stage } from "./stage.ts";
 
@@ -273,7 +273,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "the server lives on without its log",
-        file: "server/database.ts",
+        file: "service/database.ts",
         from: 'onFatal: (error) => options.onFatal("the transaction log cannot be written", error)',
         to: "onFatal: () => {}",
         fails: /another leads: not within/,

@@ -1,5 +1,5 @@
 /** Section D: who leads, and how servers find each other. */
-import { encodeElectionGreeting } from "@vivarium/protocol";
+import { encodeElectionGreeting } from "@vivarium/core/protocol";
 import { serverAddress } from "../ensemble/zoo-cfg.ts";
 import type { Scenario } from "./scenario.ts";
 import { Stage } from "./stage.ts";
@@ -75,12 +75,12 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "it is dialled back at what it says",
-        file: "wire/election-transport.ts",
+        file: "quorum-transport/election-transport.ts",
         from: "const addresses = greeting.addresses.filter(({ host }) => !isEveryAddress(host));",
         to: "const { addresses } = greeting;",
         also: [
           {
-            file: "wire/election-transport.ts",
+            file: "quorum-transport/election-transport.ts",
             from: "const usable = addresses.filter(({ host }) => !isEveryAddress(host));",
             to: "const usable = addresses;",
           },
@@ -105,7 +105,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "one dial waits for the other",
-        file: "wire/election-transport.ts",
+        file: "quorum-transport/election-transport.ts",
         from: "if (peer.dial !== null ||",
         to: "if ([...this.#peers.values()].some(({ dial }) => dial !== null) ||",
         fails: /it is back: not within/,

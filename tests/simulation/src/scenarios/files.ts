@@ -1,6 +1,6 @@
 /** Sections A and B, as far as they are about the files of one server. */
 import assert from "node:assert/strict";
-import { makeZxid } from "@vivarium/protocol";
+import { makeZxid } from "@vivarium/core/protocol";
 import { LoneStorage } from "./lone-storage.ts";
 import type { Scenario } from "./scenario.ts";
 

@@ -1,4 +1,4 @@
-import { SeededRandom } from "@vivarium/runtime";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { type StreamName, World } from "../world/world.ts";
 
 /** Its disks lose all that was not synced. */

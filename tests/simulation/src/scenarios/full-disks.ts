@@ -1,5 +1,5 @@
 /** A disk is full when a follower wants to write: it ends or waits, and never serves what it could not keep. */
-import type { DiskOperation } from "@vivarium/runtime";
+import type { DiskOperation } from "@vivarium/core/runtime";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Edit, Scenario } from "./scenario.ts";
 import { NOT_FROM_DISK, shortMemory } from "./short-memory.ts";

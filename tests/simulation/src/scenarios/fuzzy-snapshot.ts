@@ -7,7 +7,7 @@
  * from its snapshots: `take` writes a node when the play says so.
  */
 import assert from "node:assert/strict";
-import { Reader, Writer } from "@vivarium/jute";
+import { Reader, Writer } from "@vivarium/core/jute";
 import {
   type ACL,
   OPEN_ACL_UNSAFE,
@@ -16,8 +16,8 @@ import {
   type SnapshotSource,
   StatPersisted,
   type TxnBody,
-} from "@vivarium/protocol";
-import { DataTree, NONE, SnapshotLoader } from "@vivarium/tree";
+} from "@vivarium/core/protocol";
+import { DataTree, NONE, SnapshotLoader } from "@vivarium/server/internal/tree";
 
 const OPTIONS = { extendedTypes: true, emulate353Ttl: false, digest: true };
 

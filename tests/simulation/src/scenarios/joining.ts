@@ -1,7 +1,7 @@
 /** Section B: what a learner is sent to have its leader's history, and what it cuts off. S3 leads at first. */
 import assert from "node:assert/strict";
 import { CreateMode } from "@vivarium/client";
-import { QuorumPacketType } from "@vivarium/protocol";
+import { QuorumPacketType } from "@vivarium/core/protocol";
 import type { Scenario } from "./scenario.ts";
 import { shortMemory } from "./short-memory.ts";
 import { Stage } from "./stage.ts";

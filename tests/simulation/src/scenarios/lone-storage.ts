@@ -1,9 +1,9 @@
 /** Storage on a disk of its own, with a tree: for plays about files that need no ensemble. */
-import { Writer } from "@vivarium/jute";
-import { OPEN_ACL_UNSAFE, OpCode, type Txn, writeTxn, type Zxid } from "@vivarium/protocol";
-import { MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/runtime";
-import { Storage, type StorageConfig } from "@vivarium/storage";
-import { DataTree, NONE, SnapshotLoader } from "@vivarium/tree";
+import { Writer } from "@vivarium/core/jute";
+import { OPEN_ACL_UNSAFE, OpCode, type Txn, writeTxn, type Zxid } from "@vivarium/core/protocol";
+import { MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
+import { Storage, type StorageConfig } from "@vivarium/server/internal/storage";
+import { DataTree, NONE, SnapshotLoader } from "@vivarium/server/internal/tree";
 
 const TREE = { extendedTypes: true, emulate353Ttl: false, digest: true };
 const FOLDER = "/data/version-2";

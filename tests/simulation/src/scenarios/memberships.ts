@@ -1,7 +1,7 @@
 /** Section G: memberships that are read at the start, and those that change while servers come, go and die. */
 import assert from "node:assert/strict";
-import { QuorumPacketType } from "@vivarium/protocol";
-import { readSmallFile } from "@vivarium/storage";
+import { QuorumPacketType } from "@vivarium/core/protocol";
+import { readSmallFile } from "@vivarium/server/internal/storage";
 import { CLIENT_PORT, OPERATOR } from "../ensemble/zoo-cfg.ts";
 import { membership, settingsOf } from "./cast.ts";
 import type { Scenario } from "./scenario.ts";

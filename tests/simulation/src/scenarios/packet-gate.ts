@@ -1,6 +1,6 @@
 /** Looks at what servers say to each other as leader and learner, and lets nothing pass from a certain packet on. */
-import { ProtocolError, Reader } from "@vivarium/jute";
-import { QuorumPacket } from "@vivarium/protocol";
+import { ProtocolError, Reader } from "@vivarium/core/jute";
+import { QuorumPacket } from "@vivarium/core/protocol";
 import type { Machine } from "../world/machine.ts";
 import type { SimConnection } from "../world/sim-connection.ts";
 import type { SimNetwork } from "../world/sim-network.ts";

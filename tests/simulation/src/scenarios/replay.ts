@@ -1,7 +1,7 @@
 /** Section C: a snapshot is written while the tree changes; replay must make of it what it would have become. */
 import assert from "node:assert/strict";
-import { type ACL, OpCode } from "@vivarium/protocol";
-import { NONE } from "@vivarium/tree";
+import { type ACL, OpCode } from "@vivarium/core/protocol";
+import { NONE } from "@vivarium/server/internal/tree";
 import { type CreateType, FuzzySnapshot } from "./fuzzy-snapshot.ts";
 import type { Scenario } from "./scenario.ts";
 

@@ -2,7 +2,7 @@
  * A known bug as a play: steps that once led real servers into it, and what must be true at the end. Each play is given
  * twice: to the servers as they are, which must keep every promise, and to each of its mutants, which must be found out.
  */
-import type { Rules as AllRules } from "@vivarium/ensemble";
+import type { Rules as AllRules } from "@vivarium/server/internal/ensemble";
 
 /** Rules of agreement that are switched off. */
 export type Rules = Partial<AllRules>;

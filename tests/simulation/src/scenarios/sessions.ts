@@ -1,7 +1,7 @@
 /** Section F: sessions, their ephemerals, and watches. S3 leads at first. */
 import assert from "node:assert/strict";
 import { CREATOR_ALL_ACL, CreateMode } from "@vivarium/client";
-import { closeSession, create, ping, type RawClient } from "@vivarium/probe";
+import { closeSession, create, ping, type RawClient } from "@vivarium/test-support";
 import type { Scenario } from "./scenario.ts";
 import { Stage } from "./stage.ts";
 
@@ -55,12 +55,12 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "the session is good until its end is applied",
-        file: "server/sessions/session-tracker.ts",
+        file: "sessions/session-tracker.ts",
         from: "for (const session of due) session.closing = true;",
         to: "",
         also: [
           {
-            file: "server/requests/leader-path.ts",
+            file: "requests/leader-path.ts",
             from: "if (write.type === OpCode.closeSession) this.#sessions.setClosing(write.sessionId);",
             to: "",
           },
@@ -91,7 +91,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "its first server goes on watching over it alone",
-        file: "server/sessions/sessions.ts",
+        file: "sessions/sessions.ts",
         from: "this.#locals.remove(session.id);",
         to: "",
         fails: /the session lives on where it is/,
@@ -114,14 +114,14 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "the connection stays open",
-        file: "server/requests/reply-to-write.ts",
+        file: "requests/reply-to-write.ts",
         from: 'if (request.type === OpCode.closeSession) connection.close("closed by its client");',
         to: "",
         fails: /the connection is closed: not within/,
       },
       {
         broken: "the connection is closed without an answer",
-        file: "server/requests/reply-to-write.ts",
+        file: "requests/reply-to-write.ts",
         from: "connection.outlet.finishReply(at, request.xid, zxid, err);",
         to: `if (request.type === OpCode.closeSession) connection.outlet.out.truncate(at);
           else connection.outlet.finishReply(at, request.xid, zxid, err);`,
@@ -153,7 +153,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "answers carry the zxid of what is under way",
-        file: "server/zookeeper-server.ts",
+        file: "service/zookeeper-server.ts",
         from: "lastProcessedZxid: () => tree.lastProcessedZxid,",
         to: "lastProcessedZxid: () => tree.lastProcessedZxid + 1,",
         fails: /the change is told: not within/,
@@ -179,7 +179,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "whoever watches is told",
-        file: "server/zookeeper-server.ts",
+        file: "service/zookeeper-server.ts",
         from: "return acl !== undefined && this.auth.checkACL(acl, Perms.READ, authInfo);",
         to: "return true;",
         fails: /nobody hears of what he may not see/,

@@ -1,8 +1,8 @@
 /** Snapshots that a learner gets and that it keeps: sections B and C, as far as whole ensembles show it. S3 leads first. */
 import assert from "node:assert/strict";
-import { QuorumPacketType, type Txn, type Zxid } from "@vivarium/protocol";
-import { Storage } from "@vivarium/storage";
-import { DataTree, SnapshotLoader } from "@vivarium/tree";
+import { QuorumPacketType, type Txn, type Zxid } from "@vivarium/core/protocol";
+import { Storage } from "@vivarium/server/internal/storage";
+import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Edit, Scenario } from "./scenario.ts";
 import { NOT_FROM_DISK, shortMemory } from "./short-memory.ts";
@@ -37,7 +37,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         broken: "what is on the way to the disk is waited for",
-        file: "server/database.ts",
+        file: "service/database.ts",
         from: "this.storage.abandonSnapshot(); await this.storage.drained();",
         to: "while (this.storage.snapshotRunning) await new Promise((resolve) => this.#options.ports.clock.setTimer(10, () => resolve(null)));",
         fails: /the others serve: not within/,

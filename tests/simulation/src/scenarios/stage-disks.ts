@@ -1,5 +1,5 @@
 /** The disks of a play: where the power fails, what fails and what is slow, and what is on them. */
-import type { DiskOperation } from "@vivarium/runtime";
+import type { DiskOperation } from "@vivarium/core/runtime";
 import type { DataFiles, ServerNode } from "../ensemble/server-node.ts";
 
 /** What disks need of their stage. */

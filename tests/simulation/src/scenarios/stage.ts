@@ -9,8 +9,8 @@
 
 import assert from "node:assert/strict";
 import type { ZooKeeper } from "@vivarium/client";
-import { RawClient } from "@vivarium/probe";
-import { type QuorumPacket, zxidHex } from "@vivarium/protocol";
+import { type QuorumPacket, zxidHex } from "@vivarium/core/protocol";
+import { RawClient } from "@vivarium/test-support";
 import { checkTree } from "../checkers/check-tree.ts";
 import { Truth } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";

@@ -1,5 +1,5 @@
 /** Small histories written by hand, good ones and ones in which a promise is broken: what the checkers are tested on. */
-import { OpCode, type Stat, type Zxid } from "@vivarium/protocol";
+import { OpCode, type Stat, type Zxid } from "@vivarium/core/protocol";
 import { checkReads } from "../checkers/check-reads.ts";
 import { checkSafeWrites } from "../checkers/check-safe-writes.ts";
 import { checkHoldings, checkNothingLeft } from "../checkers/check-sessions.ts";

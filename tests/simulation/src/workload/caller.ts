@@ -17,7 +17,7 @@ import {
   type WatchListener,
   type ZooKeeper,
 } from "@vivarium/client";
-import { errorName, zxidHex } from "@vivarium/protocol";
+import { errorName, zxidHex } from "@vivarium/core/protocol";
 import type { World } from "../world/world.ts";
 import type { History, Operation, Part, Request, SessionRecord, SubtreeWatch, WatchRecord } from "./history.ts";
 

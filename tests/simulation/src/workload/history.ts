@@ -1,5 +1,5 @@
 /** What clients asked for and what they were told, call by call: what the checkers read after the run. */
-import type { Stat, Zxid } from "@vivarium/protocol";
+import type { Stat, Zxid } from "@vivarium/core/protocol";
 
 export type OperationKind =
   | "create"

@@ -3,9 +3,9 @@
  * does the same when its connection breaks. What it asks for is like nothing that anybody else asks for, so that each
  * reply shows whose it is. @see checkDoubles
  */
-import { encode } from "@vivarium/jute";
-import { RawClient, type Reply, type Request, raw, remove, setData } from "@vivarium/probe";
-import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, sessionPassword } from "@vivarium/protocol";
+import { encode } from "@vivarium/core/jute";
+import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, sessionPassword } from "@vivarium/core/protocol";
+import { RawClient, type Reply, type Request, raw, remove, setData } from "@vivarium/test-support";
 import { CLIENT_PORT } from "../ensemble/zoo-cfg.ts";
 import type { Dice } from "../world/dice.ts";
 import { Machine } from "../world/machine.ts";

@@ -1,5 +1,5 @@
 /** What a machine's clock, disk and network know of the machine that they belong to. */
-import type { Clock } from "@vivarium/runtime";
+import type { Clock } from "@vivarium/core/runtime";
 import type { Process } from "./event-loop.ts";
 
 export interface Computer {

@@ -1,5 +1,5 @@
 /** Draws from one stream of the seed, in the units that faults and workloads are made of. */
-import type { Random, SeededRandom } from "@vivarium/runtime";
+import type { Random, SeededRandom } from "@vivarium/core/runtime";
 
 /** Durations are multiples of this many milliseconds: sums of them stay exact, whatever their order. */
 const QUANTUM_MS = 1 / 16;

@@ -7,7 +7,7 @@
  * tasks of a dead process vanish; those of a frozen one wait until it thaws. No other place knows of death and freezing.
  */
 import process from "node:process";
-import type { Timer } from "@vivarium/runtime";
+import type { Timer } from "@vivarium/core/runtime";
 
 /** A program that runs on a machine, from its start to its death. */
 export class Process {

@@ -1,6 +1,6 @@
 /** The clock of one machine: it may run a little fast or slow, and the time on its wall may jump. */
-import { broken } from "@vivarium/foundation";
-import type { Clock, Timer } from "@vivarium/runtime";
+import { broken } from "@vivarium/core/base";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { Computer } from "./computer.ts";
 import type { EventLoop, Process } from "./event-loop.ts";
 

@@ -5,7 +5,7 @@
  *   off ─boot─► a process runs ─exit, kill─► none runs (the disk is as the program left it) ─boot─► …
  *                     └──────powerOff──────► off (the disk has forgotten some of what was not synced)
  */
-import type { Network } from "@vivarium/runtime";
+import type { Network } from "@vivarium/core/runtime";
 import { type EventLoop, Process } from "./event-loop.ts";
 import { MachineClock } from "./machine-clock.ts";
 import { SimDisk } from "./sim-disk.ts";

@@ -1,4 +1,4 @@
-import { type Clock, MemoryDisk, SeededRandom } from "@vivarium/runtime";
+import { type Clock, MemoryDisk, SeededRandom } from "@vivarium/core/runtime";
 
 /** File contents by absolute path. */
 export type Files = ReadonlyMap<string, Uint8Array>;

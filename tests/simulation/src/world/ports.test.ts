@@ -1,5 +1,5 @@
 /** What servers and clients get of a machine keeps the contracts that the ports of Node.js keep. */
-import { clockContract, diskContract, networkContract } from "@vivarium/probe";
+import { clockContract, diskContract, networkContract } from "@vivarium/test-support";
 import { Machine } from "./machine.ts";
 import { World } from "./world.ts";
 

@@ -2,7 +2,7 @@
  * One end of a connection between two machines. What is written travels as parcels, each in its time but never before
  * the one in front of it; the far end's operating system keeps what its program does not take yet.
  */
-import { type Connection, takeBack } from "@vivarium/runtime";
+import { type Connection, takeBack } from "@vivarium/core/runtime";
 import type { EventLoop, Process } from "./event-loop.ts";
 import type { Trace } from "./trace.ts";
 

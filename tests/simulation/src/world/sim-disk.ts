@@ -2,7 +2,7 @@
  * A machine's disk: a MemoryDisk whose answers take time, belong to the process that asked, and may be the moment at
  * which the power fails. What the faults are is decided elsewhere (faults/); this is where they take effect.
  */
-import { type DiskOperation, MemoryDisk } from "@vivarium/runtime";
+import { type DiskOperation, MemoryDisk } from "@vivarium/core/runtime";
 import type { Computer } from "./computer.ts";
 import type { Process } from "./event-loop.ts";
 import type { World } from "./world.ts";

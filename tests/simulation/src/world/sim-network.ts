@@ -7,7 +7,7 @@
  * `MemoryNetwork` of `runtime` has cables too, but nobody at their ends: here machines take bytes for programs that are frozen, refuse
  * for those that are dead, and say nothing without power.
  */
-import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/runtime";
+import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/core/runtime";
 import type { Computer } from "./computer.ts";
 import type { Dice } from "./dice.ts";
 import type { EventLoop, Process } from "./event-loop.ts";

@@ -1,6 +1,6 @@
 /** What a simulation consists of beside its programs: time, cables, randomness, the record of it all. */
-import { poisonFreedMemory } from "@vivarium/foundation";
-import { SeededRandom } from "@vivarium/runtime";
+import { poisonFreedMemory } from "@vivarium/core/base";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { Dice } from "./dice.ts";
 import { EventLoop } from "./event-loop.ts";
 import { SimNetwork } from "./sim-network.ts";

@@ -1,7 +1,7 @@
 /** What every Clock must do. `pass` lets so much of the clock's time go by. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Clock } from "@vivarium/runtime";
+import type { Clock } from "@vivarium/core/runtime";
 
 export function clockContract(name: string, make: () => { clock: Clock; pass: (ms: number) => Promise<void> }): void {
   test(`${name}: monotonic time goes on and never back`, async () => {

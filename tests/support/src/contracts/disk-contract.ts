@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { Disk } from "@vivarium/runtime";
+import type { Disk } from "@vivarium/core/runtime";
 
 export interface DiskUnderTest {
   disk: Disk;

@@ -1,7 +1,7 @@
 /** What every Network must do. `settle` resolves once the promise does, letting the network's time go by. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Connection, Network } from "@vivarium/runtime";
+import type { Connection, Network } from "@vivarium/core/runtime";
 
 export interface NetworkUnderTest {
   network: Network;

@@ -1,7 +1,7 @@
 /** What every Random must do. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Random } from "@vivarium/runtime";
+import type { Random } from "@vivarium/core/runtime";
 
 export function randomContract(name: string, make: () => Random): void {
   test(`${name}: int stays below its limit and reaches all of it`, () => {

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect, digestAcl, digestId, NoAuthError, worldAcl } from "@vivarium/client";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
-import { startLiveServer } from "../testing/live-server.ts";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { startLiveServer } from "../../testing/live-server.ts";
 import { aclCommand } from "./acl-command.ts";
 
 const SUPER = { "DigestAuthenticationProvider.superDigest": digestId("super", "admin") };

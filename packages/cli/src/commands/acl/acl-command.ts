@@ -1,14 +1,22 @@
 /** `vivarium acl`: why a user may do something with a node or may not, and the roles of an ensemble. */
 import { readFileSync } from "node:fs";
 import { type ClientOptions, NoNodeError, RequestError, ZooKeeper } from "@vivarium/client";
-import { type ACL, type Id, Perms, parentPath, pathProblem, READ_ACL_UNSAFE, ROLES_PATH } from "@vivarium/protocol";
-import { Roles, RolesError } from "@vivarium/tree";
+import {
+  type ACL,
+  type Id,
+  Perms,
+  parentPath,
+  pathProblem,
+  READ_ACL_UNSAFE,
+  ROLES_PATH,
+} from "@vivarium/core/protocol";
+import { Roles, RolesError } from "@vivarium/server/internal/tree";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { readAuth } from "../auth-file.ts";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
 import { identityOptions, readIdentity } from "../identity-options.ts";
 import { tableText } from "../members/table-text.ts";
-import type { Terminal } from "../terminal.ts";
 import { DEEDS, type Decision, decide } from "./explain-access.ts";
 
 const DEFAULT_HOSTS = "localhost:2181";

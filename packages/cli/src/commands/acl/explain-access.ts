@@ -1,6 +1,6 @@
 /** Why somebody may do something with a node, or may not: which entry of its ACL and which role give it, by the rules of the server. */
-import { type ACL, type Id, Perms, permsText } from "@vivarium/protocol";
-import { type AuthProvider, AuthRegistry, IpProvider, type Roles, SaslProvider } from "@vivarium/tree";
+import { type ACL, type Id, Perms, permsText } from "@vivarium/core/protocol";
+import { type AuthProvider, AuthRegistry, IpProvider, type Roles, SaslProvider } from "@vivarium/server/internal/tree";
 
 export interface Decision {
   /** "read", "create below it" */

@@ -9,11 +9,11 @@ import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { extract } from "tar-stream";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { backupCommand } from "./backup-command.ts";
 import { restoreCommand } from "./restore-command.ts";
 
-const apache = fileURLToPath(new URL("../../../storage/src/testdata/apache-3.9.5/rolled", import.meta.url));
+const apache = fileURLToPath(new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url));
 const scratch = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
 after(() => rm(scratch, { recursive: true }));
 const at = (name: string) => join(scratch, name);

@@ -5,15 +5,22 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { applyRetention, BackupError, BackupFolder, type Retention, rangeOf, takeBackup } from "@vivarium/backup";
-import { kept } from "@vivarium/config";
-import { FileMode, NodeDisk } from "@vivarium/runtime";
+import { FileMode, NodeDisk } from "@vivarium/core/runtime";
+import {
+  applyRetention,
+  BackupError,
+  BackupFolder,
+  type Retention,
+  rangeOf,
+  takeBackup,
+} from "@vivarium/server/internal/backup";
+import { kept } from "@vivarium/server/internal/config";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import { ProgressLine } from "../../progress-line.ts";
+import type { Terminal } from "../../terminal.ts";
 import { readAuth } from "../auth-file.ts";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
-import { ProgressLine } from "../progress-line.ts";
 import { describeFailure } from "../start-failure.ts";
-import type { Terminal } from "../terminal.ts";
 import { keyOption, readKey, readOrigin } from "./places.ts";
 import { verifyBackups } from "./verify-backups.ts";
 

@@ -8,10 +8,10 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect, type ZooKeeper } from "@vivarium/client";
-import { vivarium as command, freePorts, MemberProcesses } from "../testing/member-processes.ts";
+import { vivarium as command, freePorts, MemberProcesses } from "../../testing/member-processes.ts";
 
-const page = await readFile(new URL("../../../../docs/backup.md", import.meta.url), "utf8");
-const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
+const page = await readFile(new URL("../../../../../docs/backup.md", import.meta.url), "utf8");
+const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 
 /** The commands below a heading, run where the page's places are those of a server here. */
 async function run(heading: string, places: Readonly<Record<string, string>>, cwd: string): Promise<string> {

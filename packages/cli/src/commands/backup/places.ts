@@ -1,12 +1,12 @@
 // What the words of `vivarium backup` and `vivarium restore` name: where data comes from, and where it goes to.
 
 import { readFile, stat } from "node:fs/promises";
-import { BackupError, BackupKey, type LiveOrigin, liveOrigin, originOf } from "@vivarium/backup";
-import type { ServerConfig } from "@vivarium/config";
-import type { VersionedMembership } from "@vivarium/protocol";
-import { NodeDisk } from "@vivarium/runtime";
-import { listLogs } from "@vivarium/storage";
-import { type OptionSpec, UsageError } from "../command-line.ts";
+import type { VersionedMembership } from "@vivarium/core/protocol";
+import { NodeDisk } from "@vivarium/core/runtime";
+import { BackupError, BackupKey, type LiveOrigin, liveOrigin, originOf } from "@vivarium/server/internal/backup";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import { listLogs } from "@vivarium/server/internal/storage";
+import { type OptionSpec, UsageError } from "../../command-line.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
 import { serverOf } from "./server-status.ts";
 

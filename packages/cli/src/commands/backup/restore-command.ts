@@ -1,5 +1,7 @@
 /** `vivarium restore`: brings a backup back, as it was at a moment: as a new data directory, or a part of it into a live ensemble. */
 import { basename } from "node:path";
+import { CONFIG_PATH, type Member, parseMembership, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
+import { isEveryAddress, NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import {
   BackupError,
   BackupFolder,
@@ -8,19 +10,17 @@ import {
   loadBackup,
   type Moment,
   restoreDirectory,
-} from "@vivarium/backup";
-import { CONFIG_PATH, type Member, parseMembership, zxidEpoch, zxidHex } from "@vivarium/protocol";
-import { isEveryAddress, NodeClock, NodeDisk } from "@vivarium/runtime";
-import type { NewHistorySettings } from "@vivarium/storage";
-import { type DataTree, NONE } from "@vivarium/tree";
+} from "@vivarium/server/internal/backup";
+import type { NewHistorySettings } from "@vivarium/server/internal/storage";
+import { type DataTree, NONE } from "@vivarium/server/internal/tree";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import { ProgressLine } from "../../progress-line.ts";
+import type { Terminal } from "../../terminal.ts";
 import { readAuth } from "../auth-file.ts";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
 import { identityOptions } from "../identity-options.ts";
 import { describeNewHistory, newHistoryOptions, readNewHistorySettings } from "../new-history-options.ts";
-import { ProgressLine } from "../progress-line.ts";
 import { sequenceArguments, sequenceOption } from "../sequence-option.ts";
-import type { Terminal } from "../terminal.ts";
 import { explain } from "./backup-command.ts";
 import { keyOption, readKey, readPlace } from "./places.ts";
 

@@ -7,14 +7,14 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
-import { BackupError, surveySnapshot, writePlainSnapshot } from "@vivarium/backup";
-import { isBelow } from "@vivarium/files";
-import { FileMode, NodeClock, NodeDisk } from "@vivarium/runtime";
-import { quoted, runShell } from "@vivarium/shell";
-import { Compression } from "@vivarium/storage";
-import type { DataTree } from "@vivarium/tree";
-import { ExitCode } from "../exit-code.ts";
-import type { Terminal } from "../terminal.ts";
+import { FileMode, NodeClock, NodeDisk } from "@vivarium/core/runtime";
+import { BackupError, surveySnapshot, writePlainSnapshot } from "@vivarium/server/internal/backup";
+import { isBelow } from "@vivarium/server/internal/data-files";
+import { Compression } from "@vivarium/server/internal/storage";
+import type { DataTree } from "@vivarium/server/internal/tree";
+import { ExitCode } from "../../exit-code.ts";
+import { quoted, runShell } from "../../shell/index.ts";
+import type { Terminal } from "../../terminal.ts";
 
 export interface RestoreSubtreeOptions {
   readonly tree: DataTree;

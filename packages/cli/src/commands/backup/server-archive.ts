@@ -1,8 +1,9 @@
 /** The archive of a server, where its configuration asks for one. */
-import { Archive, BackupFolder, originOfServer } from "@vivarium/backup";
-import type { ServerConfig } from "@vivarium/config";
-import { type Logger, NodeClock, NodeDisk } from "@vivarium/runtime";
-import type { RunningServer } from "@vivarium/server";
+
+import { type Logger, NodeClock, NodeDisk } from "@vivarium/core/runtime";
+import { Archive, BackupFolder, originOfServer } from "@vivarium/server/internal/backup";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import type { RunningServer } from "@vivarium/server/internal/service";
 import { readKey } from "./places.ts";
 
 export function openArchive(server: RunningServer, config: ServerConfig, logger: Logger, path: string): Archive {

@@ -1,11 +1,11 @@
 /** Finds out whether a local data directory is up to date. It opens no session, so it causes no transaction. */
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { Origin, OriginStatus } from "@vivarium/backup";
 import { fourLetterWord } from "@vivarium/client";
-import type { ServerConfig } from "@vivarium/config";
-import { formatHostAndPort, type Member, type Zxid, zxidCounter } from "@vivarium/protocol";
-import { isEveryAddress } from "@vivarium/runtime";
+import { formatHostAndPort, type Member, type Zxid, zxidCounter } from "@vivarium/core/protocol";
+import { isEveryAddress } from "@vivarium/core/runtime";
+import type { Origin, OriginStatus } from "@vivarium/server/internal/backup";
+import type { ServerConfig } from "@vivarium/server/internal/config";
 import { reachableAt } from "../reachable-at.ts";
 import { serverIn } from "../service/server-process.ts";
 

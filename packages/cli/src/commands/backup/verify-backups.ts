@@ -1,4 +1,6 @@
 /** `vivarium backup verify`: loads each backup, and reports healthy, damaged or too old, or could not check. */
+
+import { zxidHex } from "@vivarium/core/protocol";
 import {
   type Backup,
   BackupError,
@@ -8,12 +10,11 @@ import {
   latestBackup,
   loadBackup,
   rangeOf,
-} from "@vivarium/backup";
-import { zxidHex } from "@vivarium/protocol";
-import { StorageError } from "@vivarium/storage";
-import { ExitCode } from "../exit-code.ts";
-import type { ProgressLine } from "../progress-line.ts";
-import type { Terminal } from "../terminal.ts";
+} from "@vivarium/server/internal/backup";
+import { StorageError } from "@vivarium/server/internal/storage";
+import { ExitCode } from "../../exit-code.ts";
+import type { ProgressLine } from "../../progress-line.ts";
+import type { Terminal } from "../../terminal.ts";
 
 /**
  * @param maxAgeMs the latest backup must have every write that is older than this

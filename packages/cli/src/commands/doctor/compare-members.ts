@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
-import { zxidText } from "@vivarium/files";
+import { zxidText } from "@vivarium/server/internal/data-files";
 import type { ServerFacts } from "./ask-servers.ts";
 import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
 import type { MemberState } from "./member-states.ts";

@@ -1,15 +1,15 @@
 /** `vivarium doctor`: what is wrong with an ensemble, a configuration or a data directory, what shows it, and what to do. */
 import { readdir, stat } from "node:fs/promises";
 import { type ClientOptions, fourLetterWord, parseConnectString } from "@vivarium/client";
-import { versionDirectory } from "@vivarium/files";
-import { formatHostAndPort } from "@vivarium/protocol";
-import { isEveryAddress, NodeDisk } from "@vivarium/runtime";
-import { DataDirectories } from "@vivarium/storage";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
+import { formatHostAndPort } from "@vivarium/core/protocol";
+import { isEveryAddress, NodeDisk } from "@vivarium/core/runtime";
+import { versionDirectory } from "@vivarium/server/internal/data-files";
+import { DataDirectories } from "@vivarium/server/internal/storage";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { refusing } from "../files/tool.ts";
 import { identityOptions, readIdentity } from "../identity-options.ts";
-import type { Terminal } from "../terminal.ts";
 import { compareConfigs, examineConfig, type NamedConfig } from "./examine-config.ts";
 import { examineEnsemble } from "./examine-ensemble.ts";
 import { examineFiles } from "./examine-files.ts";

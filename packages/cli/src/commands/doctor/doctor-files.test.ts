@@ -5,18 +5,18 @@ import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { buffer, number, ustring } from "@vivarium/jute";
-import { OPEN_ACL_UNSAFE, type SnapshotSource, StatPersisted } from "@vivarium/protocol";
-import { NodeClock, NodeDisk } from "@vivarium/runtime";
-import { Compression, writeSnapshot } from "@vivarium/storage";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { buffer, number, ustring } from "@vivarium/core/jute";
+import { OPEN_ACL_UNSAFE, type SnapshotSource, StatPersisted } from "@vivarium/core/protocol";
+import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
+import { Compression, writeSnapshot } from "@vivarium/server/internal/storage";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import type { ServerFacts } from "./ask-servers.ts";
 import { diskFindings } from "./disk-space.ts";
 import { doctorCommand } from "./doctor-command.ts";
 import type { Diagnosis } from "./finding.ts";
 import { serverChecks } from "./server-findings.ts";
 
-const sample = new URL("../../../storage/src/testdata/apache-3.9.5/rolled", import.meta.url);
+const sample = new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url);
 
 async function examine(...words: string[]): Promise<{ code: number; kinds: string[]; text: string }> {
   const terminal = new FakeTerminal();

@@ -1,9 +1,9 @@
 /** What is wrong with configuration files: each in itself, and those of members beside each other. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { ConfigError, type ConfigProblem, formatProblem, type ServerConfig } from "@vivarium/config";
-import { loadConfig } from "@vivarium/ensemble";
-import { isEveryAddress } from "@vivarium/runtime";
+import { isEveryAddress } from "@vivarium/core/runtime";
+import { ConfigError, type ConfigProblem, formatProblem, type ServerConfig } from "@vivarium/server/internal/config";
+import { loadConfig } from "@vivarium/server/internal/ensemble";
 import { environmentFilesBeside } from "../environment/environment-files.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
 

@@ -8,7 +8,7 @@ import {
   viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
-import { formatHostAndPort } from "@vivarium/protocol";
+import { formatHostAndPort } from "@vivarium/core/protocol";
 import { inspectLocks } from "@vivarium/recipes";
 import { askServer, type ServerFacts } from "./ask-servers.ts";
 import { compareMembers } from "./compare-members.ts";

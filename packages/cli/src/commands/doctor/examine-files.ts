@@ -2,9 +2,9 @@
 import { statfs } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { DigestReplay, PastTree, summarize, verifyLogs, zxidText } from "@vivarium/files";
-import type { Zxid } from "@vivarium/protocol";
-import { NodeDisk } from "@vivarium/runtime";
+import type { Zxid } from "@vivarium/core/protocol";
+import { NodeDisk } from "@vivarium/core/runtime";
+import { DigestReplay, PastTree, summarize, verifyLogs, zxidText } from "@vivarium/server/internal/data-files";
 import {
   checkDataDirectory,
   checkEpochFiles,
@@ -18,7 +18,7 @@ import {
   readRepairMarker,
   readWatermark,
   StorageError,
-} from "@vivarium/storage";
+} from "@vivarium/server/internal/storage";
 import { type DirectoryFacts, diskFindings } from "./disk-space.ts";
 import {
   couldNotCheck,

@@ -1,5 +1,5 @@
 /** What the doctor tells: a trouble with its cause, what shows it, and what to do about it. */
-import { escapeControls } from "@vivarium/foundation";
+import { escapeControls } from "@vivarium/core/base";
 
 export interface Finding {
   /** The same for the same trouble, for scripts: "slow-fsync". */

@@ -6,14 +6,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect } from "@vivarium/client";
-import { loadConfig, startServer } from "@vivarium/ensemble";
-import { NodeDisk, silentLogger } from "@vivarium/runtime";
-import { writeDigestAlarm, writeRefusal } from "@vivarium/storage";
-import { ExitCode } from "../exit-code.ts";
+import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
+import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
+import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
+import { ExitCode } from "../../exit-code.ts";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { tamperWithLogDigest, tamperWithSnapshotData } from "../../testing/tampered-files.ts";
 import { logCommand } from "../files/log-command.ts";
 import { snapshotCommand } from "../files/snapshot-command.ts";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
-import { tamperWithLogDigest, tamperWithSnapshotData } from "../testing/tampered-files.ts";
 import { doctorCommand } from "./doctor-command.ts";
 import type { Diagnosis } from "./finding.ts";
 
@@ -127,7 +127,7 @@ const cases: readonly Case[] = [
 for (const { about, sample = "rolled", plant, ...expected } of cases) {
   test(`the outcomes for ${about}`, async (t) => {
     const data = await folderOf(t);
-    await cp(new URL(`../../../storage/src/testdata/apache-3.9.5/${sample}`, import.meta.url), data, {
+    await cp(new URL(`../../../../server/src/storage/testdata/apache-3.9.5/${sample}`, import.meta.url), data, {
       recursive: true,
     });
     await plant?.((name) => join(data, "version-2", name));
@@ -167,7 +167,9 @@ for (const [file, remedy] of [
 ] as const) {
   test(`a restore is advised only if a server needs the damaged log: ${file}`, async (t) => {
     const data = await folderOf(t);
-    await cp(new URL("../../../storage/src/testdata/apache-3.9.5/rolled", import.meta.url), data, { recursive: true });
+    await cp(new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url), data, {
+      recursive: true,
+    });
     const path = join(data, "version-2", file);
     await writeFile(path, (await readFile(path)).fill("X", 600, 601));
     const terminal = new FakeTerminal();

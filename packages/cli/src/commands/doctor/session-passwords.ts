@@ -1,8 +1,9 @@
 /** Checks whether session passwords are predictable, and whether all members accept each other's. */
-import type { ServerConfig } from "@vivarium/config";
-import { NodeDisk } from "@vivarium/runtime";
-import { SESSION_PASSWORD_ADVICE } from "@vivarium/server";
-import { listSnapshots, readEpochs, readSessionSecret } from "@vivarium/storage";
+
+import { NodeDisk } from "@vivarium/core/runtime";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import { SESSION_PASSWORD_ADVICE } from "@vivarium/server/internal/service";
+import { listSnapshots, readEpochs, readSessionSecret } from "@vivarium/server/internal/storage";
 import type { ServerFacts } from "./ask-servers.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
 

@@ -1,5 +1,5 @@
 /** Nodes that will not fit any more into what servers and clients take at once, and ephemeral nodes that nobody owns. */
-import { baseName, parentPath } from "@vivarium/protocol";
+import { baseName, parentPath } from "@vivarium/core/protocol";
 import { bytesText, type Finding, plural } from "./finding.ts";
 
 /** What is written for each name in a list of children, besides the name. */

@@ -4,7 +4,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, type Stats, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { ConfigError, type ConfigProblem } from "@vivarium/config";
+import { ConfigError, type ConfigProblem } from "@vivarium/server/internal/config";
 import type { Environment } from "./jvm-flags.ts";
 
 /** In the order in which Apache sources them. */

@@ -14,8 +14,8 @@ import { evaluateEnvironmentFiles } from "./environment-files.ts";
 import { type Environment, systemPropertiesIn } from "./jvm-flags.ts";
 import { loadServerConfig } from "./load-server-config.ts";
 
-const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
-const zkServer = fileURLToPath(new URL("../../../../deploy/bin/zkServer.sh", import.meta.url));
+const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
+const zkServer = fileURLToPath(new URL("../../../../../deploy/bin/zkServer.sh", import.meta.url));
 const posix = { skip: process.platform === "win32" };
 const PATH = `${dirname(process.execPath)}:${process.env["PATH"]}`;
 const REQUIRE_SASL = "-Dzookeeper.sessionRequireClientSASLAuth=true";

@@ -1,6 +1,6 @@
 // Reads Java system properties from the variables and command lines that configure Apache ZooKeeper's JVM.
 
-import { ConfigError, type SystemProperty } from "@vivarium/config";
+import { ConfigError, type SystemProperty } from "@vivarium/server/internal/config";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

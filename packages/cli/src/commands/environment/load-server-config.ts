@@ -6,8 +6,8 @@ import {
   type Override,
   type ParsedConfig,
   type SystemProperty,
-} from "@vivarium/config";
-import { loadConfig } from "@vivarium/ensemble";
+} from "@vivarium/server/internal/config";
+import { loadConfig } from "@vivarium/server/internal/ensemble";
 import { evaluateEnvironmentFiles } from "./environment-files.ts";
 import { systemPropertiesIn } from "./jvm-flags.ts";
 

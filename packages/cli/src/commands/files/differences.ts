@@ -1,4 +1,6 @@
 /** How two trees differ, as lines with +, - and ~, and as fields for programs. */
+
+import { escapeControls } from "@vivarium/core/base";
 import {
   aclText,
   type Difference,
@@ -9,8 +11,7 @@ import {
   sessionText,
   timeText,
   zxidText,
-} from "@vivarium/files";
-import { escapeControls } from "@vivarium/foundation";
+} from "@vivarium/server/internal/data-files";
 
 /** By path. Versions and times alone are no difference. */
 export function differencesBetween(

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { logCommand } from "./log-command.ts";
 import { snapshotCommand } from "./snapshot-command.ts";
 
-const data = fileURLToPath(new URL("../../../storage/src/testdata/apache-3.9.5/rolled", import.meta.url));
+const data = fileURLToPath(new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url));
 
 for (const [words, wanted] of [
   ["dump --path /all/", /^2 .*is no path/],

@@ -1,5 +1,6 @@
 /** `vivarium log`: what transaction logs hold, Apache's or ours, whether they are whole, and what can be done when not. */
 import { setImmediate } from "node:timers/promises";
+import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import {
   endText,
   followLog,
@@ -14,12 +15,11 @@ import {
   txnText,
   versionDirectory,
   zxidText,
-} from "@vivarium/files";
-import { NodeClock, NodeDisk } from "@vivarium/runtime";
-import { intactText, tailOf } from "@vivarium/storage";
-import { type CommandLine, type OptionSpec, UsageError } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
-import type { Terminal } from "../terminal.ts";
+} from "@vivarium/server/internal/data-files";
+import { intactText, tailOf } from "@vivarium/server/internal/storage";
+import { type CommandLine, type OptionSpec, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { pastTools } from "./past-tools.ts";
 import { readSelection, selectionOptions } from "./points.ts";
 import { repairTools } from "./repair-tools.ts";

@@ -4,12 +4,12 @@ import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { Reader, Writer } from "@vivarium/jute";
-import { digestFromBigInt, makeZxid, OpCode, readTxn, writeTxn, type Zxid } from "@vivarium/protocol";
-import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/runtime";
-import { Storage } from "@vivarium/storage";
-import { DataTree, SnapshotLoader } from "@vivarium/tree";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { Reader, Writer } from "@vivarium/core/jute";
+import { digestFromBigInt, makeZxid, OpCode, readTxn, writeTxn, type Zxid } from "@vivarium/core/protocol";
+import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/core/runtime";
+import { Storage } from "@vivarium/server/internal/storage";
+import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { logCommand } from "./log-command.ts";
 
 const TREE = { extendedTypes: false, emulate353Ttl: false, digest: true };

@@ -2,6 +2,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { FileMode, NodeDisk } from "@vivarium/core/runtime";
 import {
   changeFields,
   changeText,
@@ -11,12 +12,11 @@ import {
   versionDirectory,
   zxidAt,
   zxidText,
-} from "@vivarium/files";
-import { FileMode, NodeDisk } from "@vivarium/runtime";
-import { type CommandLine, type OptionSpec, UsageError } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
+} from "@vivarium/server/internal/data-files";
+import { type CommandLine, type OptionSpec, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { sequenceArguments, sequenceOption } from "../sequence-option.ts";
-import type { Terminal } from "../terminal.ts";
 import { differenceFields, differencesBetween, differenceText } from "./differences.ts";
 import { readPath, readPoint } from "./points.ts";
 import { jsonLine, operandsOf, pour, type Tool } from "./tool.ts";
@@ -93,7 +93,7 @@ const undo: Tool = {
   ],
   async run(line, terminal) {
     const { path, files } = await subjectOf(line);
-    const { storedTreeText } = await import("@vivarium/shell");
+    const { storedTreeText } = await import("../../shell/index.ts");
     const zxid = await pointOf(files, line, "to");
     const nodes = (await PastTree.load(files, zxid)).subtree(path);
     if (nodes.size === 0) {
@@ -119,7 +119,7 @@ async function applyThere(
   line: CommandLine,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const { runShell } = await import("@vivarium/shell");
+  const { runShell } = await import("../../shell/index.ts");
   const folder = await mkdtemp(join(tmpdir(), "vivarium-undo-"));
   try {
     const file = join(folder, "tree.json");

@@ -1,6 +1,6 @@
 /** Where in the history something is: a zxid, or a time by the leaders' clocks. */
-import { OpCode, pathProblem, type Zxid } from "@vivarium/protocol";
-import { type CommandLine, type OptionSpec, UsageError } from "../command-line.ts";
+import { OpCode, pathProblem, type Zxid } from "@vivarium/core/protocol";
+import { type CommandLine, type OptionSpec, UsageError } from "../../command-line.ts";
 
 export type Point = { readonly zxid: Zxid } | { readonly wallMs: number };
 

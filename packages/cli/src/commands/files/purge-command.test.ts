@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect } from "@vivarium/client";
-import { parseConfig } from "@vivarium/config";
-import { startServer } from "@vivarium/ensemble";
-import { silentLogger } from "@vivarium/runtime";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { silentLogger } from "@vivarium/core/runtime";
+import { parseConfig } from "@vivarium/server/internal/config";
+import { startServer } from "@vivarium/server/internal/ensemble";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { purgeCommand } from "./purge-command.ts";
 
 async function purge(...words: string[]) {

@@ -1,8 +1,9 @@
 /** `vivarium purge`: deletes the old snapshots and logs of a stopped server, like Apache's zkCleanup.sh. */
-import { BackupError } from "@vivarium/backup";
-import { ProtocolError } from "@vivarium/jute";
-import { type Zxid, zxidHex } from "@vivarium/protocol";
-import { type Disk, NodeDisk } from "@vivarium/runtime";
+
+import { ProtocolError } from "@vivarium/core/jute";
+import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { type Disk, NodeDisk } from "@vivarium/core/runtime";
+import { BackupError } from "@vivarium/server/internal/backup";
 import {
   checkDataDirectory,
   DataDirectories,
@@ -11,14 +12,14 @@ import {
   MIN_SNAP_RETAIN_COUNT,
   readSnapshot,
   type SnapshotFile,
-} from "@vivarium/storage";
-import { DataTree, SnapshotLoader } from "@vivarium/tree";
-import { explain } from "../backups/backup-command.ts";
-import { readPlace } from "../backups/places.ts";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
-import { ProgressLine } from "../progress-line.ts";
-import type { Terminal } from "../terminal.ts";
+} from "@vivarium/server/internal/storage";
+import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import { ProgressLine } from "../../progress-line.ts";
+import type { Terminal } from "../../terminal.ts";
+import { explain } from "../backup/backup-command.ts";
+import { readPlace } from "../backup/places.ts";
 
 const options: readonly OptionSpec[] = [
   {

@@ -1,8 +1,8 @@
 /** `vivarium log repair` and `chop`: a log with less in it. What was there before is always kept, and it is said where. */
 import { chmod, chown, constants, copyFile, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-import { endText, logFilesAt, type Rewritten, rewriteLog, zxidText } from "@vivarium/files";
-import { type DiskLock, NodeDisk } from "@vivarium/runtime";
+import { type DiskLock, NodeDisk } from "@vivarium/core/runtime";
+import { endText, logFilesAt, type Rewritten, rewriteLog, zxidText } from "@vivarium/server/internal/data-files";
 import {
   intactText,
   LogContinuity,
@@ -12,10 +12,10 @@ import {
   type TornTail,
   tailOf,
   WATERMARK_FILE,
-} from "@vivarium/storage";
-import { type CommandLine, UsageError } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
-import type { Terminal } from "../terminal.ts";
+} from "@vivarium/server/internal/storage";
+import { type CommandLine, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { readPoint } from "./points.ts";
 import { operandsOf, type Tool } from "./tool.ts";
 

@@ -1,4 +1,7 @@
 /** `vivarium snapshot`: what snapshot files hold, Apache's or ours, however they are compressed. */
+
+import { escapeControls } from "@vivarium/core/base";
+import { NodeDisk } from "@vivarium/core/runtime";
 import {
   aclText,
   compareSnapshots,
@@ -12,12 +15,10 @@ import {
   summarize,
   timeText,
   zxidText,
-} from "@vivarium/files";
-import { escapeControls } from "@vivarium/foundation";
-import { NodeDisk } from "@vivarium/runtime";
-import { compressionOf } from "@vivarium/storage";
-import { type CommandLine, type OptionSpec, UsageError, wholeNumber } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
+} from "@vivarium/server/internal/data-files";
+import { compressionOf } from "@vivarium/server/internal/storage";
+import { type CommandLine, type OptionSpec, UsageError, wholeNumber } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
 import { tableText } from "../members/table-text.ts";
 import { differenceFields, differenceText, nodeFields } from "./differences.ts";
 import { readPath } from "./points.ts";
@@ -92,7 +93,7 @@ const exportTree: Tool = {
   options: [path, { name: "yaml", short: "y", doc: "As YAML" }],
   async run(line, terminal) {
     const file = await fileOf(line);
-    const { storedTreeText } = await import("@vivarium/shell");
+    const { storedTreeText } = await import("../../shell/index.ts");
     const top = topOf(line);
     async function* texts() {
       const nodes = () => entriesBelow(file, top);

@@ -1,9 +1,9 @@
 /** `vivarium snapshot verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
 import { dirname, resolve } from "node:path";
-import { type Verification, verifySnapshot, versionDirectory } from "@vivarium/files";
-import { NodeDisk } from "@vivarium/runtime";
-import { listSnapshots, StorageError } from "@vivarium/storage";
-import { ExitCode } from "../exit-code.ts";
+import { NodeDisk } from "@vivarium/core/runtime";
+import { type Verification, verifySnapshot, versionDirectory } from "@vivarium/server/internal/data-files";
+import { listSnapshots, StorageError } from "@vivarium/server/internal/storage";
+import { ExitCode } from "../../exit-code.ts";
 import { jsonLine, operandsOf, type Tool } from "./tool.ts";
 
 type FileVerification = Verification & { readonly file: string };

@@ -1,8 +1,8 @@
 /** A command with several things to do, such as `vivarium log`: each is a row with its words, its options and a function. */
-import { escapeControls, nearestName } from "@vivarium/foundation";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
-import type { Terminal } from "../terminal.ts";
+import { escapeControls, nearestName } from "@vivarium/core/base";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 
 export interface Tool {
   readonly name: string;

@@ -3,12 +3,12 @@ import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { NodeDisk } from "@vivarium/runtime";
-import { writeDigestAlarm, writeRefusal } from "@vivarium/storage";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { NodeDisk } from "@vivarium/core/runtime";
+import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { upgradeCheckCommand } from "./upgrade-check.ts";
 
-const sample = new URL("../../../storage/src/testdata/apache-3.9.5/rolled", import.meta.url);
+const sample = new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url);
 
 const plants: readonly [about: string, plant: (directory: string) => Promise<void>, code: number, said: RegExp][] = [
   ["whole data, and what it needs", async () => {}, 0, /"canUpgrade":true,"znodes":30,.*extendedTypesEnabled/],

@@ -1,11 +1,11 @@
 /** `vivarium upgrade-check`: whether a server of Vivarium can go on with the data of another one, and what it needs for that. */
 import { basename, dirname } from "node:path";
-import { zxidText } from "@vivarium/files";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
+import { zxidText } from "@vivarium/server/internal/data-files";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { type Finding, findingText, plural } from "../doctor/finding.ts";
-import { ExitCode } from "../exit-code.ts";
 import { checkData } from "../migration/check-data.ts";
-import type { Terminal } from "../terminal.ts";
 import { dataFiles } from "./past-tools.ts";
 import { jsonLine, refusing, type ToolCommandOptions } from "./tool.ts";
 

@@ -1,5 +1,7 @@
 /** `vivarium log verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
 
+import { isFault } from "@vivarium/core/base";
+import { NodeDisk } from "@vivarium/core/runtime";
 import {
   type DataFiles,
   endText,
@@ -11,13 +13,11 @@ import {
   verifyWithoutLogs,
   versionDirectory,
   zxidText,
-} from "@vivarium/files";
-import { isFault } from "@vivarium/foundation";
-import { NodeDisk } from "@vivarium/runtime";
-import { listLogs, listSnapshots, readWatermark, StorageError } from "@vivarium/storage";
-import { type CommandLine, UsageError } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
-import type { Terminal } from "../terminal.ts";
+} from "@vivarium/server/internal/data-files";
+import { listLogs, listSnapshots, readWatermark, StorageError } from "@vivarium/server/internal/storage";
+import { type CommandLine, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { jsonLine, operandsOf, type Tool } from "./tool.ts";
 
 export const verifyTool: Tool = {

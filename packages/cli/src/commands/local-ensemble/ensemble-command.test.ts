@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { ensembleCommand } from "./ensemble-command.ts";
 
-const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
+const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 
 /** In this process: what changes an ensemble that runs, or is refused. */
 async function ask(...words: string[]): Promise<{ code: number; out: string; err: string }> {

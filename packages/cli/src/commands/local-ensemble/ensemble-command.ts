@@ -5,12 +5,12 @@
 import { resolve } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { type EnsembleMember, fourLetterWord } from "@vivarium/client";
-import { formatHostAndPort, formatServerLine, Role, readWholeNumber } from "@vivarium/protocol";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
+import { formatHostAndPort, formatServerLine, Role, readWholeNumber } from "@vivarium/core/protocol";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { memberCommand } from "../members/member-command.ts";
 import { readSettings } from "../server-command.ts";
-import type { Terminal } from "../terminal.ts";
 import { EnsembleDirectory, firstPortOf } from "./ensemble-directory.ts";
 import { EnsembleProcesses } from "./ensemble-processes.ts";
 

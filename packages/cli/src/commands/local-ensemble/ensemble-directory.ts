@@ -9,9 +9,9 @@ import { randomBytes } from "node:crypto";
 import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { digestId, type EnsembleMember } from "@vivarium/client";
-import { loadConfig } from "@vivarium/ensemble";
-import { formatServerLine, Role } from "@vivarium/protocol";
-import { FileMode } from "@vivarium/runtime";
+import { formatServerLine, Role } from "@vivarium/core/protocol";
+import { FileMode } from "@vivarium/core/runtime";
+import { loadConfig } from "@vivarium/server/internal/ensemble";
 
 const HOST = "127.0.0.1";
 /** From a server's client port to the ports on which it speaks with the others. */

@@ -8,8 +8,8 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { ExitCode } from "../exit-code.ts";
-import type { Terminal } from "../terminal.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 
 /** A server that ended is started again after this. */
 const RESTART_MS = 2000;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseConfig } from "@vivarium/config";
-import { parseMembership, Role } from "@vivarium/protocol";
+import { parseMembership, Role } from "@vivarium/core/protocol";
+import { parseConfig } from "@vivarium/server/internal/config";
 import { joinInstructions } from "./member-changes.ts";
 
 for (const voters of [1, 3]) {

@@ -13,7 +13,7 @@ import {
   viewMembers,
   type ZooKeeper,
 } from "@vivarium/client";
-import { formatServerLine, Role } from "@vivarium/protocol";
+import { formatServerLine, Role } from "@vivarium/core/protocol";
 
 export type Wish =
   | { readonly action: "add"; readonly member: EnsembleMember }

@@ -5,11 +5,11 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { startLiveServer } from "../../testing/live-server.ts";
+import { MemberProcesses, vivarium } from "../../testing/member-processes.ts";
 import { doctorCommand } from "../doctor/doctor-command.ts";
 import type { Diagnosis } from "../doctor/finding.ts";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
-import { startLiveServer } from "../testing/live-server.ts";
-import { MemberProcesses, vivarium } from "../testing/member-processes.ts";
 import { memberCommand } from "./member-command.ts";
 
 const voters = { 1: "participant", 2: "participant", 3: "participant" };
@@ -141,7 +141,7 @@ test("members of one machine whose lines have no client port are told apart", { 
 });
 
 test("servers whose port speaks TLS are asked by it", { timeout: 60_000 }, async (t) => {
-  const file = (name: string) => fileURLToPath(new URL(`../../../tls/src/testdata/${name}`, import.meta.url));
+  const file = (name: string) => fileURLToPath(new URL(`../../../../server/src/tls/testdata/${name}`, import.meta.url));
   const server = await startLiveServer({
     secureClientPort: 0,
     secureClientPortAddress: "127.0.0.1",

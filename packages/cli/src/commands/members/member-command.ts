@@ -11,12 +11,12 @@ import {
   viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
-import { parseServerLine, Role, readWholeNumber, zxidHex } from "@vivarium/protocol";
+import { parseServerLine, Role, readWholeNumber, zxidHex } from "@vivarium/core/protocol";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { readAuth } from "../auth-file.ts";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
 import { identityOptions, readIdentity } from "../identity-options.ts";
-import type { Terminal } from "../terminal.ts";
 import { hasCaughtUp } from "./catching-up.ts";
 import { explainChangeFailure } from "./change-failure.ts";
 import {

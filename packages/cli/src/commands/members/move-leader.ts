@@ -16,7 +16,7 @@ import {
   viewMembers,
   type ZooKeeper,
 } from "@vivarium/client";
-import { Role } from "@vivarium/protocol";
+import { Role } from "@vivarium/core/protocol";
 import { type AskedEnsemble, ChangeRefused, changeFor, makeChange, RETRY_MS } from "./member-changes.ts";
 
 /**

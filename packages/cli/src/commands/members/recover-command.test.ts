@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
-import { loadConfig } from "@vivarium/ensemble";
-import { DataDirectories } from "@vivarium/storage";
+import { loadConfig } from "@vivarium/server/internal/ensemble";
+import { DataDirectories } from "@vivarium/server/internal/storage";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { MemberProcesses } from "../../testing/member-processes.ts";
 import { hasSessionSecret } from "../doctor/session-passwords.ts";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
-import { MemberProcesses } from "../testing/member-processes.ts";
 import { recoverCommand } from "./recover-command.ts";
 
 async function recover(...words: string[]): Promise<{ code: number; out: string; err: string }> {

@@ -3,10 +3,10 @@
  * `recoverMember` changes the files.
  */
 import { viewMembers } from "@vivarium/client";
-import type { ServerConfig } from "@vivarium/config";
-import { recoverMember } from "@vivarium/ensemble";
-import { type Member, readTxn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/protocol";
-import { collectLogs, type Disk, type DiskLock, NodeDisk } from "@vivarium/runtime";
+import { type Member, readTxn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
+import { collectLogs, type Disk, type DiskLock, NodeDisk } from "@vivarium/core/runtime";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import { recoverMember } from "@vivarium/server/internal/ensemble";
 import {
   DataDirectories,
   listLogs,
@@ -15,13 +15,13 @@ import {
   newHistoryEpoch,
   readEpochs,
   readTxnLog,
-} from "@vivarium/storage";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
+} from "@vivarium/server/internal/storage";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
-import { ExitCode } from "../exit-code.ts";
 import { describeNewHistory, newHistoryOptions, readNewHistorySettings } from "../new-history-options.ts";
 import { describeFailure } from "../start-failure.ts";
-import type { Terminal } from "../terminal.ts";
 
 const options: readonly OptionSpec[] = [
   { name: "yes", doc: "Do it; without this, it only says what would be done and what may be lost" },

@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import { cp, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { loadConfig, recoverMember, startServer } from "@vivarium/ensemble";
-import { NodeDisk, silentLogger } from "@vivarium/runtime";
+import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
+import { loadConfig, recoverMember, startServer } from "@vivarium/server/internal/ensemble";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { MemberProcesses } from "../../testing/member-processes.ts";
 import { proveData } from "../migration/proven-data.ts";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
-import { MemberProcesses } from "../testing/member-processes.ts";
 import { repairCommand } from "./repair-command.ts";
 
-const DATA = new URL("../../../storage/src/testdata/apache-3.9.5/rolled/version-2", import.meta.url);
+const DATA = new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled/version-2", import.meta.url);
 
 async function repair(...words: string[]): Promise<{ code: number; said: string }> {
   const terminal = new FakeTerminal();
@@ -39,7 +39,7 @@ async function stoppedMember(t: TestContext, voters: number) {
 }
 
 test("the commands of docs/repair.md start a repair and undo it", async (t) => {
-  const page = await readFile(new URL("../../../../docs/repair.md", import.meta.url), "utf8");
+  const page = await readFile(new URL("../../../../../docs/repair.md", import.meta.url), "utf8");
   const { file, config, dataDir, files } = await stoppedMember(t, 3);
   const [asked = [], confirmed = [], undone = []] = [...page.matchAll(/^vivarium repair zoo\.cfg(.*)$/gm)].map(
     ([, options = ""]) => [file, ...options.split(" ").filter(Boolean)],

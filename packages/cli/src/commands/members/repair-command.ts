@@ -5,9 +5,9 @@
  * the server's user even if root runs the command.
  */
 import { join } from "node:path";
-import type { ServerConfig } from "@vivarium/config";
-import { loadMembership } from "@vivarium/ensemble";
-import { type Disk, NodeDisk } from "@vivarium/runtime";
+import { type Disk, NodeDisk } from "@vivarium/core/runtime";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import { loadMembership } from "@vivarium/server/internal/ensemble";
 import {
   areEpochsLost,
   DataDirectories,
@@ -15,12 +15,12 @@ import {
   readRepairMarker,
   requestRepair,
   undoRepair,
-} from "@vivarium/storage";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../command-line.ts";
+} from "@vivarium/server/internal/storage";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
-import { ExitCode } from "../exit-code.ts";
 import { describeFailure } from "../start-failure.ts";
-import type { Terminal } from "../terminal.ts";
 
 const options: readonly OptionSpec[] = [
   { name: "yes", doc: "Make the change; without this, only describe it" },

@@ -1,4 +1,4 @@
-import { escapeControls } from "@vivarium/foundation";
+import { escapeControls } from "@vivarium/core/base";
 
 /** Columns for people: each as wide as its longest cell, numbers to the right, and a dash for what is unknown. */
 export function tableText(columns: readonly string[], rows: readonly (readonly (string | number | null)[])[]): string {

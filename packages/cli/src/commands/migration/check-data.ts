@@ -1,8 +1,9 @@
 /** The checks of a data directory that `vivarium upgrade-check` and `vivarium migrate` share. */
-import type { ServerConfig } from "@vivarium/config";
-import { zxidText } from "@vivarium/files";
-import type { Zxid } from "@vivarium/protocol";
-import { DataDirectories } from "@vivarium/storage";
+
+import type { Zxid } from "@vivarium/core/protocol";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import { zxidText } from "@vivarium/server/internal/data-files";
+import { DataDirectories } from "@vivarium/server/internal/storage";
 import { cannotStart, storedVerdicts } from "../doctor/examine-files.ts";
 import { type Finding, REPAIR_ADVICE } from "../doctor/finding.ts";
 import { type ProvenConfig, type ProvenData, proveData } from "./proven-data.ts";

@@ -1,9 +1,9 @@
 /** Keeps a migration that runs as root from leaving files that the server's own user cannot write. */
 import { lstat, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { ServerConfig } from "@vivarium/config";
-import { NodeDisk } from "@vivarium/runtime";
-import { DataDirectories, listLogs } from "@vivarium/storage";
+import { NodeDisk } from "@vivarium/core/runtime";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import { DataDirectories, listLogs } from "@vivarium/server/internal/storage";
 
 type Directories = Pick<ServerConfig, "dataDir" | "dataLogDir">;
 

@@ -13,7 +13,7 @@ import {
   type Override,
   parseProperties,
   type SystemProperty,
-} from "@vivarium/config";
+} from "@vivarium/server/internal/config";
 import { type Environment, systemPropertiesIn, systemPropertiesOf } from "../environment/jvm-flags.ts";
 
 const MAIN_CLASS = /^org\.apache\.zookeeper\.server\.(?:quorum\.QuorumPeerMain|ZooKeeperServerMain)$/;

@@ -5,12 +5,12 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { LOCK_FILE } from "@vivarium/runtime";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
-import { MemberProcesses, vivarium } from "../testing/member-processes.ts";
+import { LOCK_FILE } from "@vivarium/core/runtime";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { MemberProcesses, vivarium } from "../../testing/member-processes.ts";
 import { migrateCommand } from "./migrate-command.ts";
 
-const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
+const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 
 test("a server changes over when all is well, and runs as before when something is not", {
   timeout: 180_000,
@@ -59,7 +59,7 @@ test("a server changes over when all is well, and runs as before when something 
     /Server 3 does not serve: .*\n.*Without this server 1 of 3 voters are left, .*\n.*add --yes/s,
   );
 
-  const keyStore = fileURLToPath(new URL("../../../tls/src/testdata/elsewhere.pem", import.meta.url));
+  const keyStore = fileURLToPath(new URL("../../../../server/src/tls/testdata/elsewhere.pem", import.meta.url));
   const tls = ["--set", "sslQuorum=true", "--set", `ssl.quorum.keyStore.location=${keyStore}`];
   const otherHost = await vivarium("migrate", servers.configFile(3), "--check", ...tls);
   assert.equal(otherHost.code, 1);

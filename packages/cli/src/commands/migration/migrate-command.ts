@@ -1,18 +1,18 @@
 /** `vivarium migrate`: a member of an ensemble of Apache's goes on as one of ours, on the same directory, or the other way. */
 import { resolve } from "node:path";
 import type { ClientOptions, ServerView } from "@vivarium/client";
-import { isServerProperty, type ServerConfig } from "@vivarium/config";
-import { zxidHex } from "@vivarium/protocol";
-import { DataDirectories } from "@vivarium/storage";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
+import { zxidHex } from "@vivarium/core/protocol";
+import { isServerProperty, type ServerConfig } from "@vivarium/server/internal/config";
+import { DataDirectories } from "@vivarium/server/internal/storage";
+import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { hasSessionSecret } from "../doctor/session-passwords.ts";
 import { systemPropertiesIn } from "../environment/jvm-flags.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
-import { ExitCode } from "../exit-code.ts";
 import { identityOptions, readIdentity } from "../identity-options.ts";
 import { readSettings } from "../server-command.ts";
 import { describeFailure } from "../start-failure.ts";
-import type { Terminal } from "../terminal.ts";
 import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
 import { doubtsAboutCommand, lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
 import type { ProvenData } from "./proven-data.ts";
@@ -229,7 +229,7 @@ async function survivingSignals<T>(terminal: Terminal, work: (isInterrupted: () 
 /** Apache ZooKeeper 3.9.5 does not verify host names by default, so its ensembles may run with certificates that fail here. */
 async function doubtsAboutCertificates(config: ServerConfig, timeoutMs: number): Promise<string[]> {
   if (!config.sslQuorum) return [];
-  const { checkMemberCertificates } = await import("@vivarium/tls");
+  const { checkMemberCertificates } = await import("@vivarium/server/internal/tls");
   return checkMemberCertificates({ config, timeoutMs });
 }
 

@@ -2,9 +2,10 @@
  * What a server has on disk, proven by making a tree of it, while the server runs: the seals of the snapshot, the checksums of the log,
  * transactions without a gap, and after each of them the digest that the leader had then.
  */
-import type { ServerConfig } from "@vivarium/config";
-import { nodeKind, readTxn, type Zxid } from "@vivarium/protocol";
-import { NodeDisk } from "@vivarium/runtime";
+
+import { nodeKind, readTxn, type Zxid } from "@vivarium/core/protocol";
+import { NodeDisk } from "@vivarium/core/runtime";
+import type { ServerConfig } from "@vivarium/server/internal/config";
 import {
   DataDirectories,
   LogContinuity,
@@ -12,8 +13,8 @@ import {
   readTxnLog,
   refuseUnfinishedRepair,
   StorageError,
-} from "@vivarium/storage";
-import { type DataTree, NONE, SnapshotLoader } from "@vivarium/tree";
+} from "@vivarium/server/internal/storage";
+import { type DataTree, NONE, SnapshotLoader } from "@vivarium/server/internal/tree";
 
 export type ProvenConfig = Pick<ServerConfig, "dataDir" | "dataLogDir" | "extendedTypesEnabled" | "emulate353TtlNodes">;
 

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { constants } from "node:fs";
 import { open, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { FileMode } from "@vivarium/runtime";
+import { FileMode } from "@vivarium/core/runtime";
 import { hasEndedWithin, isRunning, serverIn } from "../service/server-process.ts";
 import type { Owner } from "./data-owner.ts";
 import { runCommand } from "./run-command.ts";

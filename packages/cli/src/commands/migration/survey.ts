@@ -8,9 +8,9 @@ import {
   viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
-import { formatProblem, type ParsedConfig, type ServerConfig } from "@vivarium/config";
-import { formatHostAndPort, Role } from "@vivarium/protocol";
-import { isEveryAddress } from "@vivarium/runtime";
+import { formatHostAndPort, Role } from "@vivarium/core/protocol";
+import { isEveryAddress } from "@vivarium/core/runtime";
+import { formatProblem, type ParsedConfig, type ServerConfig } from "@vivarium/server/internal/config";
 import { type CheckedData, checkData } from "./check-data.ts";
 
 export interface Survey {

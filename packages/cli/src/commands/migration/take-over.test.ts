@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { CreateMode, fourLetterWord, ZooKeeper } from "@vivarium/client";
+import { MemberProcesses, vivarium } from "../../testing/member-processes.ts";
 import { serverIn } from "../service/server-process.ts";
-import { MemberProcesses, vivarium } from "../testing/member-processes.ts";
 
-const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
+const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 const OPTIONS = { timeout: 120_000, skip: process.platform === "win32" };
 const NOBODY = { uid: 65534, gid: 65534 };
 

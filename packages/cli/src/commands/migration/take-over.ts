@@ -4,10 +4,10 @@
  */
 import { setTimeout as wait } from "node:timers/promises";
 import { fourLetterWord, viewMembers } from "@vivarium/client";
-import type { ServerConfig } from "@vivarium/config";
-import { zxidHex } from "@vivarium/protocol";
-import { NodeDisk } from "@vivarium/runtime";
-import { DataDirectories, refuseUnfinishedRepair } from "@vivarium/storage";
+import { zxidHex } from "@vivarium/core/protocol";
+import { NodeDisk } from "@vivarium/core/runtime";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import { DataDirectories, refuseUnfinishedRepair } from "@vivarium/server/internal/storage";
 import { hasCaughtUp } from "../members/catching-up.ts";
 import { type ProvenData, proveData } from "./proven-data.ts";
 import { type Service, ServiceError, StillRunningError } from "./service.ts";

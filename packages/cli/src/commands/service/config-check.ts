@@ -2,9 +2,9 @@
 
 import { access, constants, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { ConfigError, type ServerConfig } from "@vivarium/config";
-import { checkServer } from "@vivarium/ensemble";
-import type { Logger } from "@vivarium/runtime";
+import type { Logger } from "@vivarium/core/runtime";
+import { ConfigError, type ServerConfig } from "@vivarium/server/internal/config";
+import { checkServer } from "@vivarium/server/internal/ensemble";
 
 /** @returns a sentence that says what would start. @throws ConfigError */
 export async function checkConfig(config: ServerConfig, logger: Logger): Promise<string> {

@@ -7,7 +7,7 @@ import { mkdir, open } from "node:fs/promises";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as wait } from "node:timers/promises";
-import { FileMode, holderOf } from "@vivarium/runtime";
+import { FileMode, holderOf } from "@vivarium/core/runtime";
 
 const LOOK_AGAIN_MS = 50;
 

@@ -2,12 +2,12 @@
 
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { FileMode, silentLogger } from "@vivarium/runtime";
-import { type CommandLine, optionsHelp, planOf } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
+import { FileMode, silentLogger } from "@vivarium/core/runtime";
+import { type CommandLine, optionsHelp, planOf } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { readConfig, readLogging, serverOptions } from "../server-command.ts";
 import { describeFailure } from "../start-failure.ts";
-import type { Terminal } from "../terminal.ts";
 import { checkConfig } from "./config-check.ts";
 import { hasEndedWithin, serverIn, startInBackground } from "./server-process.ts";
 

@@ -1,11 +1,11 @@
 // `vivarium status`: whether the server of a configuration serves, in the words of zkServer.sh, which scripts look for.
 
 import { fourLetterWord } from "@vivarium/client";
-import { type CommandLine, optionsHelp, planOf } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
+import { type CommandLine, optionsHelp, planOf } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import type { Terminal } from "../../terminal.ts";
 import { identityOptions, readIdentity } from "../identity-options.ts";
 import { reachableAt } from "../reachable-at.ts";
-import type { Terminal } from "../terminal.ts";
 import { serverIn } from "./server-process.ts";
 import { configOf, refuse, serviceOptions } from "./service-command.ts";
 

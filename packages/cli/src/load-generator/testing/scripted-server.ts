@@ -1,6 +1,6 @@
 /** A server that says what a test wants, on a network in memory. */
-import { FrameBuffer, Writer } from "@vivarium/jute";
-import { type Connection, MemoryNetwork, NodeClock } from "@vivarium/runtime";
+import { FrameBuffer, Writer } from "@vivarium/core/jute";
+import { type Connection, MemoryNetwork, NodeClock } from "@vivarium/core/runtime";
 
 const PORT = 2181;
 

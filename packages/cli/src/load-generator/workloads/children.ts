@@ -1,5 +1,5 @@
 /** Listing the children of nodes that have few and many: what one list costs, and whether the cost grows in step. */
-import { OpCode } from "@vivarium/protocol";
+import { OpCode } from "@vivarium/core/protocol";
 import { bodies, childPaths, dataOf } from "../bodies.ts";
 import { createMany, makeNode } from "../bulk.ts";
 import { repeated } from "../traffic.ts";

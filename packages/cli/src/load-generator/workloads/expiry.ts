@@ -2,7 +2,7 @@
  * Sessions that each own an ephemeral node go silent in the same moment and expire: how long it takes from the first
  * node's going to the last one's, and what each costs the server, for a number of them and for eight times as many.
  */
-import { AddWatchMode, AddWatchRequest, CreateMode, EventType, OpCode, WatcherEvent } from "@vivarium/protocol";
+import { AddWatchMode, AddWatchRequest, CreateMode, EventType, OpCode, WatcherEvent } from "@vivarium/core/protocol";
 import { bodies, dataOf } from "../bodies.ts";
 import { makeNode, withSessions } from "../bulk.ts";
 import { within } from "../elapse.ts";

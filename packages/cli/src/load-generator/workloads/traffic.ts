@@ -1,5 +1,5 @@
 /** Throughput and latency of reads, writes and both, with many requests in flight and with one. */
-import { errorName } from "@vivarium/protocol";
+import { errorName } from "@vivarium/core/protocol";
 import { childPaths, dataOf } from "../bodies.ts";
 import { createMany, withSessions } from "../bulk.ts";
 import { type DriveResult, drive, type Traffic } from "../drive.ts";

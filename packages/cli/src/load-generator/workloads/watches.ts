@@ -2,7 +2,7 @@
  * One node that many sessions watch is changed: how long until the last of them knows, and what others wait meanwhile.
  * Then all come for their watch again, as clients do.
  */
-import { OpCode } from "@vivarium/protocol";
+import { OpCode } from "@vivarium/core/protocol";
 import { bodies, dataOf } from "../bodies.ts";
 import { makeNode, withSessions } from "../bulk.ts";
 import { elapse, within } from "../elapse.ts";

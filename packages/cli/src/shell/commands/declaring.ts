@@ -1,7 +1,7 @@
 /** Commands for a tree that is declared in a file: written out, compared with what there is, and made so. */
 
 import { writeFile } from "node:fs/promises";
-import { FileMode } from "@vivarium/runtime";
+import { FileMode } from "@vivarium/core/runtime";
 import { type Change, carryOut, changesBetween, showChange } from "../declared/changes.ts";
 import { readLifetimes, serverFileFlags } from "../declared/lifetimes.ts";
 import { collectTree, readTree } from "../declared/live-tree.ts";

@@ -8,7 +8,7 @@ import { TestServer } from "@vivarium/testkit";
 import { runWith, typed } from "../testing/typed.ts";
 
 // Written by Apache's server; what its own tools say of them lies beside.
-const apache = fileURLToPath(new URL("../../../storage/src/testdata/apache-3.9.5/", import.meta.url));
+const apache = fileURLToPath(new URL("../../../../server/src/storage/testdata/apache-3.9.5/", import.meta.url));
 const log = join(apache, "ensemble", "version-2", "log.100000001");
 
 test("a log of Apache's server is listed with what Apache's tool says of it", async () => {

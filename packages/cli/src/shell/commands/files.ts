@@ -1,5 +1,5 @@
 /** Commands for the files of a server, Apache's or ours, also of one that does not run. They only read. */
-import { NodeDisk } from "@vivarium/runtime";
+import { NodeDisk } from "@vivarium/core/runtime";
 import { UsageError } from "../language/usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
@@ -14,7 +14,7 @@ const txnlog = command({
   example: "txnlog data/version-2/log.100000001 -p /app",
   async *run({ file, path }, shell) {
     const { endText, isDamaged, isSelected, readLogFile, recordOf, txnFields, txnText } = await import(
-      "@vivarium/files"
+      "@vivarium/server/internal/data-files"
     );
     const reading = readLogFile({
       ...{ disk: new NodeDisk(), path: file },
@@ -43,7 +43,7 @@ const snapshot = command({
   },
   example: "snapshot data/version-2/snapshot.100000001 -p /app",
   async *run({ file, yaml, path: top = "/" }) {
-    const { readEntries } = await import("@vivarium/files");
+    const { readEntries } = await import("@vivarium/server/internal/data-files");
     const { storedTreeText } = await import("../declared/stored-tree.ts");
     try {
       const nodes = () => readEntries(new NodeDisk(), file, top);

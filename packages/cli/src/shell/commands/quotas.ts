@@ -3,7 +3,7 @@
  * count and, when told to, refuse. There is one quota at most on the way from the root to any node.
  */
 import { CreateMode, NoNodeError, type ZooKeeper } from "@vivarium/client";
-import { QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack, UNLIMITED } from "@vivarium/protocol";
+import { QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack, UNLIMITED } from "@vivarium/core/protocol";
 import { UsageError } from "../language/usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";

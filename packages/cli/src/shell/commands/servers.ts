@@ -1,6 +1,6 @@
 /** Commands that ask the servers themselves, outside any session. */
 import { fourLetterWord, parseConnectString } from "@vivarium/client";
-import { formatHostAndPort } from "@vivarium/protocol";
+import { formatHostAndPort } from "@vivarium/core/protocol";
 import { type Cell, notice, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { TOLERANCES } from "./conf.ts";

@@ -11,8 +11,8 @@ import {
   RequestError,
   type ZooKeeper,
 } from "@vivarium/client";
-import { type BatchLimits, batches } from "@vivarium/foundation";
-import { Perms } from "@vivarium/protocol";
+import { type BatchLimits, batches } from "@vivarium/core/base";
+import { Perms } from "@vivarium/core/protocol";
 import { inOrder } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { quoted, visible } from "../language/words.ts";

@@ -3,7 +3,7 @@
  * which can be read while it runs.
  */
 import { parseConnectString } from "@vivarium/client";
-import { NodeDisk } from "@vivarium/runtime";
+import { NodeDisk } from "@vivarium/core/runtime";
 import { file, taking } from "../commands/parameters.ts";
 import { UsageError } from "../language/usage-error.ts";
 import type { Lifetime } from "./live-tree.ts";
@@ -28,7 +28,7 @@ export async function readLifetimes(
 ): Promise<Map<string, Lifetime>> {
   const lifetimes = new Map<string, Lifetime>();
   if (dataDir === undefined) return lifetimes;
-  const { PastTree, versionDirectory, zxidAt } = await import("@vivarium/files");
+  const { PastTree, versionDirectory, zxidAt } = await import("@vivarium/server/internal/data-files");
   const disk = new NodeDisk();
   const [snapshots, logs] = await Promise.all([dataDir, logDir ?? dataDir].map((each) => versionDirectory(disk, each)));
   if (snapshots === undefined || logs === undefined) throw new UsageError("Name the data directory, not a file in it.");

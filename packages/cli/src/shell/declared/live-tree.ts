@@ -3,7 +3,7 @@
  * Ephemeral nodes are left out: they belong to a session, and go with it.
  */
 import { type ACL, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
-import { PROC_PATH } from "@vivarium/protocol";
+import { PROC_PATH } from "@vivarium/core/protocol";
 import { inOrder, isInside, readNodes, type Work } from "../commands/walk.ts";
 import { aclEntry } from "../results/json.ts";
 import { mayBeSequential, nextSequenceOf } from "./sequences.ts";

@@ -6,7 +6,7 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
-import { FileMode } from "@vivarium/runtime";
+import { FileMode } from "@vivarium/core/runtime";
 import type { Shell } from "../commands/command.ts";
 import { isInside, type Work } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";

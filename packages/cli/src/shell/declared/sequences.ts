@@ -6,7 +6,7 @@
  * part of the data. It is only ever raised.
  */
 import { childPath, type Stat, type ZooKeeper } from "@vivarium/client";
-import { raiseSequenceName } from "@vivarium/protocol";
+import { raiseSequenceName } from "@vivarium/core/protocol";
 import { integer, taking } from "../commands/parameters.ts";
 import type { Work } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";

@@ -1,6 +1,7 @@
 /** The nodes that a server's files hold, as the text that import, plan and apply read. */
-import type { NodeEntry } from "@vivarium/files";
-import { PROC_PATH } from "@vivarium/protocol";
+
+import { PROC_PATH } from "@vivarium/core/protocol";
+import type { NodeEntry } from "@vivarium/server/internal/data-files";
 import { isInside } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { type Entry, isOpen, type Lifetime } from "./live-tree.ts";

@@ -11,8 +11,8 @@
  * The files of zk-shell's `cp … json://` are read, too: `content` in base64, and `acls`.
  */
 import type { ACL } from "@vivarium/client";
-import { escapeControlsInLines } from "@vivarium/foundation";
-import { MAX_SEQUENCE, MAX_TTL_MS } from "@vivarium/protocol";
+import { escapeControlsInLines } from "@vivarium/core/base";
+import { MAX_SEQUENCE, MAX_TTL_MS } from "@vivarium/core/protocol";
 import { accessList } from "../commands/parameters.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { aclEntry, dataFields } from "../results/json.ts";

@@ -3,7 +3,7 @@
  * takes them, -s -w or -sw, -t 300 or -t300, -add x, and as people expect them, --ttl 300 or --ttl=300. After -- nothing is
  * a flag.
  */
-import { nearestName } from "@vivarium/foundation";
+import { nearestName } from "@vivarium/core/base";
 import type { Command } from "../commands/command.ts";
 import { type Argument, type Flag, type Place, truth } from "../commands/parameters.ts";
 import { flagName, usageOf } from "./usage.ts";

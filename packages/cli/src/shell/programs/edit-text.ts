@@ -2,7 +2,7 @@
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FileMode } from "@vivarium/runtime";
+import { FileMode } from "@vivarium/core/runtime";
 import type { Shell } from "../commands/command.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { runProgram } from "./run-program.ts";

@@ -1,6 +1,6 @@
 /** A text with holes that nodes fill. The template is a program, in JavaScript: use only those that you would run. */
 import { NoNodeError, type ReadOptions } from "@vivarium/client";
-import { replaceFile } from "@vivarium/runtime";
+import { replaceFile } from "@vivarium/core/runtime";
 import { Eta } from "eta";
 import type { Shell } from "../commands/command.ts";
 import { UsageError } from "../language/usage-error.ts";

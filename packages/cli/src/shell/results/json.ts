@@ -3,7 +3,7 @@
  * not fit a JavaScript number, such as a session's id, is a string in hexadecimal.
  */
 import type { ACL, Stat } from "@vivarium/client";
-import { permsText } from "@vivarium/protocol";
+import { permsText } from "@vivarium/core/protocol";
 import { err, out, type Printed, type Printer } from "./printer.ts";
 import { hex, sessionText } from "./stat-text.ts";
 

@@ -3,7 +3,7 @@
  * names and data can have in them what a terminal obeys; and what is long is cut, with a word on how to get all of it.
  */
 import { styleText } from "node:util";
-import { permsText } from "@vivarium/protocol";
+import { permsText } from "@vivarium/core/protocol";
 import Table from "cli-table3";
 import { quoted, visible } from "../language/words.ts";
 import { hexDump } from "./hex-dump.ts";

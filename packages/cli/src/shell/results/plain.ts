@@ -2,7 +2,7 @@
  * For pipes and scripts: what zkCli prints, in its forms and on its streams. What it has no form for is one fact a line,
  * columns with a tab between them.
  */
-import { permsText } from "@vivarium/protocol";
+import { permsText } from "@vivarium/core/protocol";
 import { hexDump } from "./hex-dump.ts";
 import { err, out, type Printer } from "./printer.ts";
 import type { DataForm, RemovedEvent, Result } from "./result.ts";

@@ -2,7 +2,7 @@
 import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import { FileMode } from "@vivarium/runtime";
+import { FileMode } from "@vivarium/core/runtime";
 
 const KEPT_LINES = 1000;
 

@@ -1,5 +1,5 @@
 /** Heartbeats as they arrive over networks of several kinds, drawn from a seed. */
-import { SeededRandom } from "@vivarium/runtime";
+import { SeededRandom } from "../../runtime/index.ts";
 
 export interface Heartbeat {
   readonly sequence: number;

@@ -7,7 +7,7 @@
 // that a client cannot forge a line or a terminal sequence. Credentials in URLs are hidden.
 
 import { styleText } from "node:util";
-import { escapeControls, redactUrlsIn } from "@vivarium/foundation";
+import { escapeControls, redactUrlsIn } from "../../base/index.ts";
 import type { LogLevel, LogRecord } from "./logger.ts";
 
 export type LineFormat = (record: LogRecord) => string;

@@ -1,6 +1,6 @@
 /** Commands about clients: their connections, sessions and watches. */
 import { setTimeout as wait } from "node:timers/promises";
-import { ClientConnection, type ServerInService } from "@vivarium/server";
+import { ClientConnection, type ServerInService } from "../../service/index.ts";
 import { Entries } from "../json.ts";
 import {
   type Answer,

@@ -1,8 +1,8 @@
 /** One admin command: its names, how it is asked, who may, and what it answers. */
 
-import type { Id } from "@vivarium/protocol";
-import type { RunningServer, ServerFacts, ServerInService } from "@vivarium/server";
-import type { Traffic } from "@vivarium/traffic";
+import type { Id } from "@vivarium/core/protocol";
+import type { RunningServer, ServerFacts, ServerInService } from "../../service/index.ts";
+import type { Traffic } from "../../traffic/index.ts";
 import type { RateLimit } from "../rate-limit.ts";
 
 export interface Asked {

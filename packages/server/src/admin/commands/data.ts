@@ -2,8 +2,8 @@
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
-import { zxidHex } from "@vivarium/protocol";
-import type { ServerInService } from "@vivarium/server";
+import { zxidHex } from "@vivarium/core/protocol";
+import type { ServerInService } from "../../service/index.ts";
 import { type Answer, type Asked, type Command, refused } from "./command.ts";
 
 export const dataCommands: readonly Command[] = [

@@ -7,8 +7,8 @@ import {
   zxidCounter,
   zxidEpoch,
   zxidHex,
-} from "@vivarium/protocol";
-import type { ObserverLink, ServerFacts } from "@vivarium/server";
+} from "@vivarium/core/protocol";
+import type { ObserverLink, ServerFacts } from "../../service/index.ts";
 import {
   type Answer,
   type Asked,

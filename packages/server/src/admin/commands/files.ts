@@ -4,8 +4,8 @@
  */
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { zxidHex } from "@vivarium/protocol";
-import type { ServerInService } from "@vivarium/server";
+import { zxidHex } from "@vivarium/core/protocol";
+import type { ServerInService } from "../../service/index.ts";
 import { type Answer, type Asked, type Command, refused } from "./command.ts";
 
 export const fileCommands: readonly Command[] = [

@@ -3,6 +3,8 @@
  * Apache ZooKeeper has no such command.
  */
 import { join } from "node:path";
+import type { Id } from "@vivarium/core/protocol";
+import { NodeDisk } from "@vivarium/core/runtime";
 import {
   changeFields,
   type DataFiles,
@@ -10,10 +12,8 @@ import {
   historyOf,
   type NodeChange,
   readableChange,
-} from "@vivarium/files";
-import type { Id } from "@vivarium/protocol";
-import { NodeDisk } from "@vivarium/runtime";
-import type { ServerInService } from "@vivarium/server";
+} from "../../data-files/index.ts";
+import type { ServerInService } from "../../service/index.ts";
 import { type Answer, type Asked, type Command, refused } from "./command.ts";
 
 export const historyCommands: readonly Command[] = [

@@ -1,7 +1,8 @@
 /** Commands about the server as a whole: its figures, its settings, what it runs on. */
-import { shownValue } from "@vivarium/config";
-import { DIGEST_VERSION } from "@vivarium/protocol";
-import { environmentEntries, FULL_VERSION, monitorLines, type ServerInService, trace } from "@vivarium/server";
+
+import { DIGEST_VERSION } from "@vivarium/core/protocol";
+import { shownValue } from "../../config/index.ts";
+import { environmentEntries, FULL_VERSION, monitorLines, type ServerInService, trace } from "../../service/index.ts";
 import { connections } from "./clients.ts";
 import { type Asked, CHANGES_COUNTERS, type Command, type Data, SHOWS_STATUS } from "./command.ts";
 

@@ -4,11 +4,11 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, type TestContext } from "node:test";
-import { parseConfig } from "@vivarium/config";
-import { startServer } from "@vivarium/ensemble";
-import { collectLogs, type LogRecord } from "@vivarium/runtime";
-import type { RunningServer } from "@vivarium/server";
-import type { Traffic } from "@vivarium/traffic";
+import { collectLogs, type LogRecord } from "@vivarium/core/runtime";
+import { parseConfig } from "../../config/index.ts";
+import { startServer } from "../../ensemble/index.ts";
+import type { RunningServer } from "../../service/index.ts";
+import type { Traffic } from "../../traffic/index.ts";
 import { type Admin, openAdmin } from "../open-admin.ts";
 
 export const directory = await mkdtemp(join(tmpdir(), "vivarium-admin-"));

@@ -1,5 +1,5 @@
 /** One line of the audit log: who did what. Its fields and their order are Apache ZooKeeper's. @see AuditEvent */
-import { escapeControls } from "@vivarium/runtime";
+import { escapeControls } from "@vivarium/core/runtime";
 
 export interface AuditEvent {
   /** "0x" and the session's id in hexadecimal. */

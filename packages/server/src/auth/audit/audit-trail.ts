@@ -4,9 +4,9 @@
  *
  *   request ─► readAudited ─► (its transaction is applied) ─► eventsOf ─► audit file, or the server's own log
  */
-import type { Reader } from "@vivarium/jute";
-import { type Id, sessionHex } from "@vivarium/protocol";
-import type { AuthRegistry, TxnResult } from "@vivarium/tree";
+import type { Reader } from "@vivarium/core/jute";
+import { type Id, sessionHex } from "@vivarium/core/protocol";
+import type { AuthRegistry, TxnResult } from "../../tree/index.ts";
 import type { AuditEvent } from "./audit-event.ts";
 import { type AuditedRequest, eventsOf, readAudited } from "./audited-write.ts";
 

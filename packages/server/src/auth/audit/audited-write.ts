@@ -2,7 +2,7 @@
  * What the audit log says of a write. What was asked for is read when the request comes, for its bytes are gone when the
  * answer is known. @see AuditHelper
  */
-import { ProtocolError, type Reader } from "@vivarium/jute";
+import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import {
   type ACL,
   CreateMode,
@@ -17,8 +17,8 @@ import {
   Perms,
   SetACLRequest,
   SetDataRequest,
-} from "@vivarium/protocol";
-import type { TxnResult } from "@vivarium/tree";
+} from "@vivarium/core/protocol";
+import type { TxnResult } from "../../tree/index.ts";
 import type { AuditEvent } from "./audit-event.ts";
 
 /** A write on its way, and who has asked for it, as he was known then. */

@@ -1,7 +1,8 @@
 /** The audit log that a server's settings ask for, from its start to its end. */
-import { ConfigError, type ServerConfig } from "@vivarium/config";
-import { account, type Clock, type Disk, type Logger } from "@vivarium/runtime";
-import type { AuthRegistry } from "@vivarium/tree";
+
+import { account, type Clock, type Disk, type Logger } from "@vivarium/core/runtime";
+import { ConfigError, type ServerConfig } from "../../config/index.ts";
+import type { AuthRegistry } from "../../tree/index.ts";
 import { type AuditEvent, apacheFormat, fieldsOf, jsonFormat } from "./audit-event.ts";
 import { AuditTrail } from "./audit-trail.ts";
 import { RotatingFile } from "./rotating-file.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/runtime";
+import { MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { apacheFormat, jsonFormat } from "./audit-event.ts";
 import { RotatingFile } from "./rotating-file.ts";
 

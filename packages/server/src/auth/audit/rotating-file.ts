@@ -2,7 +2,7 @@
  * A log file that is put aside when it has grown: `audit.log` becomes `audit.log.1`, that `audit.log.2`, and so on. Lines are
  * written behind the server's back, many at once; what a disk does not take in time is lost and said to be, never waited for.
  */
-import { type Disk, type DiskFile, OpenMode } from "@vivarium/runtime";
+import { type Disk, type DiskFile, OpenMode } from "@vivarium/core/runtime";
 
 export interface RotatingFileOptions {
   readonly disk: Disk;

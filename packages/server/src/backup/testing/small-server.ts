@@ -1,9 +1,9 @@
 /** A server that has nothing but its files: it makes nodes and keeps them, on a disk in memory. */
-import { Reader, Writer } from "@vivarium/jute";
-import { digestFromBigInt, OpCode, readTxn, type Txn, writeTxn, type Zxid } from "@vivarium/protocol";
-import { type Disk, MemoryDisk, NodeClock, SeededRandom } from "@vivarium/runtime";
-import { Storage } from "@vivarium/storage";
-import { DataTree } from "@vivarium/tree";
+import { Reader, Writer } from "@vivarium/core/jute";
+import { digestFromBigInt, OpCode, readTxn, type Txn, writeTxn, type Zxid } from "@vivarium/core/protocol";
+import { type Disk, MemoryDisk, NodeClock, SeededRandom } from "@vivarium/core/runtime";
+import { Storage } from "../../storage/index.ts";
+import { DataTree } from "../../tree/index.ts";
 
 export const clock = new NodeClock();
 export const START_MS = Date.UTC(2026, 0, 1);

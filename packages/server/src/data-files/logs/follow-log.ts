@@ -2,10 +2,10 @@
  * The transactions of a log that is being written, as they come, from one file to the next. Servers write into space that
  * was reserved before, so a file's size says nothing: it is looked at again while it was changed lately.
  */
-import type { Reader } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
-import type { Clock, Disk } from "@vivarium/runtime";
-import { type LogFile, listLogs } from "@vivarium/storage";
+import type { Reader } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Clock, Disk } from "@vivarium/core/runtime";
+import { type LogFile, listLogs } from "../../storage/index.ts";
 import { readLogFile } from "./read-log.ts";
 
 export interface FollowLogOptions<T> {

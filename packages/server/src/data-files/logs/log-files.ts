@@ -1,7 +1,7 @@
 /** Which files somebody means who names a log, a data directory, or the version-2 directory in it. */
 import { join } from "node:path";
-import type { Disk } from "@vivarium/runtime";
-import { listLogs, StorageError } from "@vivarium/storage";
+import type { Disk } from "@vivarium/core/runtime";
+import { listLogs, StorageError } from "../../storage/index.ts";
 
 /** In the order of their transactions. @throws StorageError when there is none */
 export async function logFilesAt(disk: Disk, places: readonly string[]): Promise<string[]> {

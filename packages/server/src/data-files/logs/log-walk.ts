@@ -1,6 +1,6 @@
-import type { Reader } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import type { Reader } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import {
   type DamagedDataError,
   damageAtEnd,
@@ -10,7 +10,7 @@ import {
   type Succession,
   type TornTail,
   tailOf,
-} from "@vivarium/storage";
+} from "../../storage/index.ts";
 
 /** Follows a tool through the files of a log and tells it where the log breaks. Unlike recovery, it goes on after a break. */
 export class LogWalk {

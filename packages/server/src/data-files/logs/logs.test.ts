@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { MemoryDisk, NodeDisk, SeededRandom, VirtualClock } from "@vivarium/runtime";
+import { MemoryDisk, NodeDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { apache, copyOf } from "../testing/samples.ts";
 import { followLog } from "./follow-log.ts";
 import { logFilesAt } from "./log-files.ts";

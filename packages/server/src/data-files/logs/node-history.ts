@@ -3,10 +3,10 @@
  * first of them comes from a snapshot, where one is old enough.
  */
 
-import { escapeControls } from "@vivarium/foundation";
-import { type ACL, OpCode, type Txn, type TxnBody, type TxnHeader, type Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
-import { LogContinuity, listSnapshots, tailText } from "@vivarium/storage";
+import { escapeControls } from "@vivarium/core/base";
+import { type ACL, OpCode, type Txn, type TxnBody, type TxnHeader, type Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
+import { LogContinuity, listSnapshots, tailText } from "../../storage/index.ts";
 import { type NodeEntry, readEntries } from "../snapshots/read-nodes.ts";
 import { aclText, dataFields, dataText, sessionText, zxidText } from "../texts.ts";
 import type { DataFiles } from "../tree-at.ts";

@@ -1,8 +1,8 @@
 /** The transactions of one log file, whoever wrote it, up to where it ends or is damaged. */
-import { ProtocolError, type Reader } from "@vivarium/jute";
-import { readTxn, type Txn, type Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
-import { type LogFileEnd, scanLogFile } from "@vivarium/storage";
+import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { readTxn, type Txn, type Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
+import { type LogFileEnd, scanLogFile } from "../../storage/index.ts";
 import { inBatches } from "../in-batches.ts";
 
 /** A record whose checksum is right. */

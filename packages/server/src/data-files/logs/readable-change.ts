@@ -1,5 +1,5 @@
-import { type ACL, Perms } from "@vivarium/protocol";
-import { maskDigests } from "@vivarium/tree";
+import { type ACL, Perms } from "@vivarium/core/protocol";
+import { maskDigests } from "../../tree/index.ts";
 import type { NodeChange } from "./node-history.ts";
 
 /** What one caller may do with the node whose history it reads. */

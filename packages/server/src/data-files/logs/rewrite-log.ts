@@ -2,10 +2,10 @@
  * A log file with fewer transactions, or with checksums that are right again. The file that is read is never changed: the
  * other one is written beside it, synced, and only then given a name.
  */
-import { ProtocolError, Reader, Writer } from "@vivarium/jute";
-import { readTxn, type Zxid } from "@vivarium/protocol";
-import type { Disk, DiskFile } from "@vivarium/runtime";
-import { type LogFileEnd, StorageError, writeLogHeader, writeRecord } from "@vivarium/storage";
+import { ProtocolError, Reader, Writer } from "@vivarium/core/jute";
+import { readTxn, type Zxid } from "@vivarium/core/protocol";
+import type { Disk, DiskFile } from "@vivarium/core/runtime";
+import { type LogFileEnd, StorageError, writeLogHeader, writeRecord } from "../../storage/index.ts";
 import { zxidText } from "../texts.ts";
 import { readLogFile } from "./read-log.ts";
 

@@ -1,5 +1,5 @@
 /** Which transactions somebody asks for. What is left out is not asked. */
-import { OpCode, opName, type Txn, type TxnBody, type Zxid } from "@vivarium/protocol";
+import { OpCode, opName, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
 import { txnText } from "./txn-text.ts";
 
 export interface Selection {

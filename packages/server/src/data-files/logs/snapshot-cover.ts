@@ -1,6 +1,6 @@
-import type { SnapshotSink, Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
-import { isBadContent, readSnapshot, type SnapshotFile } from "@vivarium/storage";
+import type { SnapshotSink, Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
+import { isBadContent, readSnapshot, type SnapshotFile } from "../../storage/index.ts";
 
 const DISCARD: SnapshotSink = { session() {}, acl() {}, node() {}, digest() {} };
 

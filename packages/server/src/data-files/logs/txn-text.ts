@@ -7,7 +7,7 @@ import {
   type Txn,
   type TxnBody,
   type TxnHeader,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { aclText, dataFields, dataText, pathText, sessionText, zxidText } from "../texts.ts";
 
 export type TxnFields = { readonly op: string; readonly [field: string]: unknown };

@@ -3,8 +3,8 @@
  * The evidence for continuity comes from the directory of each file.
  */
 import { basename, dirname, resolve } from "node:path";
-import type { Zxid } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import type { Zxid } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import {
   intactText,
   LogContinuity,
@@ -17,7 +17,7 @@ import {
   type Succession,
   type TornTail,
   tailText,
-} from "@vivarium/storage";
+} from "../../storage/index.ts";
 import { zxidText } from "../texts.ts";
 import { LogWalk } from "./log-walk.ts";
 import { endText, isDamaged, readLogFile, recordOf } from "./read-log.ts";

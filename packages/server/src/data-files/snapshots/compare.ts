@@ -4,8 +4,8 @@
  * more differs than fits the memory, the last two are done again for the rest.
  */
 import { crc32 } from "node:zlib";
-import type { ACL, SnapshotNode } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import type { ACL, SnapshotNode } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { isBelow } from "../logs/selection.ts";
 import { aclText } from "../texts.ts";
 import { type Fingerprint, Fingerprints, fingerprintOf, Mark } from "./fingerprints.ts";

@@ -3,7 +3,7 @@
  * fit the memory. Two paths are taken for one once in 2^64 pairs, two contents of equal length once in 2^32.
  */
 import { crc32 } from "node:zlib";
-import type { SnapshotNode } from "@vivarium/protocol";
+import type { SnapshotNode } from "@vivarium/core/protocol";
 
 /** Of a path (two halves), and of what is compared of its node. */
 export interface Fingerprint {

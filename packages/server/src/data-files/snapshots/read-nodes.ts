@@ -1,5 +1,5 @@
 /** The nodes of a snapshot file, whoever wrote it and however it is compressed, a few at a time. */
-import { ProtocolError } from "@vivarium/jute";
+import { ProtocolError } from "@vivarium/core/jute";
 import {
   type ACL,
   type NodeKind,
@@ -10,8 +10,8 @@ import {
   type StatPersisted,
   type Zxid,
   type ZxidDigest,
-} from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+} from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import {
   compressionOf,
   Damage,
@@ -19,7 +19,7 @@ import {
   listSnapshots,
   readSnapshotFile,
   StorageError,
-} from "@vivarium/storage";
+} from "../../storage/index.ts";
 import { inBatches } from "../in-batches.ts";
 import { versionDirectory } from "../logs/log-files.ts";
 import { isBelow } from "../logs/selection.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { NodeDisk } from "@vivarium/runtime";
+import { NodeDisk } from "@vivarium/core/runtime";
 import { apache, copyOf, temporary } from "../testing/samples.ts";
 import { PastTree } from "../tree-at.ts";
 import { compareSnapshots, type Difference } from "./compare.ts";

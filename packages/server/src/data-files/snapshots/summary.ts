@@ -2,8 +2,8 @@
  * Where a tree's nodes and bytes are, subtree by subtree, and what is extreme in it. Only what is above a depth is kept, so
  * that a snapshot of any size needs little memory.
  */
-import type { SnapshotNode } from "@vivarium/protocol";
-import type { Disk } from "@vivarium/runtime";
+import type { SnapshotNode } from "@vivarium/core/protocol";
+import type { Disk } from "@vivarium/core/runtime";
 import { isBelow } from "../logs/selection.ts";
 import { pathOf, readNodes, type SnapshotFacts } from "./read-nodes.ts";
 

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
 export const apache = (name: string): string =>
-  fileURLToPath(new URL(`../../../storage/src/testdata/apache-3.9.5/${name}/version-2`, import.meta.url));
+  fileURLToPath(new URL(`../../../src/storage/testdata/apache-3.9.5/${name}/version-2`, import.meta.url));
 
 export async function temporary(t: TestContext): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-files-"));

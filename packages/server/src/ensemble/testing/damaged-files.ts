@@ -1,8 +1,8 @@
 /** For tests of repair: ensembles with some data, and ways to damage a member's files. */
 import assert from "node:assert/strict";
 import { basename } from "node:path";
-import { create, exists } from "@vivarium/probe";
-import { WATERMARK_FILE } from "@vivarium/storage";
+import { create, exists } from "@vivarium/test-support";
+import { WATERMARK_FILE } from "../../storage/index.ts";
 import { Ensemble, type EnsembleOptions } from "./ensemble.ts";
 import type { Member } from "./member.ts";
 

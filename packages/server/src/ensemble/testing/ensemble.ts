@@ -3,10 +3,10 @@
  * Nothing here waits for real time, and one test's run is like the next.
  */
 import assert from "node:assert/strict";
-import { type HelloOptions, RawClient } from "@vivarium/probe";
-import { MemoryNetwork, VirtualClock } from "@vivarium/runtime";
-import type { DataTree } from "@vivarium/tree";
-import type { Rules } from "@vivarium/zab";
+import { MemoryNetwork, VirtualClock } from "@vivarium/core/runtime";
+import { type HelloOptions, RawClient } from "@vivarium/test-support";
+import type { DataTree } from "../../tree/index.ts";
+import type { Rules } from "../../zab/index.ts";
 import { CLIENT_PORT, ELECTION_PORT, hostOf, Member, QUORUM_PORT, type Settings } from "./member.ts";
 
 const CLIENT_HOST = "10.0.9.9";

@@ -1,8 +1,15 @@
 /** Somebody who speaks to a leader as a learner does, and can be made to say anything. */
-import { encode, Writer } from "@vivarium/jute";
-import { encodeInt, LearnerInfo, makeZxid, QuorumPacket, QuorumPacketType, quorumPacket } from "@vivarium/protocol";
-import type { Connection } from "@vivarium/runtime";
-import { PacketReader } from "@vivarium/wire";
+import { encode, Writer } from "@vivarium/core/jute";
+import {
+  encodeInt,
+  LearnerInfo,
+  makeZxid,
+  QuorumPacket,
+  QuorumPacketType,
+  quorumPacket,
+} from "@vivarium/core/protocol";
+import type { Connection } from "@vivarium/core/runtime";
+import { PacketReader } from "../../quorum-transport/index.ts";
 
 export interface ImpostorOptions {
   readonly id: number;

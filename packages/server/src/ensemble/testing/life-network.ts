@@ -1,5 +1,5 @@
 /** The network of one life of a server: when the process is killed, its ports and connections go, and it hears nothing of that. */
-import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/runtime";
+import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/core/runtime";
 
 export class LifeNetwork implements Network {
   readonly #network: Network;

@@ -1,7 +1,6 @@
 /** One server of a test ensemble: its machine with disk, address and log, and the process that comes and goes on it. */
 import assert from "node:assert/strict";
-import { type Override, parseConfig, type ServerConfig } from "@vivarium/config";
-import type { Txn } from "@vivarium/protocol";
+import type { Txn } from "@vivarium/core/protocol";
 import {
   type CollectedLogs,
   collectLogs,
@@ -10,10 +9,11 @@ import {
   type MemoryNetwork,
   SeededRandom,
   type VirtualClock,
-} from "@vivarium/runtime";
-import { readSmallFile, writeFileAtomically } from "@vivarium/storage";
-import type { DataTree } from "@vivarium/tree";
-import type { Rules } from "@vivarium/zab";
+} from "@vivarium/core/runtime";
+import { type Override, parseConfig, type ServerConfig } from "../../config/index.ts";
+import { readSmallFile, writeFileAtomically } from "../../storage/index.ts";
+import type { DataTree } from "../../tree/index.ts";
+import type { Rules } from "../../zab/index.ts";
 import { loadConfig } from "../load-config.ts";
 import { QuorumPeer } from "../quorum-peer.ts";
 import { loadMembership, startServerWithRules } from "../start-server.ts";

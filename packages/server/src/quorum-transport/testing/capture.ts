@@ -1,4 +1,4 @@
-/** What real Apache ZooKeeper 3.9.5 servers said to each other: packages/protocol/src/testdata, see the README there. */
+/** What real Apache ZooKeeper 3.9.5 servers said to each other: packages/core/src/protocol/testdata, see the README there. */
 import { readFileSync } from "node:fs";
 
 export interface CapturedMessage {
@@ -16,7 +16,7 @@ export interface CapturedConnection {
   readonly messages: readonly CapturedMessage[];
 }
 
-const file = new URL("../../../protocol/src/testdata/quorum-3.9.5.json", import.meta.url);
+const file = new URL("../../../../core/src/protocol/testdata/quorum-3.9.5.json", import.meta.url);
 const captured = JSON.parse(readFileSync(file, "utf8")) as CapturedConnection[];
 
 export const capturedElections = captured.filter(({ port }) => port === "election");

@@ -1,5 +1,5 @@
 /** Servers on a network in memory, on virtual time: what tests of the transport between servers stand on. */
-import { type Member, Role } from "@vivarium/protocol";
+import { type Member, Role } from "@vivarium/core/protocol";
 import {
   type CollectedLogs,
   type Connection,
@@ -7,7 +7,7 @@ import {
   LogThrottle,
   MemoryNetwork,
   VirtualClock,
-} from "@vivarium/runtime";
+} from "@vivarium/core/runtime";
 import type { PacketStream, PacketStreamLimits } from "../packet-stream.ts";
 import { QuorumListener } from "../quorum-listener.ts";
 

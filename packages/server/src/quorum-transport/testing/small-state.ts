@@ -1,5 +1,5 @@
 /** A state that keeps what it is told, and gives it back in the same order: so a stream can be compared byte by byte. */
-import type { Writer } from "@vivarium/jute";
+import type { Writer } from "@vivarium/core/jute";
 import {
   type ACL,
   SnapshotNode,
@@ -7,7 +7,7 @@ import {
   type SnapshotSource,
   StatPersisted,
   ZERO_STAT,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 
 export interface SmallNode {
   readonly path: string;

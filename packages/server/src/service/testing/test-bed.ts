@@ -2,8 +2,7 @@
  * A whole server on virtual time: its disk and network are in memory, its clock moves when the test says so, and its
  * log lines are kept. Nothing here waits for real time, and one test's run is like the next.
  */
-import { parseConfig } from "@vivarium/config";
-import { type HelloOptions, RawClient } from "@vivarium/probe";
+
 import {
   type CollectedLogs,
   collectLogs,
@@ -12,7 +11,9 @@ import {
   MemoryNetwork,
   SeededRandom,
   VirtualClock,
-} from "@vivarium/runtime";
+} from "@vivarium/core/runtime";
+import { type HelloOptions, RawClient } from "@vivarium/test-support";
+import { parseConfig } from "../../config/index.ts";
 import { type RunningServer, started } from "../running-server.ts";
 import { portsOf } from "../server-ports.ts";
 import { StandaloneServer } from "../standalone-server.ts";

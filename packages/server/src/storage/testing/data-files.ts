@@ -1,6 +1,6 @@
 /** Builds and damages the files of a data directory on a MemoryDisk. */
-import { Writer } from "@vivarium/jute";
-import type { Zxid } from "@vivarium/protocol";
+import { Writer } from "@vivarium/core/jute";
+import type { Zxid } from "@vivarium/core/protocol";
 import { readWatermark } from "../index.ts";
 import { writeLogHeader, writeRecord } from "../txn-log-format.ts";
 import { type Life, VERSION_DIR, type World } from "./memory-storage.ts";

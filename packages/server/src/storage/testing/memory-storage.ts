@@ -1,8 +1,8 @@
 /** A Storage on a MemoryDisk, with what it reported; the power can be taken away at any moment. */
 import { dirname } from "node:path";
-import { Reader } from "@vivarium/jute";
-import { readTxn, type Zxid } from "@vivarium/protocol";
-import { LifeClock, MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/runtime";
+import { Reader } from "@vivarium/core/jute";
+import { readTxn, type Zxid } from "@vivarium/core/protocol";
+import { LifeClock, MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { type Recovered, Storage, type StorageConfig } from "../index.ts";
 import { createEntry, type TestState, testStateBuilder } from "./test-state.ts";
 

@@ -1,5 +1,5 @@
 /** A small replicated state for tests of storage: nodes, sessions and ACLs in maps, without any of a tree's rules. */
-import { Writer } from "@vivarium/jute";
+import { Writer } from "@vivarium/core/jute";
 import {
   type ACL,
   digestFromBigInt,
@@ -11,7 +11,7 @@ import {
   writeTxn,
   type Zxid,
   type ZxidDigest,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import type { StateBuilder } from "../index.ts";
 
 export interface TestNode {

@@ -1,6 +1,5 @@
 /** A port with the handshake of a configuration and an echo behind it, on the real network, which is the point here. */
 import { connect, type TLSSocket } from "node:tls";
-import { parseConfig } from "@vivarium/config";
 import {
   type Connection,
   collectLogs,
@@ -10,7 +9,8 @@ import {
   LogThrottle,
   NodeClock,
   NodeNetwork,
-} from "@vivarium/runtime";
+} from "@vivarium/core/runtime";
+import { parseConfig } from "../../config/index.ts";
 import { openHandshakes } from "../open-handshakes.ts";
 import { readTestdata, testdata } from "./testdata.ts";
 

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 
 /** The path of a file of `testdata`, seen from where tests are built. */
 export function testdata(name: string): string {
-  return fileURLToPath(new URL(`../../src/testdata/${name}`, import.meta.url));
+  return fileURLToPath(new URL(`../../../src/tls/testdata/${name}`, import.meta.url));
 }
 
 export function readTestdata(name: string): Buffer {

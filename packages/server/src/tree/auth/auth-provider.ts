@@ -2,7 +2,7 @@
  * A scheme of ACLs: how its ids are proven, and which of them an ACL's entry means. `AuthRegistry` asks the providers; what
  * they answer depends on nothing but their input and their settings, so that each server of an ensemble judges alike.
  */
-import type { Id } from "@vivarium/protocol";
+import type { Id } from "@vivarium/core/protocol";
 
 /** What a provider may know about the connection that presents itself. */
 export interface AuthContext {

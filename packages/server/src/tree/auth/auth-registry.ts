@@ -8,8 +8,8 @@
  *
  * Source: client protocol facts, section 11. @see ProviderRegistry, PrepRequestProcessor.fixupACL, ZooKeeperServer.checkACL
  */
-import { utf8Length } from "@vivarium/jute";
-import { type ACL, type ClientInfo, ErrorCode, type Id, MAX_ACL_BYTES } from "@vivarium/protocol";
+import { utf8Length } from "@vivarium/core/jute";
+import { type ACL, type ClientInfo, ErrorCode, type Id, MAX_ACL_BYTES } from "@vivarium/core/protocol";
 import type { AuthContext, AuthProvider, Proof } from "./auth-provider.ts";
 import { Grants, isAnyone } from "./grants.ts";
 import type { Roles } from "./roles.ts";

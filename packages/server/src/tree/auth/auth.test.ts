@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { type ACL, CREATOR_ALL_ACL, ErrorCode, type Id, OPEN_ACL_UNSAFE, Perms } from "@vivarium/protocol";
+import { type ACL, CREATOR_ALL_ACL, ErrorCode, type Id, OPEN_ACL_UNSAFE, Perms } from "@vivarium/core/protocol";
 import { AuthRegistry, maskDigests, withIds } from "./auth-registry.ts";
 import { base64 } from "./base64.ts";
 import { DigestProvider } from "./digest-provider.ts";

@@ -2,8 +2,8 @@
  * "digest": who knows "user:password" is "user:base64(SHA1(user:password))". There is no list of users: anyone may
  * claim any pair, and an ACL names the one that counts. @see DigestAuthenticationProvider
  */
-import { utf8Length, utf8Read, utf8Write } from "@vivarium/jute";
-import type { Id } from "@vivarium/protocol";
+import { utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
+import type { Id } from "@vivarium/core/protocol";
 import type { AuthProvider } from "./auth-provider.ts";
 import { base64 } from "./base64.ts";
 

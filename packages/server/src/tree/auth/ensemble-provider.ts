@@ -2,8 +2,8 @@
  * "ensemble": a client says which ensemble it looks for, and one that has come to another is turned away, to try the next
  * address. It proves nothing, and no ACL can name it. @see EnsembleAuthenticationProvider
  */
-import { utf8Read } from "@vivarium/jute";
-import type { Id } from "@vivarium/protocol";
+import { utf8Read } from "@vivarium/core/jute";
+import type { Id } from "@vivarium/core/protocol";
 import type { AuthProvider } from "./auth-provider.ts";
 
 export class EnsembleProvider implements AuthProvider {

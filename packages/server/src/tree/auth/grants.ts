@@ -8,7 +8,7 @@
  *
  * Invariants: neither list changes, and providers judge by their input alone; what is remembered has a bound.
  */
-import type { ACL, Id } from "@vivarium/protocol";
+import type { ACL, Id } from "@vivarium/core/protocol";
 import type { AuthProvider } from "./auth-provider.ts";
 
 /** An ACL with more entries keeps its index for as long as it lives. */

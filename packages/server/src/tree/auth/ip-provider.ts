@@ -2,7 +2,7 @@
  * "ip": a connection is where it comes from. In an ACL the id is an address or a network, "10.0.0.0/8" or
  * "2001:db8::/32". Being somewhere proves nothing, so "auth" does not stand for it. @see IPAuthenticationProvider
  */
-import type { Id } from "@vivarium/protocol";
+import type { Id } from "@vivarium/core/protocol";
 import type { AuthContext, AuthProvider } from "./auth-provider.ts";
 
 export class IpProvider implements AuthProvider {

@@ -3,8 +3,8 @@
  * who shows a multiple of it has that number as his id. Without the node anybody may, so that somebody can make it. It
  * protects nothing. @see KeyAuthenticationProvider
  */
-import { utf8Read } from "@vivarium/jute";
-import type { Id } from "@vivarium/protocol";
+import { utf8Read } from "@vivarium/core/jute";
+import type { Id } from "@vivarium/core/protocol";
 import type { AuthContext, AuthProvider } from "./auth-provider.ts";
 
 const KEY_PATH = "/key";

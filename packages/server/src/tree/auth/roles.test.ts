@@ -1,7 +1,7 @@
 /** Roles: which paths they are about, which texts are refused, and that a request needs both a role and the ACL. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Perms, permsText } from "@vivarium/protocol";
+import { Perms, permsText } from "@vivarium/core/protocol";
 import { Roles, RolesError } from "./roles.ts";
 
 const bytes = (value: unknown) => new TextEncoder().encode(typeof value === "string" ? value : JSON.stringify(value));

@@ -10,8 +10,8 @@
  * is about the node before them and all below. Invariant: the cost of a question grows with the depth of its path, not with
  * the number of roles.
  */
-import { utf8Read } from "@vivarium/jute";
-import { type ACL, type Id, Perms, pathProblem, permsOf } from "@vivarium/protocol";
+import { utf8Read } from "@vivarium/core/jute";
+import { type ACL, type Id, Perms, pathProblem, permsOf } from "@vivarium/core/protocol";
 
 /** One path of a role. */
 export interface Rule {

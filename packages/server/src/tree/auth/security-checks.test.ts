@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { type ACL, ErrorCode, type Id, OpCode, Perms, ROLES_PATH } from "@vivarium/protocol";
+import { type ACL, ErrorCode, type Id, OpCode, Perms, ROLES_PATH } from "@vivarium/core/protocol";
 import { AclTable, OPEN_ACL_ID } from "../acl-table.ts";
 import { Workbench } from "../testing/workbench.ts";
 import { AuthRegistry } from "./auth-registry.ts";

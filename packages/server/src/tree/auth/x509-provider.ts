@@ -2,7 +2,7 @@
  * "x509": who has shown a certificate on a port with TLS is its subject, "CN=bob,O=Example", or one of its alternative
  * names, where the configuration says so. @see X509AuthenticationProvider
  */
-import type { Id } from "@vivarium/protocol";
+import type { Id } from "@vivarium/core/protocol";
 import type { AuthContext, AuthProvider, CertificateNames } from "./auth-provider.ts";
 import { isDistinguishedName } from "./distinguished-name.ts";
 

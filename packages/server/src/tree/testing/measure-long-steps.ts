@@ -1,10 +1,10 @@
 /**
  * What single requests cost that have much to do with the tree, in milliseconds of processor time: they must not hold up others.
  *
- *   node packages/tree/dist/testing/measure-long-steps.js [nodes] [ephemerals] [watches]
+ *   node packages/server/dist/tree/testing/measure-long-steps.js [nodes] [ephemerals] [watches]
  */
-import { encode, Reader, Writer } from "@vivarium/jute";
-import { OpCode, PathRequest } from "@vivarium/protocol";
+import { encode, Reader, Writer } from "@vivarium/core/jute";
+import { OpCode, PathRequest } from "@vivarium/core/protocol";
 import { AuthRegistry } from "../auth/auth-registry.ts";
 import { Reads } from "../reads.ts";
 import { here, Workbench } from "./workbench.ts";

@@ -1,11 +1,11 @@
 /**
  * What a million nodes of 100 bytes cost: memory, speed of inserting, finding and copying, and the longest pause.
  *
- *   node --expose-gc packages/tree/dist/testing/measure-node-store.js [nodes]
+ *   node --expose-gc packages/server/dist/tree/testing/measure-node-store.js [nodes]
  */
 import { crc32 as zlibCrc32 } from "node:zlib";
-import { Writer } from "@vivarium/jute";
-import { OpCode, SnapshotNode, type Txn, ZERO_STAT } from "@vivarium/protocol";
+import { Writer } from "@vivarium/core/jute";
+import { OpCode, SnapshotNode, type Txn, ZERO_STAT } from "@vivarium/core/protocol";
 import { DataTree } from "../data-tree.ts";
 import { NONE } from "../node-store.ts";
 import { SnapshotLoader } from "../snapshot-loader.ts";

@@ -1,6 +1,6 @@
-/** `node packages/tree/dist/testing/measure-prepare.js` prints what preparing, applying and reading cost. */
-import { Reader, Writer } from "@vivarium/jute";
-import { OpCode } from "@vivarium/protocol";
+/** `node packages/server/dist/tree/testing/measure-prepare.js` prints what preparing, applying and reading cost. */
+import { Reader, Writer } from "@vivarium/core/jute";
+import { OpCode } from "@vivarium/core/protocol";
 import { AuthRegistry } from "../auth/auth-registry.ts";
 import { Reads } from "../reads.ts";
 import { encodeRequest, here, Workbench } from "./workbench.ts";

@@ -1,6 +1,6 @@
 /** A tree with the prepare step before it, and requests written as plain objects. */
 import { createHash } from "node:crypto";
-import { type Codec, encode, Reader } from "@vivarium/jute";
+import { type Codec, encode, Reader } from "@vivarium/core/jute";
 import {
   CreateRequest,
   CreateTTLRequest,
@@ -14,7 +14,7 @@ import {
   ReconfigRequest,
   SetACLRequest,
   SetDataRequest,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { AuthRegistry } from "../auth/auth-registry.ts";
 import { DigestProvider } from "../auth/digest-provider.ts";
 import { IpProvider } from "../auth/ip-provider.ts";

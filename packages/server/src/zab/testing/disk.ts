@@ -1,4 +1,4 @@
-import type { VersionedMembership, Zxid } from "@vivarium/protocol";
+import type { VersionedMembership, Zxid } from "@vivarium/core/protocol";
 import type { LogEntry } from "../committed-log.ts";
 
 /** What survives a crash. */

@@ -4,7 +4,7 @@
  * all servers must come to serve one history.
  */
 import { strict as assert } from "node:assert";
-import type { Notification, QuorumPacket, Role } from "@vivarium/protocol";
+import type { Notification, QuorumPacket, Role } from "@vivarium/core/protocol";
 import type { Link } from "../link-io.ts";
 import { allRules, type Rules } from "../rules.ts";
 import { Checker } from "./checker.ts";

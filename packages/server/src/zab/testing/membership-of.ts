@@ -1,5 +1,5 @@
 /** Memberships by the ids of their voters. */
-import { formatMembership, Role, type VersionedMembership, type Zxid } from "@vivarium/protocol";
+import { formatMembership, Role, type VersionedMembership, type Zxid } from "@vivarium/core/protocol";
 import { Membership } from "../membership.ts";
 
 export function versioned(

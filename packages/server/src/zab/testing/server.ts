@@ -13,7 +13,7 @@ import {
   ServerState,
   type VersionedMembership,
   type Zxid,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { CommittedLog, type LogEntry } from "../committed-log.ts";
 import type { ElectionOutput } from "../election-io.ts";
 import { FastLeaderElection } from "../fast-leader-election.ts";

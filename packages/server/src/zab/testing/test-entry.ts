@@ -1,5 +1,5 @@
-import { Writer } from "@vivarium/jute";
-import { TXN_HEADER_BYTES, TxnHeader, type Zxid } from "@vivarium/protocol";
+import { Writer } from "@vivarium/core/jute";
+import { TXN_HEADER_BYTES, TxnHeader, type Zxid } from "@vivarium/core/protocol";
 
 /** A log entry with a real header, followed by ASCII text in place of a body. */
 export function testEntry(zxid: Zxid, text = ""): Uint8Array {

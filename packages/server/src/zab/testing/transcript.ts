@@ -17,7 +17,7 @@
  *
  * A zxid is written epoch.counter.
  */
-import { encode, int, number, Reader, utf8Read } from "@vivarium/jute";
+import { encode, int, number, Reader, utf8Read } from "@vivarium/core/jute";
 import {
   LearnerInfo,
   makeZxid,
@@ -33,7 +33,7 @@ import {
   type Zxid,
   zxidCounter,
   zxidEpoch,
-} from "@vivarium/protocol";
+} from "@vivarium/core/protocol";
 import { CommittedLog } from "../committed-log.ts";
 import type { ElectionInput } from "../election-io.ts";
 import { FastLeaderElection } from "../fast-leader-election.ts";

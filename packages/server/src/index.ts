@@ -1,0 +1,3 @@
+/** The public API of the embeddable server. */
+export { type LoadConfigOptions, loadConfig, type StartServerOptions, startServer } from "./ensemble/index.ts";
+export type { RunningServer } from "./service/index.ts";
