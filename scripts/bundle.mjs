@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 
 const root = join(fileURLToPath(import.meta.url), "..", "..");
 const packages = join(root, "packages");
-const outdir = join(packages, "vivarium", "bundle");
+const outdir = join(packages, "cli", "bundle");
 
 /** Whole or not at all: what is half written would be newer than what tsc has built. */
 const unfinished = `${outdir}.${process.pid}`;
@@ -45,9 +45,9 @@ async function bundle() {
   const { build } = await import("esbuild");
   const { metafile } = await build({
     entryPoints: [
-      join(packages, "vivarium", "dist", "main.js"),
+      join(packages, "cli", "dist", "main.js"),
       // A thread, which looks for its file beside the one that starts it.
-      join(packages, "load", "dist", "prober-main.js"),
+      join(packages, "cli", "dist", "load-generator", "prober-main.js"),
     ],
     entryNames: "[name]",
     outdir: unfinished,

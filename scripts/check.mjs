@@ -1,53 +1,45 @@
-// `npm run check`: format, lint, types, layering and our own small rules. Every step runs, and each says how long it took.
+// `npm run check`: the static checks. Every step runs, even after one has failed.
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
-import { layeringProblems } from "./layering.mjs";
-import { roomProblems } from "./rooms.mjs";
-import { install, root } from "./setup.mjs";
-import { shapeProblems } from "./shape.mjs";
-import { tidyProblems } from "./tidy.mjs";
+import { hygieneProblems } from "./repository-hygiene.mjs";
+import { install, root, typeScriptProjects } from "./setup.mjs";
 
-if (process.argv.includes("--help")) {
-  console.log(
-    "usage: npm run check\nFormat and lint (biome), types (tsc -b), rooms (ARCHITECTURE.md), layering, unused and missing packages (knip), tidy, shape.",
-  );
-  process.exit(0);
-}
-
-/** A program in node_modules; its output goes to ours. */
-function program(...path) {
-  return (...args) => {
-    const { status, error } = spawnSync(process.execPath, [join(root, "node_modules", ...path), ...args], {
+/** Returns a step that runs a program from node_modules/.bin and shows its output. */
+function tool(name, ...args) {
+  return () => {
+    const { status, error } = spawnSync(join(root, "node_modules", ".bin", name), args, {
       cwd: root,
       stdio: "inherit",
     });
-    return status === 0 ? [] : [error?.message ?? `ended with ${status}`];
+    return status === 0 ? [] : [error?.message ?? `${name} exited with code ${status}`];
   };
 }
-const biome = program("@biomejs", "biome", "bin", "biome");
-const tsc = program("typescript", "bin", "tsc");
-const knip = program("knip", "bin", "knip.js");
 
-const steps = [
-  ["biome", () => biome("check", "--error-on-warnings", ".")],
-  ["types", () => tsc("-b")],
-  ["rooms", roomProblems],
-  ["layering", layeringProblems],
-  ["knip", () => knip("--no-progress", "--reporter", "compact")],
-  ["tidy", tidyProblems],
-  ["shape", shapeProblems],
-];
+const sourceFolders = typeScriptProjects.map((folder) => `${folder}/src`);
+const steps = {
+  lint: tool("biome", "check", "--error-on-warnings", "."),
+  types: tool("tsc", "-b"),
+  purity: tool("tsc", "-p", "tsconfig.pure.json"),
+  layering: tool("depcruise", ...sourceFolders),
+  unused: tool("knip", "--no-progress", "--reporter", "compact"),
+  hygiene: hygieneProblems,
+};
+
+const requested = process.argv.slice(2);
+if (!requested.every((name) => name in steps)) {
+  console.log(`Usage: npm run check [-- STEP ...]\nSteps: ${Object.keys(steps).join(", ")}. Default: all.`);
+  process.exit(requested.includes("--help") ? 0 : 2);
+}
 
 install();
-let failed = 0;
-for (const [name, step] of steps) {
+let failed = false;
+for (const name of requested.length > 0 ? requested : Object.keys(steps)) {
   const startMs = performance.now();
-  const problems = await step();
+  const problems = await steps[name]();
   for (const problem of problems) console.error(`  ${problem}`);
-  if (problems.length > 0) failed++;
-  console.log(
-    `${problems.length === 0 ? "ok  " : "FAIL"} ${name} ${((performance.now() - startMs) / 1000).toFixed(1)} s`,
-  );
+  failed ||= problems.length > 0;
+  const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
+  console.log(`${problems.length === 0 ? "ok  " : "FAIL"} ${name} ${seconds} s`);
 }
-process.exit(failed === 0 ? 0 : 1);
+process.exit(failed ? 1 : 0);

@@ -12,7 +12,6 @@ import { nodeLines, nodeOf } from "./node-lines.mjs";
 import { tryCommand, trySingleFile } from "./packages/command.mjs";
 import { tryFirstUse } from "./packages/first-use.mjs";
 import { lintTarball } from "./packages/lint.mjs";
-import { readRooms } from "./rooms.mjs";
 import { root, setup } from "./setup.mjs";
 import { buildSingleFile } from "./single-file.mjs";
 
@@ -40,8 +39,8 @@ function npm(folder, ...words) {
 function pack() {
   rmSync(tarballs, { recursive: true, force: true });
   mkdirSync(tarballs, { recursive: true });
-  const rooms = readRooms().filter(({ planned, published }) => published && !planned);
-  const workspaces = rooms.flatMap(({ name }) => ["--workspace", `packages/${name}`]);
+  const published = ["core", "client", "recipes", "server", "testkit", "cli"];
+  const workspaces = published.flatMap((name) => ["--workspace", `packages/${name}`]);
   npm(root, "pack", ...workspaces, "--pack-destination", tarballs);
   return readdirSync(tarballs).map((name) => join(tarballs, name));
 }

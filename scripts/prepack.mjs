@@ -13,9 +13,8 @@ const owners = {
   "@vivarium/client": /^(docs\/(client|guide|errors)\.md|examples\/(?!testing-|bindings|tutorial))/,
   "@vivarium/testkit": /^(docs\/testkit|examples\/testing-)/,
   "@vivarium/recipes": /^docs\/recipes/,
-  "@vivarium/shell": /^docs\/shell/,
   vivarium:
-    /^docs\/(operate|deploy|troubleshooting|doctor|digests|backup|files|migrate|configuration|compatibility|sessions|membership|security|tls|metrics|http)\.md$/,
+    /^docs\/(shell|shell-commands|operate|deploy|troubleshooting|doctor|digests|backup|files|migrate|configuration|compatibility|sessions|membership|security|tls|metrics|http)\.md$/,
 };
 const ownerOf = (path) => Object.keys(owners).find((name) => owners[name].test(path));
 
@@ -59,7 +58,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const { name, repository } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
   if (process.env.npm_command === "publish" && new URL(repository.url).hostname.endsWith(".example")) {
     console.error(
-      "The repository has no address yet: set it in package.json, then run node scripts/rooms.mjs --write.",
+      "The repository has no address yet: set repository.url in package.json and in packages/*/package.json.",
     );
     process.exit(1);
   }

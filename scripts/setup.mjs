@@ -1,12 +1,17 @@
 // Brings a checkout to the state in which its compiled code can run: packages installed, TypeScript built.
 // `npm start` and `npm test` call it first, so that each of them works on a fresh clone.
 import { spawnSync } from "node:child_process";
-import { existsSync, readdirSync, rmSync, statSync, utimesSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), "..");
+
+/** The folders with TypeScript sources in `src` and build output in `dist`, relative to the root. */
+export const typeScriptProjects = JSON.parse(readFileSync(join(root, "tsconfig.json"), "utf8"))
+  .references.map(({ path }) => path)
+  .filter((path) => !path.endsWith(".json"));
 
 const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
 if (major < 20 || (major === 20 && minor < 19)) {
@@ -36,8 +41,8 @@ export function install(folder = root) {
 
 /** Removes what was built from sources that are gone: it would be tested, and published, for ever. */
 function sweep() {
-  for (const name of readdirSync(join(root, "packages"))) {
-    const [dist, src] = ["dist", "src"].map((folder) => join(root, "packages", name, folder));
+  for (const project of typeScriptProjects) {
+    const [dist, src] = ["dist", "src"].map((folder) => join(root, project, folder));
     if (!existsSync(dist)) continue;
     for (const path of readdirSync(dist, { recursive: true, encoding: "utf8" })) {
       const [source, wasBuilt] = [path.replace(/(\.d\.ts|\.js)(\.map)?$/, ""), /\.(ts|js|map)$/.test(path)];

@@ -28,7 +28,8 @@ export async function buildSingleFile(outfile) {
   const { build } = await import("esbuild");
   const plugins = Object.entries(standIns).map(([name, text]) => ({
     name,
-    setup: ({ onLoad }) => onLoad({ filter: new RegExp(`vivarium.dist.${name}\\.js$`) }, () => ({ contents: text })),
+    setup: ({ onLoad }) =>
+      onLoad({ filter: new RegExp(`cli.dist.(commands.)?${name}\\.js$`) }, () => ({ contents: text })),
   }));
   await build({ ...forNode, stdin: { contents, resolveDir: room }, outfile, plugins });
 }

@@ -1,12 +1,12 @@
 // `npm test [-- word ...]`: installs, builds, and runs every test that needs only Node.js.
 // A word picks the test files whose path contains it: `npm test -- jute`, `npm test -- tree/dist/quota`.
 import { spawnSync } from "node:child_process";
-import { existsSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, relative, sep } from "node:path";
 import process from "node:process";
 import { pathToFileURL } from "node:url";
-import { root, setup } from "./setup.mjs";
+import { root, setup, typeScriptProjects } from "./setup.mjs";
 
 const words = process.argv.slice(2);
 if (words.includes("--help")) {
@@ -18,15 +18,14 @@ setup();
 
 /** The built tests of one package. */
 function testsOf(name) {
-  const dist = join(root, "packages", name, "dist");
+  const dist = join(root, name, "dist");
   return readdirSync(dist, { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith(".test.js"))
     .map((path) => relative(root, join(dist, path)));
 }
 
 // Of what compares us with Apache, the comparer and the reader of files need only Node.js.
-const files = readdirSync(join(root, "packages"))
-  .filter((name) => existsSync(join(root, "packages", name, "dist")))
+const files = typeScriptProjects
   .flatMap(testsOf)
   .concat(
     join("tests", "interop", "differential", "comparer.test.mjs"),

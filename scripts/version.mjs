@@ -1,8 +1,8 @@
 // `node scripts/version.mjs 0.2.0`: gives all packages a version, also where they ask for each other and where a server tells it.
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { root } from "./setup.mjs";
+import { root, typeScriptProjects } from "./setup.mjs";
 
 const [version = ""] = process.argv.slice(2);
 if (!/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(version)) {
@@ -19,9 +19,12 @@ function replaceIn(path, ...patterns) {
 }
 
 const dependencies = /(?<="@vivarium\/[\w-]+": ")[^"]+/g;
-for (const room of readdirSync(join(root, "packages")))
-  replaceIn(`packages/${room}/package.json`, dependencies, /(?<="version": ")[^"]+/);
-replaceIn("package-lock.json", dependencies, /(?<="packages\/[\w-]+": \{[^{}]*"version": ")[^"]+/g);
+for (const folder of typeScriptProjects) replaceIn(`${folder}/package.json`, dependencies, /(?<="version": ")[^"]+/);
+replaceIn(
+  "package-lock.json",
+  dependencies,
+  /(?<="(?:packages\/[\w-]+|tests\/[\w-]+|benchmarks)": \{[^{}]*"version": ")[^"]+/g,
+);
 replaceIn("packages/server/src/service/version.ts", /(?<=VIVARIUM_VERSION = ")[^"]+/);
 replaceIn("deploy/helm/Chart.yaml", /(?<=^version: ).+/m, /(?<=^appVersion: ")[^"]+/m);
 for (const path of ["deploy/helm/values.yaml", "docs/deploy.md"]) replaceIn(path, /(?<=vivarium:)\d[\w.-]+/g);

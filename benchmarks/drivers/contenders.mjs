@@ -12,7 +12,7 @@ import { javaArgs, startApache } from "../../tests/interop/lib/apache.mjs";
 import { must } from "../../tests/interop/lib/command.mjs";
 import { startEnsemble } from "../../tests/interop/lib/ensemble.mjs";
 import { freePort } from "../../tests/interop/lib/net.mjs";
-import { cached } from "../../tests/interop/lib/paths.mjs";
+import { cached, cliPackageIn } from "../../tests/interop/lib/paths.mjs";
 import { ServerProcess } from "../../tests/interop/lib/server-process.mjs";
 import { startVivarium } from "../../tests/interop/lib/vivarium.mjs";
 import { zkShellProgram } from "../../tests/interop/shell/zk-shell.mjs";
@@ -74,13 +74,13 @@ async function unheard(command, args) {
 }
 
 const ourLister = (checkout) => (file) =>
-  unheard(process.execPath, [join(checkout, "packages", "cli", "bin", "vivarium.js"), "log", "dump", file]);
+  unheard(process.execPath, [join(cliPackageIn(checkout), "bin", "vivarium.js"), "log", "dump", file]);
 
 const apachesLister = async (file) =>
   unheard("java", await javaArgs("org.apache.zookeeper.server.persistence.TxnLogToolkit", [file], { jvm: [] }));
 
 const ourShell = (checkout) => async (hosts) => {
-  const bin = join(checkout, "packages", "cli", "bin", "vivarium.js");
+  const bin = join(cliPackageIn(checkout), "bin", "vivarium.js");
   const command = (...words) => [process.execPath, bin, "shell", hosts, ...words];
   return {
     command,
@@ -149,7 +149,7 @@ export const vivarium = ({ stallReader, name = "Vivarium", role = "ours", checko
     runRecipe: ourRecipes(checkout),
     listLog: ourLister(checkout),
     backUp: (url, folder) =>
-      must(process.execPath, [join(checkout, "packages", "cli", "bin", "vivarium.js"), "backup", url, "--to", folder], {
+      must(process.execPath, [join(cliPackageIn(checkout), "bin", "vivarium.js"), "backup", url, "--to", folder], {
         env: { ...process.env, VIVARIUM_AUTH: "bench:" },
       }),
     shell: ourShell(checkout),
@@ -204,7 +204,7 @@ export function checkoutOf(commit) {
   const git = (...args) => execFileSync("git", args, { cwd: root, encoding: "utf8" }).trim();
   const hash = git("rev-parse", "--short=12", `${commit}^{commit}`);
   const checkout = join(root, ".cache", "bench", `commit-${hash}`);
-  if (!existsSync(join(checkout, "packages", "cli", "dist", "main.js"))) {
+  if (!existsSync(join(cliPackageIn(checkout), "dist", "main.js"))) {
     console.log(`bench: building ${hash}`);
     mkdirSync(join(root, ".cache", "bench"), { recursive: true });
     if (!existsSync(checkout)) git("worktree", "add", "--detach", "--force", checkout, hash);

@@ -11,7 +11,7 @@ import { Page, Router, Theme } from "./theme.mjs";
 const here = join(root, "scripts", "docs");
 
 /** The rooms that programs import. */
-const rooms = ["client", "caches", "recipes", "testkit"];
+const rooms = ["client", "recipes", "testkit"];
 const entryPoints = rooms.flatMap((room) => {
   const { exports } = JSON.parse(read(`packages/${room}/package.json`));
   return Object.values(exports).map(({ types }) => join(root, "packages", room, types));

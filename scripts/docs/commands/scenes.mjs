@@ -50,7 +50,7 @@ export const scenes = {
   "docs/backup.md": { testedBy: "packages/cli/src/commands/backup/backup-page.test.ts" },
   "docs/bindings.md": { testedBy: "tests/interop/bindings.mjs" },
   "docs/compatibility.md": {
-    rules: [{ when: /^node tests/interop/, not: "it needs Java; npm run interop runs fewer seeds" }],
+    rules: [{ when: /^node tests\/interop/, not: "it needs Java; npm run interop runs fewer seeds" }],
   },
   "docs/deploy.md": {
     testedBy: "packages/cli/src/commands/service/service-command.test.ts",

@@ -33,7 +33,7 @@ function previousCheckout() {
     symlinkSync(join(repoDir, "node_modules", name), join(modules, name));
   }
   const compiler = join(repoDir, "node_modules", "typescript", "bin", "tsc");
-  execFileSync(process.execPath, [compiler, "-b", "packages/cli"], { cwd: checkout, stdio: "inherit" });
+  execFileSync(process.execPath, [compiler, "-b", "packages/vivarium"], { cwd: checkout, stdio: "inherit" });
   writeFileSync(built, "");
   return checkout;
 }

@@ -1,12 +1,18 @@
 // Where interop keeps things. Everything fetched or built lives under the cache, which git ignores.
 
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const interopDir = dirname(dirname(fileURLToPath(import.meta.url)));
-export const repoDir = dirname(interopDir);
+export const repoDir = dirname(dirname(interopDir));
 export const cacheDir = join(interopDir, ".cache");
+
+/** The folder of the `vivarium` package in a checkout. Older commits have it in `packages/vivarium`. */
+export function cliPackageIn(checkout) {
+  const older = join(checkout, "packages", "vivarium");
+  return existsSync(join(older, "package.json")) ? older : join(checkout, "packages", "cli");
+}
 
 /** A directory inside the cache, made if missing. */
 export function cached(...parts) {

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { repoDir } from "./paths.mjs";
+import { cliPackageIn, repoDir } from "./paths.mjs";
 import { prepareServer, ServerProcess } from "./server-process.mjs";
 
 /**
@@ -12,7 +12,7 @@ import { prepareServer, ServerProcess } from "./server-process.mjs";
  */
 export async function startVivarium(options = {}) {
   const { checkout = repoDir, nodeFlags = [], env = {}, inheritOutput, enter } = options;
-  const program = join(checkout, "packages", "cli");
+  const program = cliPackageIn(checkout);
   if (!existsSync(join(program, "dist", "main.js"))) throw new Error(`${program} is not built: run \`npm run build\``);
   const { dataDir, port, configFile } = await prepareServer(options);
   const sets = Object.entries(options.properties ?? {}).flatMap(([name, value]) => ["--set", `${name}=${value}`]);

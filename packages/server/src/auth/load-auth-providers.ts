@@ -53,7 +53,7 @@ export async function loadAuthProviders(
     if (!isProvider(provider)) {
       throw refuse(
         `what createAuthProvider of "${module}" returned is not an AuthProvider`,
-        "See AuthProvider in @vivarium/tree.",
+        "See AuthProvider in @vivarium/server.",
       );
     }
     providers.push(guarded(provider, logger));

@@ -18,15 +18,15 @@ interface ScriptCoverage {
   }[];
 }
 
-/** All that ran since the last look, as "room/file.ts name". */
+/** All that ran since the last look, as "module/file.ts name". */
 function functionsRun(): Set<string> {
   const ran = new Set<string>();
   inspector.post("Profiler.takePreciseCoverage", (error, coverage) => {
     assert.equal(error, null);
     for (const { url, functions } of coverage.result as readonly ScriptCoverage[]) {
-      const [, room, file] = /\/packages\/(\w+)\/dist\/(.+)\.js$/.exec(url) ?? [];
+      const [, file] = /\/packages\/\w+\/dist\/(.+)\.js$/.exec(url) ?? [];
       for (const { functionName, ranges } of functions)
-        if ((ranges[0]?.count ?? 0) > 0) ran.add(`${room}/${file}.ts ${functionName}`);
+        if ((ranges[0]?.count ?? 0) > 0) ran.add(`${file}.ts ${functionName}`);
     }
   });
   return ran;

@@ -15,7 +15,7 @@ interface Metric {
   labels: string[];
 }
 
-const apaches: Metric[] = readFileSync(at("src/testdata/apache-3.9.5-metrics.txt"), "utf8")
+const apaches: Metric[] = readFileSync(at("src/service/testdata/apache-3.9.5-metrics.txt"), "utf8")
   .trim()
   .split("\n")
   .map((line) => {

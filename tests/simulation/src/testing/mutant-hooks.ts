@@ -6,31 +6,33 @@ import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import type { Edit } from "../scenarios/scenario.ts";
 
-/** Where a change of a room is felt: in itself, and in those that import it. */
+/** Folders of the request-processing module, which import each other. */
+const SERVICE = ["service", "connections", "sessions", "requests", "four-letter-words", "metrics"];
+const SERVICE_AND_ABOVE = [...SERVICE, "ensemble", "simulation"];
+const RECIPES = ["recipes", "simulation"];
+
+/** For each module that a mutant may edit: the modules to load again, which are itself and those that import it. */
 const FELT_IN: Readonly<Record<string, readonly string[]>> = {
   protocol: [
     "protocol",
     "client",
-    "caches",
     "recipes",
     "tree",
     "zab",
     "storage",
     "backup",
-    "wire",
-    "server",
-    "ensemble",
-    "simulator",
+    "quorum-transport",
+    ...SERVICE_AND_ABOVE,
   ],
-  tree: ["tree", "backup", "server", "ensemble", "simulator"],
-  zab: ["zab", "ensemble", "simulator"],
-  storage: ["storage", "backup", "wire", "server", "ensemble", "simulator"],
-  backup: ["backup", "simulator"],
-  wire: ["wire", "ensemble", "simulator"],
-  server: ["server", "ensemble", "simulator"],
-  ensemble: ["ensemble", "simulator"],
-  caches: ["caches", "recipes", "simulator"],
-  recipes: ["recipes", "simulator"],
+  tree: ["tree", "backup", ...SERVICE_AND_ABOVE],
+  zab: ["zab", "ensemble", "simulation"],
+  storage: ["storage", "backup", "quorum-transport", ...SERVICE_AND_ABOVE],
+  backup: ["backup", "simulation"],
+  "quorum-transport": ["quorum-transport", "ensemble", "simulation"],
+  ...Object.fromEntries(SERVICE.map((folder) => [folder, SERVICE_AND_ABOVE])),
+  ensemble: ["ensemble", "simulation"],
+  caches: RECIPES,
+  recipes: RECIPES,
 };
 
 interface Context {
@@ -51,13 +53,18 @@ export function initialize(given: readonly (readonly Edit[])[]): void {
 }
 
 const roomOf = (file: string): string => file.slice(0, file.indexOf("/"));
-const builtRoom = (url: string): string | undefined => /\/packages\/(\w+)\/dist\//.exec(url)?.[1];
+/** Turns the URL of a built file into the form that edits use, such as `zab/leader.ts` or `recipes/core/line.ts`. */
+const sourceName = (url: string): string =>
+  url
+    .replace(/^.*\/(?:packages\/(?:core|server)\/dist\/|(?:packages|tests)\/([\w-]+\/)dist\/)/, "$1")
+    .replace(/^recipes\/caches\//, "caches/")
+    .replace(/\.js(\?.*)?$/, ".ts");
 const numberOf = (url: string | undefined): string | undefined => /\?mutant=(\d+)$/.exec(url ?? "")?.[1];
 
 export async function resolve(specifier: string, context: Context, next: Next<{ url: string }>) {
   const resolved = await next(specifier, context);
   const number = numberOf(context.parentURL);
-  if (number === undefined || !mutants[Number(number)]?.rooms.has(builtRoom(resolved.url))) return resolved;
+  if (number === undefined || !mutants[Number(number)]?.rooms.has(roomOf(sourceName(resolved.url)))) return resolved;
   return { ...resolved, url: `${resolved.url}?mutant=${number}` };
 }
 
@@ -65,11 +72,9 @@ export async function load(url: string, context: Context, next: Next<unknown>) {
   const number = numberOf(url);
   if (number === undefined) return next(url, context);
   const path = fileURLToPath(url);
-  const here = mutants[Number(number)]?.edits.filter(({ file }) => path.endsWith(builtPath(file))) ?? [];
+  const here = mutants[Number(number)]?.edits.filter(({ file }) => file === sourceName(url)) ?? [];
   return { format: "module", source: here.reduce(edited, await sourceOf(path)), shortCircuit: true };
 }
-
-const builtPath = (file: string): string => `/packages/${file.replace("/", "/dist/").replace(/\.ts$/, ".js")}`;
 
 /** Without its map, which would take longer to read than all else. */
 function sourceOf(path: string): Promise<string> {

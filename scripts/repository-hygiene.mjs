@@ -2,20 +2,21 @@
 // about, what it finds in them, and a text that it must refuse. The rules are tried on those texts first.
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { readRooms } from "./rooms.mjs";
-import { root } from "./setup.mjs";
+import { basename, dirname, join } from "node:path";
+import { root, typeScriptProjects } from "./setup.mjs";
 
 /** What stands at the root; everything else has a folder. */
 const atRoot = new Set(
   `.ci .dockerignore Dockerfile deploy .gitattributes .gitignore .npmrc ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE README.md STYLE.md biome.json docs examples
-  interop knip.json package-lock.json package.json packages scripts tsconfig.base.json tsconfig.json`.split(/\s+/),
+  benchmarks tests .dependency-cruiser.mjs tsconfig.pure.json knip.json package-lock.json package.json packages scripts tsconfig.base.json tsconfig.json`.split(
+    /\s+/,
+  ),
 );
 
-const code = (path) => /\.(tsx?|mjs|js)$/.test(path) && path !== "scripts/tidy.mjs";
+const code = (path) => /\.(tsx?|mjs|js)$/.test(path) && path !== "scripts/repository-hygiene.mjs";
 const roomSource = (path) => /^packages\/\w+\/src\/.*\.tsx?$/.test(path);
 const text = (path) =>
-  !/\/testdata\//.test(path) && !["package-lock.json", "LICENSE", "scripts/tidy.mjs"].includes(path);
+  !/\/testdata\//.test(path) && !["package-lock.json", "LICENSE", "scripts/repository-hygiene.mjs"].includes(path);
 
 /** Line numbers at which a pattern is found. */
 const lines = (pattern) => (content) =>
@@ -26,13 +27,19 @@ const lines = (pattern) => (content) =>
 /** Relative links of a page, and the `room/file.ts` that it mentions, that lead nowhere. */
 function missingFiles(content, path) {
   const links = [...content.matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)].map(([, link]) => join(dirname(path), link));
-  const sources = [...content.matchAll(/`(?!src)([a-z]+)\/((?:[\w-]+\/)*[\w-]+\.ts)`/g)];
-  const files = sources.map(([, room, file]) => join("packages", room, "src", file));
-  return [...links, ...files].filter((file) => !existsSync(join(root, file)));
+  const sources = [...content.matchAll(/`(?!src)([a-z-]+\/(?:[\w-]+\/)*[\w-]+\.ts)`/g)].map(([, source]) => source);
+  const exists = (file) => existsSync(join(root, file));
+  return [...links.filter((link) => !exists(link)), ...sources.filter((source) => !placesOf(source).some(exists))];
 }
 
-/** Rooms whose types a room sees only through another's door. */
-const seenOnly = new Map(readRooms().map(({ name, seen }) => [name, seen]));
+/** Where `module/file.ts` can be: the module is a project (`client`) or a folder in a project's `src` (`zab`). */
+function placesOf(source) {
+  const [module, ...rest] = source.split("/");
+  const inProjects = typeScriptProjects.map((folder) =>
+    basename(folder) === module ? join(folder, "src", ...rest) : join(folder, "src", source),
+  );
+  return [source, ...inProjects];
+}
 
 /**
  * @typedef {object} Rule
@@ -68,27 +75,6 @@ const rules = [
     refuses: ["packages/server/src/tree/a.test.ts", 'test.only("a", () => {});'],
   },
   {
-    says: "past a room's door: import @vivarium/<room>, which is its src/index.ts",
-    files: roomSource,
-    find: (content, path) => {
-      const depth = path.split("/").length - 4;
-      const climbs = new RegExp(
-        `(from|import\\(?) ?["']((\\.\\./){${depth + 1},}(?!testdata)|@vivarium/\\w+/|vivarium/)`,
-      );
-      return lines(climbs)(content);
-    },
-    refuses: ["packages/server/src/tree/auth/a.ts", 'import { a } from "../../../server/src/a.ts";'],
-  },
-  {
-    says: "a room that this one knows only through another's door (ARCHITECTURE.md): import what that door exports",
-    files: roomSource,
-    find: (content, path) => {
-      const seen = seenOnly.get(path.split("/")[1]) ?? [];
-      return seen.length === 0 ? [] : lines(new RegExp(`["']@vivarium/(${seen.join("|")})["']`))(content);
-    },
-    refuses: ["packages/recipes/src/a.ts", 'import type { Stat } from "@vivarium/core/protocol";'],
-  },
-  {
     says: "an import for its side effect, which the compiler does not check",
     files: roomSource,
     find: lines(/^import ["']/),
@@ -101,7 +87,7 @@ const rules = [
     refuses: ["README.md", "[a](docs/no-such-page.md)"],
   },
   {
-    says: "a stray file at the root: give it a folder, or a line in .gitignore, or name it in scripts/tidy.mjs",
+    says: "a stray file at the root: give it a folder, or a line in .gitignore, or name it in scripts/repository-hygiene.mjs",
     files: (path) => !atRoot.has(path.split("/")[0]),
     find: (_, path) => [path],
     refuses: ["NOTES.txt", ""],
@@ -126,7 +112,7 @@ const rules = [
 function brokenRules() {
   return rules
     .filter(({ files, find, refuses: [path, content] }) => !files(path) || find(content, path).length === 0)
-    .map(({ says }) => `scripts/tidy.mjs: this rule does not refuse its own example: ${says}`);
+    .map(({ says }) => `scripts/repository-hygiene.mjs: this rule does not refuse its own example: ${says}`);
 }
 
 /** Every file of the checkout that git knows or would add. */
@@ -139,7 +125,7 @@ function checkoutFiles() {
 }
 
 /** @returns {string[]} what breaks a rule: file, place and what is wrong */
-export function tidyProblems() {
+export function hygieneProblems() {
   const problems = brokenRules();
   for (const path of checkoutFiles()) {
     const wanted = rules.filter((rule) => rule.files(path));
