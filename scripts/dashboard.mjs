@@ -81,11 +81,17 @@ function panels() {
     y++;
     for (const [index, [name, unit, drawn, type = "timeseries"]] of row.entries()) {
       made.push({
-        ...{ id: made.length + 1, type, title: name, datasource },
+        id: made.length + 1,
+        type,
+        title: name,
+        datasource,
         gridPos: { x: index * WIDTH, y, w: WIDTH, h: HEIGHT },
         fieldConfig: { defaults: { unit, min: 0 }, overrides: [] },
         targets: Object.entries(drawn).map(([legendFormat, expr], at) => ({
-          ...{ refId: String.fromCharCode(65 + at), datasource, expr, legendFormat },
+          refId: String.fromCharCode(65 + at),
+          datasource,
+          expr,
+          legendFormat,
         })),
       });
     }
@@ -95,19 +101,22 @@ function panels() {
 }
 
 const choice = (name, query, more = {}) => ({
-  ...{ name, type: "query", datasource, query: { query, refId: name }, refresh: 2, sort: 1 },
+  name,
+  type: "query",
+  datasource,
+  query: { query, refId: name },
+  refresh: 2,
+  sort: 1,
   ...more,
 });
 
 const dashboard = {
-  ...{
-    title: "ZooKeeper",
-    uid: "vivarium-zookeeper",
-    schemaVersion: 39,
-    editable: true,
-    refresh: "30s",
-    tags: ["zookeeper"],
-  },
+  title: "ZooKeeper",
+  uid: "vivarium-zookeeper",
+  schemaVersion: 39,
+  editable: true,
+  refresh: "30s",
+  tags: ["zookeeper"],
   time: { from: "now-1h", to: "now" },
   templating: {
     list: [

@@ -12,8 +12,11 @@ setup();
 const words = process.argv.slice(2);
 const isTrial = !words.some((word) => word.endsWith(".cfg"));
 const settings = [
-  ...["admin.enableServer=true", "admin.serverAddress=127.0.0.1", "4lw.commands.whitelist=*"],
-  ...["gateway.port=9998", "gateway.console=write"],
+  "admin.enableServer=true",
+  "admin.serverAddress=127.0.0.1",
+  "4lw.commands.whitelist=*",
+  "gateway.port=9998",
+  "gateway.console=write",
 ];
 const trial = isTrial ? settings.flatMap((setting) => ["--set", setting]) : [];
 

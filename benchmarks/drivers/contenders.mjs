@@ -144,7 +144,11 @@ function contender({ name, role, start, kind, readerOf, runRecipe, listLog, back
 /** Ours, from this checkout or another. */
 export const vivarium = ({ stallReader, name = "Vivarium", role = "ours", checkout = root }) =>
   contender({
-    ...{ name, role, start: startVivarium, kind: "vivarium", more: { checkout } },
+    name,
+    role,
+    start: startVivarium,
+    kind: "vivarium",
+    more: { checkout },
     readerOf: (directory, name = "stall") => stallReader(join(directory, name)),
     runRecipe: ourRecipes(checkout),
     listLog: ourLister(checkout),
@@ -165,7 +169,11 @@ export const common = {
 
 export const apache = () =>
   contender({
-    ...{ name: "Apache 3.9.6", role: "theirs", start: startApache, kind: "apache", more: { jvm } },
+    name: "Apache 3.9.6",
+    role: "theirs",
+    start: startApache,
+    kind: "apache",
+    more: { jvm },
     readerOf: () => undefined,
     runRecipe: curatorsRecipes,
     listLog: apachesLister,

@@ -57,7 +57,12 @@ async function measure(values) {
   const display = new Display();
   const failures = [];
   await runParts({
-    ...{ contenders, common, parts: chosen, scale, collector, zkload: await buildZkload(cache) },
+    contenders,
+    common,
+    parts: chosen,
+    scale,
+    collector,
+    zkload: await buildZkload(cache),
     onProgress: (line) => display.progress(line),
     onFigure: ({ name }, turn, { title, unit, value }) =>
       display.print(

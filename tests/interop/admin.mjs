@@ -196,7 +196,8 @@ const visitors = {
 };
 
 const secureConfig = {
-  ...{ "admin.portUnification": true, "admin.needClientAuth": true },
+  "admin.portUnification": true,
+  "admin.needClientAuth": true,
   ...storeSettings("ssl.", { keyStore: testdata("server.p12"), trustStore: testdata("trust.p12") }),
   ...storeSettings("ssl.quorum.", { keyStore: testdata("server.p12"), trustStore: testdata("trust.p12") }),
   "authProvider.x509": "org.apache.zookeeper.server.auth.X509AuthenticationProvider",

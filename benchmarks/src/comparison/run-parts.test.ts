@@ -33,16 +33,14 @@ async function orderOf(...parts: Part[]) {
   const collector = new ResultsCollector({ date: "d", machine: "m", commit: "c", scale }, contenders);
   const failures: string[] = [];
   await runParts({
-    ...{
-      contenders,
-      common: contender("ours"),
-      parts,
-      scale,
-      collector,
-      zkload: "zkload",
-      onProgress: () => {},
-      onFigure: () => {},
-    },
+    contenders,
+    common: contender("ours"),
+    parts,
+    scale,
+    collector,
+    zkload: "zkload",
+    onProgress: () => {},
+    onFigure: () => {},
     onFailure: (where, error) => failures.push(`${where}: ${(error as Error).message}`),
   });
   return { order: collector.results.measurements.map(({ key, turn, role }) => `${key} ${turn} ${role}`), failures };

@@ -1,5 +1,6 @@
 // The command as a process: its words, its streams, its faults and its exit code.
 
+import { errorStack } from "@vivarium/core/base";
 import type { StartServer } from "./commands/server-command.ts";
 import { ExitCode } from "./exit-code.ts";
 import { type RunOptions, run } from "./run.ts";
@@ -16,7 +17,7 @@ export async function runProcess({ version, program }: Pick<RunOptions, "version
   // A broken invariant: what is in memory can no longer be trusted, and nothing may be acknowledged on it.
   for (const event of ["uncaughtException", "unhandledRejection"] as const) {
     process.on(event, (error: unknown) => {
-      const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      const stack = errorStack(error);
       process.stderr.write(`vivarium: a fault of Vivarium itself, so the process ends:\n${stack}\n`);
       process.exit(ExitCode.unexpected);
     });

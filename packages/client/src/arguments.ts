@@ -2,6 +2,7 @@
  * Looks at what callers give before anything reaches the wire. A request that was refused here has failed already, and
  * is not sent: so its error takes the same way to the caller as any other.
  */
+import { errorMessage } from "@vivarium/core/base";
 import {
   type ACL,
   type CreateMode,
@@ -103,7 +104,7 @@ function encode(value: unknown, codec: MaybeCodec["codec"]): { data: Data } | { 
   try {
     if (codec !== undefined) data = codec.encode(value);
   } catch (error) {
-    return { problem: `its codec cannot encode the data: ${error instanceof Error ? error.message : String(error)}` };
+    return { problem: `its codec cannot encode the data: ${errorMessage(error)}` };
   }
   const problem = dataProblem(data);
   return problem === undefined ? { data: data as Data } : { problem };

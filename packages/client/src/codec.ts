@@ -1,5 +1,7 @@
 /** Codecs turn a node's bytes into values and back: text, JSON, JSON checked by any Standard Schema validator, gzip. */
+
 import { gunzipSync, gzipSync } from "node:zlib";
+import { errorMessage } from "@vivarium/core/base";
 import type { Data } from "./request.ts";
 
 /** Turns values into the data of a node and back; ready ones are `text`, `json()`, `schema()` and `gzip()`. */
@@ -45,7 +47,7 @@ function parseJson(data: Buffer | null, path: string): unknown {
   try {
     return JSON.parse(data.toString("utf8"));
   } catch (cause) {
-    throw new CodecError(path, `not JSON: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+    throw new CodecError(path, `not JSON: ${errorMessage(cause)}`, { cause });
   }
 }
 
@@ -93,7 +95,7 @@ function unzipped(data: Buffer, path: string): Buffer {
   try {
     return gunzipSync(data);
   } catch (cause) {
-    throw new CodecError(path, `not gzip: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+    throw new CodecError(path, `not gzip: ${errorMessage(cause)}`, { cause });
   }
 }
 

@@ -107,7 +107,10 @@ async function viewAll(asked: readonly Asked[], options: ViewOptions): Promise<S
     const isComparable = last !== null && zxid !== null && epoch === zxidEpoch(last);
     const before = options.before?.find((one) => one.id === id && one.client === client);
     return {
-      ...{ id, role, client, isServing: SERVING.includes(state) },
+      id,
+      role,
+      client,
+      isServing: SERVING.includes(state),
       ...answer,
       epoch,
       // The leader was not asked at the very same moment.

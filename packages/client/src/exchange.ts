@@ -8,6 +8,7 @@
  * Invariants: an answer belongs to the first request in flight, anything else is a ProtocolError; a watch event is
  * delivered before the answer behind it is; everything is written to `output`, which the driver sends once per turn.
  */
+import { errorMessage } from "@vivarium/core/base";
 import { FrameBuffer, ProtocolError, Reader, Writer } from "@vivarium/core/jute";
 import {
   ConnectRequest,
@@ -187,7 +188,7 @@ export class Exchange {
       request.operation.encode(writer, request);
     } catch (error) {
       writer.truncate(start);
-      request.fail(() => badArguments(request, error instanceof Error ? error.message : String(error)));
+      request.fail(() => badArguments(request, errorMessage(error)));
       return;
     }
     const size = writer.length - at - 4;

@@ -20,7 +20,8 @@ const READ: Names<ReadOptions> = { ...CALL, watch: true };
 const VERSION: Names<VersionOptions> = { ...CALL, version: true };
 const SAFE = { idempotent: true, codec: true } as const;
 const CREATE: Names<CreateOptions> = {
-  ...{ ...CALL, ...SAFE },
+  ...CALL,
+  ...SAFE,
   mode: true,
   acl: true,
   ttlMs: true,
@@ -47,8 +48,11 @@ const OF_CALLS: Readonly<Record<string, Readonly<Record<string, true>>>> = {
   "setData in a multi": { version: true, codec: true },
   addWatch: { ...CALL, recursive: true, listener: true } satisfies Names<AddWatchOptions>,
   reconfig: {
-    ...{ ...CALL, joining: true, leaving: true },
-    ...{ newMembers: true, leader: true },
+    ...CALL,
+    joining: true,
+    leaving: true,
+    newMembers: true,
+    leader: true,
     fromConfig: true,
   } satisfies Names<ReconfigOptions>,
 };

@@ -2,6 +2,7 @@
  * The errors of requests that were refused. Where a code alone leaves people guessing, they name the node that is missing,
  * or the setting that forbids.
  */
+import { errorMessage } from "@vivarium/core/base";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { BadArgumentsError, requestError } from "./errors.ts";
 import type { Request } from "./request.ts";
@@ -86,7 +87,7 @@ export function garbled(request: Request, cause: unknown): Error {
     op: request.operation.name,
     path: request.callerPath,
     mayHaveHappened: request.operation.writes,
-    detail: `the answer cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`,
+    detail: `the answer cannot be read: ${errorMessage(cause)}`,
     cause,
   });
 }

@@ -2,7 +2,9 @@
  * Where a client's list of servers comes from: the connect string, an SRV record that is asked again before every new
  * round of attempts, and, when asked for, the ensemble's own configuration.
  */
+
 import { resolveSrv } from "node:dns/promises";
+import { toError } from "@vivarium/core/base";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ConnectTarget, Host } from "./connect-string.ts";
 import { clientHosts, mergeHosts, sameHosts } from "./ensemble-config.ts";
@@ -81,7 +83,7 @@ export class ServerList {
       this.#seeds = records.map((record) => ({ host: record.name.replace(/\.$/, ""), port: record.port }));
       this.#use();
     } catch (error) {
-      this.#resolveFailed(name, error instanceof Error ? error : new Error(String(error)));
+      this.#resolveFailed(name, toError(error));
     } finally {
       this.#resolving = false;
     }

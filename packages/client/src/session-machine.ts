@@ -11,6 +11,7 @@
  * Invariants: at most one connection; after `over` no output; `maybeExpired` is told before any answer that came later
  * and before any request is taken that was made later, also when this process was stopped meanwhile.
  */
+import { toError } from "@vivarium/core/base";
 import type { DetectorChoice } from "@vivarium/core/failure-detector";
 import type { Writer } from "@vivarium/core/jute";
 import { ErrorCode, zxidHex } from "@vivarium/core/protocol";
@@ -215,7 +216,7 @@ export class SessionMachine implements ExchangeOwner {
       }
       while (this.#phase === "open" && this.#exchange.receive(nowMs));
     } catch (error) {
-      this.#drop(error instanceof Error ? error : new Error(String(error)), nowMs);
+      this.#drop(toError(error), nowMs);
       return;
     }
     if (this.#phase !== "open") return;

@@ -27,7 +27,9 @@ test("a console that only looks may change nothing, whoever has signed in; progr
   const bed = await openBedWithConsole(t, false);
   const headers = ownPage(bed);
   assert.deepEqual(await refusalOf(await bed.ask("PUT", "/v1/nodes/a", { headers, body: "1" })), {
-    ...{ status: 403, code: "READONLY", type: "application/problem+json" },
+    status: 403,
+    code: "READONLY",
+    type: "application/problem+json",
   });
   assert.equal((await bed.ask("PUT", "/v1/nodes/a", { body: "1" })).status, 201);
   assert.equal((await bed.ask("DELETE", "/znodes/v1/a", { headers })).status, 403);

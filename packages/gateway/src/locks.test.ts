@@ -17,7 +17,9 @@ test("one session holds a lock, the next gets it when it is given back, with a h
   const [one, two] = [await sessionOf(bed), await sessionOf(bed)];
   const first = (await (await bed.ask("POST", "/v1/locks/jobs/a", { headers: one })).json()) as { token: number };
   assert.deepEqual(await refusalOf(await bed.ask("POST", "/v1/locks/jobs/a", { headers: two })), {
-    ...{ status: 409, code: "LOCKED", type: "application/problem+json" },
+    status: 409,
+    code: "LOCKED",
+    type: "application/problem+json",
   });
   const waiting = bed.ask("POST", "/v1/locks/jobs/a?wait=30", { headers: two });
   assert.equal((await bed.ask("DELETE", "/v1/locks/jobs/a", { headers: one })).status, 204);

@@ -128,7 +128,9 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   const signIns = new SignIns(10 * maxIdentities, Date.now, budget);
   const faultLog = new LogThrottle({ logger, now: () => performance.now() });
   const reception = new Reception({
-    ...{ callers, shares, origins: { allowedOrigins: new Set(options.allowedOrigins) } },
+    callers,
+    shares,
+    origins: { allowedOrigins: new Set(options.allowedOrigins) },
     limits: { maxBodyBytes, buffers: new BufferPool(options.maxBufferedBytes ?? 128 << 20, budget) },
     onFault: (error, page) => faultLog.error("a fault of the gateway; please report it", { page, error }),
   });
@@ -171,7 +173,8 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   signIns.listensOn(port);
   logger.info("gateway: listening", { host, port });
   return {
-    ...{ host, port },
+    host,
+    port,
     endpoints: pages.routes.map(({ method, path }) => `${method} ${path}`),
     async close() {
       https?.close();

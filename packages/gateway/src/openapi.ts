@@ -4,7 +4,10 @@ import { NODE_PATH } from "./node-address.ts";
 import type { Answer, AnyRoute } from "./route.ts";
 
 const NODE_PARAMETER = {
-  ...{ name: "path", in: "path", required: true, schema: { type: "string", pattern: NODE_PATH.withoutSlash } },
+  name: "path",
+  in: "path",
+  required: true,
+  schema: { type: "string", pattern: NODE_PATH.withoutSlash },
   description: "A znode's path without its first slash. Slashes may be written as they are.",
 };
 /** What stands in braces in an address. */
@@ -50,10 +53,16 @@ export function openApiDocument(routes: readonly AnyRoute[]): object {
 function operationOf({ summary, ofNode, address, query, headers = {}, body, answers }: AnyRoute): object {
   const named = address.matchAll(/\{(\w+)\}/g);
   const inAddress = [...named].map(([, name = ""]) => ({
-    ...{ name, in: "path", required: true, schema: { type: "string", pattern: PARTS[name] } },
+    name,
+    in: "path",
+    required: true,
+    schema: { type: "string", pattern: PARTS[name] },
   }));
   const inHeaders = Object.entries(headers).map(([name, { doc, pattern, required = false }]) => ({
-    ...{ name, in: "header", required, description: doc },
+    name,
+    in: "header",
+    required,
+    description: doc,
     schema: { type: "string", ...(pattern === undefined ? {} : { pattern }) },
   }));
   return {
@@ -71,7 +80,9 @@ function parametersOf(query: z.ZodType | undefined): object[] {
   if (query === undefined) return [];
   const { properties = {} } = schemaOf(query) as { properties?: Record<string, { description?: string }> };
   return Object.entries(properties).map(([name, { description, ...schema }]) => ({
-    ...{ name, in: "query", schema },
+    name,
+    in: "query",
+    schema,
     ...(description === undefined ? {} : { description }),
   }));
 }

@@ -10,8 +10,15 @@ test("connections are read as Apache's servers and ours write them, and those wi
 `;
   const [one, two, ...others] = readConnections(answer);
   assert.deepEqual(one, {
-    ...{ session: "0x1a2a97e6e8a0001", address: "127.0.0.1:35658", timeoutMs: 10_000, connectedMs: 1798141058124 },
-    ...{ received: 7, sent: 8, queued: 0, averageMs: 1, longestMs: 3 },
+    session: "0x1a2a97e6e8a0001",
+    address: "127.0.0.1:35658",
+    timeoutMs: 10_000,
+    connectedMs: 1798141058124,
+    received: 7,
+    sent: 8,
+    queued: 0,
+    averageMs: 1,
+    longestMs: 3,
   });
   assert.equal(two?.address, "0:0:0:0:0:0:0:1:35660");
   assert.deepEqual(others, []);
@@ -54,7 +61,9 @@ test("watches are read by session, figures as numbers, and a refusal as one", ()
     ]),
   );
   assert.deepEqual(readFigures("zk_version\t3.9.5\nzk_avg_latency\t0.5\nzk_x\t\n"), {
-    ...{ zk_version: "3.9.5", zk_avg_latency: 0.5, zk_x: "" },
+    zk_version: "3.9.5",
+    zk_avg_latency: 0.5,
+    zk_x: "",
   });
   assert.ok(isRefusal("cons is not executed because it is not in the whitelist.\n"));
 });

@@ -32,9 +32,15 @@ export function readConnections(answer: string): ConnectedClient[] {
     const said = Object.fromEntries(list.split(",").map((part) => part.split("=")));
     if (said["sid"] === undefined) return [];
     return {
-      ...{ session: said["sid"], address, timeoutMs: Number(said["to"]), connectedMs: Number(said["est"]) },
-      ...{ received: Number(said["recved"]), sent: Number(said["sent"]), queued: Number(said["queued"]) },
-      ...{ averageMs: Number(said["avglat"]), longestMs: Number(said["maxlat"]) },
+      session: said["sid"],
+      address,
+      timeoutMs: Number(said["to"]),
+      connectedMs: Number(said["est"]),
+      received: Number(said["recved"]),
+      sent: Number(said["sent"]),
+      queued: Number(said["queued"]),
+      averageMs: Number(said["avglat"]),
+      longestMs: Number(said["maxlat"]),
     };
   });
 }

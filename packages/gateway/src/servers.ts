@@ -44,8 +44,15 @@ export type Client = { readonly [Name in keyof ConnectedClient]: ConnectedClient
 };
 
 const DISCONNECTED = {
-  ...{ server: null, address: null, timeoutMs: null, connectedMs: null, received: null, sent: null },
-  ...{ queued: null, averageMs: null, longestMs: null },
+  server: null,
+  address: null,
+  timeoutMs: null,
+  connectedMs: null,
+  received: null,
+  sent: null,
+  queued: null,
+  averageMs: null,
+  longestMs: null,
 };
 
 /** A server that is behind may know fewer. */

@@ -16,8 +16,11 @@ export async function startGateway(server, words = []) {
   let running;
   const start = async () => {
     running = new ServerProcess({
-      ...{ name: "gateway", port, dataDir: server.dataDir },
-      ...{ command: process.execPath, args },
+      name: "gateway",
+      port,
+      dataDir: server.dataDir,
+      command: process.execPath,
+      args,
     });
     const retry = ["--retry", "20", "--retry-connrefused", "--retry-delay", "1"];
     await must("curl", ["-s", ...retry, `${base}/v1/openapi.json`]);

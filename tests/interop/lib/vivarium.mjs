@@ -18,7 +18,13 @@ export async function startVivarium(options = {}) {
   const sets = Object.entries(options.properties ?? {}).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
   const args = [...nodeFlags, join(program, "bin", "vivarium.js"), "server", configFile, ...sets];
   const server = new ServerProcess({
-    ...{ name: "vivarium", port, dataDir, command: process.execPath, args, inheritOutput, enter },
+    name: "vivarium",
+    port,
+    dataDir,
+    command: process.execPath,
+    args,
+    inheritOutput,
+    enter,
     env: { ...process.env, ...env },
   });
   return options.wait === false ? server : server.serving();

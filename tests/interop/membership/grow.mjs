@@ -55,7 +55,12 @@ export async function grow({ kinds, verbose = false, long = false }) {
   const startedAt = performance.now();
   const result = { ok: [], failures: [], seconds: 0 };
   const ensemble = await startEnsemble({
-    ...{ servers: 1, joiners: 5, kind: (sid) => kinds[sid - 1], start: false, config, properties: superProperties },
+    servers: 1,
+    joiners: 5,
+    kind: (sid) => kinds[sid - 1],
+    start: false,
+    config,
+    properties: superProperties,
   });
   const [one, two, three, four, five, six] = ensemble.members;
   // What changes a line has to know where its clients are served.

@@ -41,8 +41,14 @@ async function pageOf(start, dataDir) {
     };
     const zk = await connect(server.hostPort, { tracer: { startSpan: () => span } });
     await Promise.all([
-      ...[zk.create("/a", "12345"), zk.create("/a/child", "x"), zk.setData("/a", "123")],
-      ...[zk.getData("/a"), zk.exists("/a/child"), zk.exists("/a/none"), zk.getChildren("/a"), zk.delete("/a/child")],
+      zk.create("/a", "12345"),
+      zk.create("/a/child", "x"),
+      zk.setData("/a", "123"),
+      zk.getData("/a"),
+      zk.exists("/a/child"),
+      zk.exists("/a/none"),
+      zk.getChildren("/a"),
+      zk.delete("/a/child"),
     ]).finally(() => zk.close());
     return await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
   } finally {

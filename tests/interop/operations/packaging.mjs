@@ -29,9 +29,16 @@ export async function entrypoint(dir) {
     mkdirSync(home);
     const env = {
       PATH: `${dir}:${process.env.PATH}`,
-      ...{ ZOO_CONF_DIR: home, ZOO_DATA_DIR: home, ZOO_DATA_LOG_DIR: join(home, "log"), ZOO_LOG_DIR: home },
-      ...{ ZOO_MY_ID: id, ZOO_SERVERS: lines.join(" "), ZOO_TICK_TIME: "2500", ZOO_ADMINSERVER_ENABLED: "false" },
-      ...{ ZOO_4LW_COMMANDS_WHITELIST: "*", ZOO_CFG_EXTRA: "minSessionTimeout=1234 maxSessionTimeout=56789" },
+      ZOO_CONF_DIR: home,
+      ZOO_DATA_DIR: home,
+      ZOO_DATA_LOG_DIR: join(home, "log"),
+      ZOO_LOG_DIR: home,
+      ZOO_MY_ID: id,
+      ZOO_SERVERS: lines.join(" "),
+      ZOO_TICK_TIME: "2500",
+      ZOO_ADMINSERVER_ENABLED: "false",
+      ZOO_4LW_COMMANDS_WHITELIST: "*",
+      ZOO_CFG_EXTRA: "minSessionTimeout=1234 maxSessionTimeout=56789",
       JVMFLAGS: "-Xmx1g -Dzookeeper.extendedTypesEnabled=true",
     };
     return (script, ...words) =>

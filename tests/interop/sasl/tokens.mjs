@@ -6,7 +6,9 @@ import { writeFileSync } from "node:fs";
 const base64 = (value) => Buffer.from(JSON.stringify(value)).toString("base64url");
 const newKeys = () => generateKeyPairSync("ec", { namedCurve: "P-256" });
 const claims = (expiresInS) => ({
-  ...{ iss: "https://id.example.com", aud: "zookeeper", sub: "bob" },
+  iss: "https://id.example.com",
+  aud: "zookeeper",
+  sub: "bob",
   exp: Math.floor(Date.now() / 1000) + expiresInS,
 });
 

@@ -21,7 +21,11 @@ export class Keepers {
     const canChange = servers > 1 && security === undefined;
     const secure = serverSettings(security, dir);
     const ensemble = await startEnsemble({
-      ...{ servers, joiners: canChange ? 1 : 0, kind: () => kind, dir, start: false },
+      servers,
+      joiners: canChange ? 1 : 0,
+      kind: () => kind,
+      dir,
+      start: false,
       config: { tickTime: 1000, maxClientCnxns: 0, reconfigEnabled: canChange, ...secure.config },
       properties: { ...superProperties, ...secure.properties },
     });

@@ -105,9 +105,14 @@ export const renewing = {
     const [keys, trusted] = [join(dir, "server.pem"), join(dir, "trusted.pem")];
     const securePorts = await Promise.all(kinds.map(freePort));
     const config = {
-      ...{ ...NETTY, sslQuorum: true, sslQuorumReloadCertFiles: true, "client.certReload": true },
-      ...{ "ssl.keyStore.location": keys, "ssl.trustStore.location": trusted },
-      ...{ "ssl.quorum.keyStore.location": keys, "ssl.quorum.trustStore.location": trusted },
+      ...NETTY,
+      sslQuorum: true,
+      sslQuorumReloadCertFiles: true,
+      "client.certReload": true,
+      "ssl.keyStore.location": keys,
+      "ssl.trustStore.location": trusted,
+      "ssl.quorum.keyStore.location": keys,
+      "ssl.quorum.trustStore.location": trusted,
     };
     const configOf = ({ sid }) => ({ secureClientPort: securePorts[sid - 1] });
     const trial = new Trial({ kinds, config, configOf, ...options });

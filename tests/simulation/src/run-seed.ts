@@ -8,7 +8,7 @@
  * After the power failure and after the clean stop, each member is recovered from a copy of its files alone.
  */
 
-import { setInternalSizes } from "@vivarium/core/base";
+import { errorMessage, setInternalSizes } from "@vivarium/core/base";
 import { OpCode } from "@vivarium/core/protocol";
 import type { Rules } from "@vivarium/server/internal/ensemble";
 import { checkBackups } from "./checkers/check-backups.ts";
@@ -261,7 +261,7 @@ class SeedRun {
   // --- what is found on the way
 
   #threw(error: unknown, who: string): void {
-    const what = error instanceof Error ? error.message : String(error);
+    const what = errorMessage(error);
     this.#time.report(violation("programs do not throw", `${who}: ${what}`, who));
     if (error instanceof Error && error.stack !== undefined) this.#stack = error.stack;
   }

@@ -3,6 +3,7 @@
 // Everything it makes lies below one node of its own, which is removed at the end: after an error and after Ctrl-C too.
 
 import { parseConnectString } from "@vivarium/client";
+import { errorMessage } from "@vivarium/core/base";
 import { NodeNetwork } from "@vivarium/core/runtime";
 import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -89,7 +90,12 @@ async function runPlan({ hosts, root, settings, asJson, ...plan }: Plan, termina
   let failure: unknown;
   try {
     await runWorkloads({
-      ...{ network: new NodeNetwork(), hosts, root, settings, signal: stop.signal, workloads: plan.workloads },
+      network: new NodeNetwork(),
+      hosts,
+      root,
+      settings,
+      signal: stop.signal,
+      workloads: plan.workloads,
       onProgress: ({ name }, doing, share) => report.progress(`${name}: ${doing}`, share),
       onRemark: (remark) => report.remark(remark),
       onFigures: (_, found) => void figures.push(...found),
@@ -102,7 +108,7 @@ async function runPlan({ hosts, root, settings, asJson, ...plan }: Plan, termina
   report.end();
   if (figures.length > 0) terminal.print(asJson ? report.json({ hosts, settings, figures }) : report.table(figures));
   if (failure === undefined) return ExitCode.ok;
-  terminal.complain(`vivarium bench: ${failure instanceof Error ? failure.message : String(failure)}\n`);
+  terminal.complain(`vivarium bench: ${errorMessage(failure)}\n`);
   return ExitCode.unexpected;
 }
 
@@ -143,7 +149,7 @@ function targetOf(connectString: string): { hosts: readonly Address[]; chroot: s
     if (srvName !== undefined) throw new UsageError("dns-srv:// does not work here; write host:port,host:port.");
     return { hosts, chroot };
   } catch (error) {
-    throw error instanceof UsageError ? error : new UsageError(error instanceof Error ? error.message : String(error));
+    throw error instanceof UsageError ? error : new UsageError(errorMessage(error));
   }
 }
 

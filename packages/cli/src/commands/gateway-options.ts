@@ -36,7 +36,12 @@ export async function gatewayOptionsOf(
 async function openHttps(config: ServerConfig, logger: Logger): Promise<TlsLayer> {
   const { Https } = await import("@vivarium/server/internal/tls");
   return Https.open({
-    ...{ config, logger, clock: new NodeClock(), prefix: "ssl.", allowsPlain: false, onPlain: () => {} },
+    config,
+    logger,
+    clock: new NodeClock(),
+    prefix: "ssl.",
+    allowsPlain: false,
+    onPlain: () => {},
     certificateNeededBy: config.clientTls.clientAuth === "need" ? "ssl.clientAuth=need" : null,
   });
 }

@@ -28,7 +28,10 @@ export interface HashPasswordOptions {
 export async function hashPasswordCommand({ words, terminal, input }: HashPasswordOptions): Promise<ExitCode> {
   const plan = await planOf(
     {
-      ...{ name: "hash-password", words, options, help },
+      name: "hash-password",
+      words,
+      options,
+      help,
       readPlan({ operands: [user, ...others] }) {
         if (user === undefined || others.length > 0) throw new UsageError("Write the name of one user behind it.");
         return { user };

@@ -18,23 +18,24 @@ const stores = fileURLToPath(new URL("../../../server/src/tls/testdata/", import
 const SUPER = digestId("super", "planted-super");
 
 const secrets = [
-  ...[
-    "planted-super",
-    SUPER.slice(6),
-    "planted-jaas",
-    "planted-peer",
-    "planted-session",
-    "planted-plugin",
-    "planted-typo",
-  ],
-  ...[
-    "planted-digest",
-    digestId("alice", "planted-digest").slice(6),
-    "planted-guess",
-    "planted-token",
-    "planted-scheme",
-  ],
-  ...["planted-store", "planted-syntax", "planted-admin", "planted-url", "changeit"],
+  "planted-super",
+  SUPER.slice(6),
+  "planted-jaas",
+  "planted-peer",
+  "planted-session",
+  "planted-plugin",
+  "planted-typo",
+
+  "planted-digest",
+  digestId("alice", "planted-digest").slice(6),
+  "planted-guess",
+  "planted-token",
+  "planted-scheme",
+  "planted-store",
+  "planted-syntax",
+  "planted-admin",
+  "planted-url",
+  "changeit",
 ];
 
 const jaas = `Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="planted-jaas"; };
@@ -93,27 +94,29 @@ test("a server that runs tells no secret, whatever it is asked", { timeout: 120_
   const adminPort = await freePort();
   await write("mine.mjs", plugIn);
   const { child, said, ended } = await serve(
-    ...[
-      "4lw.commands.whitelist=*",
-      "admin.enableServer=true",
-      "admin.serverAddress=127.0.0.1",
-      `admin.serverPort=${adminPort}`,
-    ],
-    ...[
-      "audit.enable=true",
-      `audit.file=${directory}/audit.log`,
-      "authProvider.1=./mine.mjs",
-      "my.secret=planted-plugin",
-    ],
-    ...[
-      `java.security.auth.login.config=${await write("jaas.conf", jaas)}`,
-      "DigestAuthenticationProvider.superDigst=planted-typo",
-    ],
-    ...[`DigestAuthenticationProvider.superDigest=${SUPER}`, "secureClientPort=0", "secureClientPortAddress=127.0.0.1"],
-    ...[`ssl.keyStore.location=${stores}server.jks`, "ssl.keyStore.password=changeit"],
-    ...[`ssl.trustStore.location=${stores}trust.p12`, "ssl.trustStore.password=changeit"],
-    ...[`session.secretFile=${await write("session", "planted-session".padEnd(40, "!"))}`],
-    ...[`token.jwks=${await write("jwks", '{"keys":[]}')}`, "token.issuer=me", "token.audience=zk"],
+    "4lw.commands.whitelist=*",
+    "admin.enableServer=true",
+    "admin.serverAddress=127.0.0.1",
+    `admin.serverPort=${adminPort}`,
+
+    "audit.enable=true",
+    `audit.file=${directory}/audit.log`,
+    "authProvider.1=./mine.mjs",
+    "my.secret=planted-plugin",
+
+    `java.security.auth.login.config=${await write("jaas.conf", jaas)}`,
+    "DigestAuthenticationProvider.superDigst=planted-typo",
+    `DigestAuthenticationProvider.superDigest=${SUPER}`,
+    "secureClientPort=0",
+    "secureClientPortAddress=127.0.0.1",
+    `ssl.keyStore.location=${stores}server.jks`,
+    "ssl.keyStore.password=changeit",
+    `ssl.trustStore.location=${stores}trust.p12`,
+    "ssl.trustStore.password=changeit",
+    `session.secretFile=${await write("session", "planted-session".padEnd(40, "!"))}`,
+    `token.jwks=${await write("jwks", '{"keys":[]}')}`,
+    "token.issuer=me",
+    "token.audience=zk",
     "otlp.endpoint=http://user:planted-url@127.0.0.1:1/?key=planted-url",
   );
   const ready = async (): Promise<string> => {

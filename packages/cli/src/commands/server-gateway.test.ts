@@ -40,8 +40,10 @@ async function serve(t: TestContext, settings: Record<string, unknown>) {
 
 test("a caller's certificate is its id, for ACLs and in the audit log", async (t) => {
   const { port, log } = await serve(t, {
-    ...{ "gateway.https": true, "ssl.clientAuth": "want" },
-    ...{ "ssl.keyStore.location": pem("server"), "ssl.trustStore.location": pem("ca") },
+    "gateway.https": true,
+    "ssl.clientAuth": "want",
+    "ssl.keyStore.location": pem("server"),
+    "ssl.trustStore.location": pem("ca"),
   });
   const statusFor = (owner: string | null, asked: RequestOptions, body = "") =>
     new Promise((resolve) => {

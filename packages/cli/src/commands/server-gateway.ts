@@ -36,7 +36,9 @@ export async function openServerGateway(
     const { message: problem, syscall } = error as NodeJS.ErrnoException;
     const advice = syscall === undefined ? "mend its settings" : "cannot listen; choose another gateway.port";
     logger.error(`no gateway: ${advice}. Clients are served all the same`, {
-      ...{ host, port, problem },
+      host,
+      port,
+      problem,
     });
     return undefined;
   }

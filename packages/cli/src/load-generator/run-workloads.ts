@@ -1,4 +1,5 @@
 /** Runs workloads one after the other, each below a node of its own, and takes away what they made whatever happens. */
+import { errorMessage } from "@vivarium/core/base";
 import type { Network } from "@vivarium/core/runtime";
 import { makeNode, removeTree } from "./bulk.ts";
 import { type Address, LoadSession } from "./session.ts";
@@ -26,7 +27,13 @@ export async function runWorkloads(options: RunOptions): Promise<Figure[]> {
         await makeNode(control, own);
         const { settings, signal, process, onRemark } = options;
         return workload.run({
-          ...{ network, hosts, settings, signal, control, onRemark, root: own },
+          network,
+          hosts,
+          settings,
+          signal,
+          control,
+          onRemark,
+          root: own,
           ...(process === undefined ? {} : { process }),
           onProgress: (doing, share) => onProgress(workload, doing, (index + share) / workloads.length),
         });
@@ -57,7 +64,7 @@ async function openAny(network: Network, hosts: readonly Address[]): Promise<Loa
     try {
       return await LoadSession.open(network, address);
     } catch (error) {
-      problems.push(`${address.host}:${address.port}: ${error instanceof Error ? error.message : String(error)}`);
+      problems.push(`${address.host}:${address.port}: ${errorMessage(error)}`);
     }
   }
   throw new Error(`no server gives a session (${problems.join("; ")})`);

@@ -70,7 +70,9 @@ for (const { name, example } of commands) {
     let code: number | undefined;
     const running = runShell({
       words: ["--yes", "--stop-at-failure", server.connectString],
-      ...{ input: Readable.from([`${FIRST[name] ?? ""}\n${line}\n`]), output, errors: output },
+      input: Readable.from([`${FIRST[name] ?? ""}\n${line}\n`]),
+      output,
+      errors: output,
       onStopSignal(callback) {
         interrupt = callback;
         return () => {};

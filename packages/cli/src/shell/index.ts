@@ -5,4 +5,4 @@ export { type StoredTreeOptions, storedTreeText } from "./declared/stored-tree.t
 export { clientIdentity, type IdentityOptions, identityFlags } from "./identity.ts";
 export { flagName } from "./language/usage.ts";
 export { quoted } from "./language/words.ts";
-export { type RunShellOptions, runShell } from "./run-shell.ts";
+export { runShell } from "./run-shell.ts";

@@ -2,7 +2,8 @@
  * `vivarium shell [HOSTS] [command]`: one command, the lines of standard input, or a person at a terminal. What only a
  * person needs is loaded for a person only.
  */
-import type { Readable, Writable } from "node:stream";
+
+import type { Readable } from "node:stream";
 import { ClientOptionError } from "@vivarium/client";
 import { commands } from "./commands/index.ts";
 import { Connection } from "./connection.ts";
@@ -14,19 +15,8 @@ import { plain } from "./results/plain.ts";
 import type { Printer } from "./results/printer.ts";
 import { Screen } from "./results/screen.ts";
 import { INTERRUPTED, runWords } from "./run-line.ts";
+import type { RunShellOptions } from "./run-shell-options.ts";
 import { CommandShell } from "./shell.ts";
-
-export interface RunShellOptions {
-  /** The words after `vivarium shell`. */
-  readonly words: readonly string[];
-  readonly input: Readable & { readonly isTTY?: boolean };
-  readonly output: Writable & { readonly isTTY?: boolean; readonly columns?: number };
-  readonly errors: Writable;
-  /** Calls back for each SIGTERM and SIGINT until the returned function is called. Without it they end the process. */
-  readonly onStopSignal?: (callback: (signal: NodeJS.Signals) => void) => () => void;
-  /** NO_COLOR, XDG_STATE_HOME, HOME, EDITOR; default: the process's. */
-  readonly environment?: NodeJS.ProcessEnv;
-}
 
 /** As other commands of Vivarium end when they were called wrongly. */
 const INVALID_INVOCATION = 2;

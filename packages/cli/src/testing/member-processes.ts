@@ -77,7 +77,11 @@ export class MemberProcesses {
    */
   async configure(id: number, members: Readonly<Record<number, string>>, saysPorts = true): Promise<void> {
     const lines = [
-      ...["tickTime=200", "initLimit=50", "syncLimit=25", "preAllocSize=0", `dataDir=${this.dataDirectory(id)}`],
+      "tickTime=200",
+      "initLimit=50",
+      "syncLimit=25",
+      "preAllocSize=0",
+      `dataDir=${this.dataDirectory(id)}`,
       ...this.#settings,
       ...(saysPorts ? [] : ["clientPortAddress=127.0.0.1", `clientPort=${this.#of(id).clientPort}`]),
       ...Object.entries(members).map(([member, role]) => {

@@ -2,6 +2,7 @@
  * `node contract-main.js host:port [word]`: the contract against a server that is there. Prints "ok name" or
  * "FAIL name: why" per case, then "passed N"; a word picks the cases whose name contains it.
  */
+import { errorStack } from "@vivarium/core/base";
 import { runCase } from "./contract.ts";
 import { dataCases } from "./contract-data.ts";
 import { exampleCases } from "./contract-examples.ts";
@@ -19,7 +20,7 @@ for (const each of [...dataCases, ...sessionCases, ...exampleCases].filter(({ na
     passed++;
   } catch (error) {
     failed++;
-    const why = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    const why = errorStack(error);
     console.log(`FAIL ${each.name}: ${why.split("\n").slice(0, 12).join(" | ")}`);
   }
 }

@@ -78,8 +78,11 @@ function optionsFor(box: HTMLElement, text: (value: number) => string): UPlot.Op
     font: "11px sans-serif",
   };
   return {
-    ...{ width: box.clientWidth, height: HEIGHT_PX, padding: [8, 8, 0, 0] },
-    ...{ legend: { show: false }, cursor: { show: false } },
+    width: box.clientWidth,
+    height: HEIGHT_PX,
+    padding: [8, 8, 0, 0],
+    legend: { show: false },
+    cursor: { show: false },
     scales: {
       x: {
         // Of a single moment uPlot would make years.
@@ -97,7 +100,9 @@ function optionsFor(box: HTMLElement, text: (value: number) => string): UPlot.Op
     series: [
       {},
       ...marks.map((mark) => ({
-        ...{ stroke: getComputedStyle(mark).backgroundColor, width: 1.5, points: { show: false } },
+        stroke: getComputedStyle(mark).backgroundColor,
+        width: 1.5,
+        points: { show: false },
       })),
     ],
   };

@@ -8,8 +8,13 @@ export const FORMS = ["text", "json", "yaml", "xml", "properties", "hex", "base6
 export type Form = (typeof FORMS)[number];
 
 export const formNames: Readonly<Record<Form, string>> = {
-  ...{ text: "Text", json: "JSON", yaml: "YAML", xml: "XML", properties: "Properties" },
-  ...{ hex: "Hex", base64: "Base64" },
+  text: "Text",
+  json: "JSON",
+  yaml: "YAML",
+  xml: "XML",
+  properties: "Properties",
+  hex: "Hex",
+  base64: "Base64",
 };
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

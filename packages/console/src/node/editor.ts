@@ -37,7 +37,11 @@ async function differencesTo(original: string | undefined): Promise<Extension> {
 }
 
 const basics: Extension = [
-  ...[lineNumbers(), history(), drawSelection(), bracketMatching(), highlightSelectionMatches()],
+  lineNumbers(),
+  history(),
+  drawSelection(),
+  bracketMatching(),
+  highlightSelectionMatches(),
   keymap.of([...defaultKeymap, ...historyKeymap, ...searchKeymap]),
 ];
 
@@ -87,7 +91,13 @@ export async function openEditor(place: HTMLElement, options: EditorOptions): Pr
       doc: text,
       extensions: [
         keymap.of([{ key: "Mod-s", run: save }]),
-        ...[basics, colours, look, EditorView.lineWrapping, language, differences, keepsReturns],
+        basics,
+        colours,
+        look,
+        EditorView.lineWrapping,
+        language,
+        differences,
+        keepsReturns,
         EditorView.contentAttributes.of({ "aria-label": "Data", tabindex: "0" }),
         EditorView.updateListener.of((update) => {
           if (update.docChanged) onChange(update.state.doc.sliceString(0, undefined, lineEnd));

@@ -15,8 +15,12 @@ const EXCERPT = 200;
 const DRAW_MS = 200;
 const RETRY_MS = 3000;
 const verbs: Readonly<Record<NodeEvent["type"], string>> = {
-  ...{ ready: "watching", gap: "some missed", created: "created", deleted: "deleted" },
-  ...{ dataChanged: "changed", childrenChanged: "children" },
+  ready: "watching",
+  gap: "some missed",
+  created: "created",
+  deleted: "deleted",
+  dataChanged: "changed",
+  childrenChanged: "children",
 };
 
 function useEvents(path: string): readonly Seen[] {

@@ -3,6 +3,7 @@
  * misspelt one, poisoned memory, internal sizes. Runs anywhere; imports nothing.
  */
 export { type BatchLimits, batches } from "./batches.ts";
+export { errorMessage, errorStack, toError } from "./errors.ts";
 export { Fifo } from "./fifo.ts";
 export { type InternalSizes, internalSizes, setInternalSizes } from "./internal-sizes.ts";
 export { broken, InvariantError, invariant, isFault } from "./invariant.ts";

@@ -26,7 +26,9 @@ export const aclJson = (entries: readonly ACL[]): z.output<typeof Entry>[] =>
   entries.map(({ perms, id }) => ({ scheme: id.scheme ?? "", id: id.id ?? "", perms: lettersOf(perms) }));
 
 const read = route({
-  ...{ method: "GET", address, ofNode: true },
+  method: "GET",
+  address,
+  ofNode: true,
   summary: "A node's ACL",
   answers: { 200: { doc: "Its ETag is for a PUT.", schema: List } },
   async run({ zk, path }) {
@@ -36,7 +38,9 @@ const read = route({
 });
 
 const write = route({
-  ...{ method: "PUT", address, ofNode: true },
+  method: "PUT",
+  address,
+  ofNode: true,
   summary: "Replaces a node's ACL",
   body: List,
   headers: {

@@ -26,7 +26,9 @@ const Child = z.object({
 });
 
 const list = route({
-  ...{ method: "GET", address: "/v1/children", ofNode: true },
+  method: "GET",
+  address: "/v1/children",
+  ofNode: true,
   summary: "Names of a node's children, or of all below it",
   query: z.strictObject({
     consistency,

@@ -26,7 +26,8 @@ const Server = z.object({
 });
 
 const view = route({
-  ...{ method: "GET", address },
+  method: "GET",
+  address,
   summary: "Who belongs to the ensemble, and how each server is",
   answers: {
     200: {
@@ -45,7 +46,8 @@ const view = route({
 });
 
 const figures = route({
-  ...{ method: "GET", address: `${address}/figures` },
+  method: "GET",
+  address: `${address}/figures`,
   summary: "What each server counts and measures, by the names of `mntr`",
   answers: {
     200: {
@@ -85,7 +87,8 @@ const Client = z.object({
 });
 
 const clients = route({
-  ...{ method: "GET", address: `${address}/clients` },
+  method: "GET",
+  address: `${address}/clients`,
   summary: "Sessions of all clients of the ensemble, with what is theirs",
   query: z.strictObject({
     find: z.string().default("").describe("Only those whose id, address or ephemeral nodes have this text."),
@@ -116,7 +119,8 @@ const clients = route({
 const MAX_PATHS = 1000;
 
 const client = route({
-  ...{ method: "GET", address: `${address}/clients/{session}` },
+  method: "GET",
+  address: `${address}/clients/{session}`,
   summary: "One session: its ephemeral nodes and watches",
   answers: {
     200: {
@@ -145,7 +149,8 @@ const client = route({
 });
 
 const end = route({
-  ...{ method: "DELETE", address: `${address}/clients/{session}` },
+  method: "DELETE",
+  address: `${address}/clients/{session}`,
   summary: "Ends somebody's session: its ephemeral nodes and locks go",
   answers: {
     204: { doc: "It ends. Needs the superuser, or an identity that the ACL of / names with all permissions." },

@@ -14,7 +14,9 @@ const MAX_WAIT_S = 300;
 const MAX_PATHS = 1000;
 
 const events = route({
-  ...{ method: "GET", address: "/v1/events", ofNode: true },
+  method: "GET",
+  address: "/v1/events",
+  ofNode: true,
   summary: "Changes of a node, as they happen",
   query: z.strictObject({
     recursive: flag.default(false).describe("true: of everything below it, too."),
@@ -99,7 +101,9 @@ function untilNews({ zk, exchange }: Asking, reader: Reader, waitMs: number): Pr
 const allOf = (zxid: number): EventId => ({ zxid, nth: Number.POSITIVE_INFINITY });
 
 const eventsOfMany = route({
-  ...{ method: "POST", address: "/v1/events", isSafe: true },
+  method: "POST",
+  address: "/v1/events",
+  isSafe: true,
   summary: "Changes of several nodes, as they happen, in one stream",
   body: z.strictObject({
     paths: z.array(z.string().startsWith("/")).min(1).max(MAX_PATHS),

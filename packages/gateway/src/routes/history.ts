@@ -8,7 +8,9 @@ import { route } from "../route.ts";
 const Value = z.object({ data: z.string().nullable(), encoding: z.literal("base64").optional() });
 
 const history = route({
-  ...{ method: "GET", address: "/v1/history", ofNode: true },
+  method: "GET",
+  address: "/v1/history",
+  ofNode: true,
   summary: "Who changed a node, when, from what to what",
   answers: {
     200: {

@@ -39,7 +39,9 @@ const Held = z.object({
 });
 
 const read = route({
-  ...{ method: "GET", address, ofNode: true },
+  method: "GET",
+  address,
+  ofNode: true,
   summary: "Who holds a lock, and who waits",
   query: z.strictObject({ recursive: flag.default(false).describe("true: all locks below the node.") }),
   answers: { 200: { doc: "Locks of every format that recipes know.", schema: Report } },
@@ -52,7 +54,9 @@ const read = route({
 });
 
 const acquire = route({
-  ...{ method: "POST", address, ofNode: true },
+  method: "POST",
+  address,
+  ofNode: true,
   summary: "Takes a lock, for the session that the request names",
   query: z.strictObject({
     wait: wholeNumber(0, MAX_WAIT_S).default(0).describe("Seconds to wait for it, in the order of asking."),
@@ -93,7 +97,9 @@ async function taken(mutex: Mutex, timeoutMs: number, signal: AbortSignal): Prom
 }
 
 const release = route({
-  ...{ method: "DELETE", address, ofNode: true },
+  method: "DELETE",
+  address,
+  ofNode: true,
   summary: "Gives a lock back",
   headers: { "Zookeeper-Session": { doc: "The one that holds it.", required: true } },
   answers: { 204: { doc: "Others can have it." } },
@@ -161,7 +167,11 @@ async function mayContend(zk: ZooKeeper, path: string, numbered: readonly string
 
 function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof Report>, "isWhole"> {
   const one = ({ path, kind, holder, sessionId, since }: LockReport["locks"][number]["holders"][number]) => ({
-    ...{ path, kind, holder, session: sessionText(sessionId), since: since.getTime() },
+    path,
+    kind,
+    holder,
+    session: sessionText(sessionId),
+    since: since.getTime(),
   });
   const held = locks.filter(({ holders }) => holders.some(({ sessionId }) => sessionId !== 0n));
   return {

@@ -6,7 +6,8 @@ import { jsonAnswer } from "../reply.ts";
 import { route } from "../route.ts";
 
 const change = route({
-  ...{ method: "POST", address: "/v1/ensemble/members" },
+  method: "POST",
+  address: "/v1/ensemble/members",
   summary: "Adds servers, removes some, or names the next leader",
   body: z.strictObject({
     joining: z.array(z.string()).default([]).describe("Lines such as server.4=host:2888:3888;2181."),

@@ -18,7 +18,11 @@ const MAX_OPERATIONS = 10_000;
 
 const Operation = z.discriminatedUnion("op", [
   z.strictObject({
-    ...{ op: z.literal("create"), path, kind, ttlMs, ...dataShape },
+    op: z.literal("create"),
+    path,
+    kind,
+    ttlMs,
+    ...dataShape,
     numbered: z.boolean().default(false).describe("true: the name gets the next number."),
     acl: z.array(Entry).min(1).optional(),
   }),
@@ -28,7 +32,8 @@ const Operation = z.discriminatedUnion("op", [
 ]);
 
 const run = route({
-  ...{ method: "POST", address: "/v1/multi" },
+  method: "POST",
+  address: "/v1/multi",
   summary: "Several writes that all happen, or none",
   body: z.strictObject({ operations: z.array(Operation).min(1).max(MAX_OPERATIONS) }),
   answers: {

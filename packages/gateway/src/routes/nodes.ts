@@ -24,7 +24,9 @@ const makes = {
 };
 
 const read = route({
-  ...{ method: "GET", address, ofNode: true },
+  method: "GET",
+  address,
+  ofNode: true,
   summary: "Data and Stat of a node",
   query: z.strictObject({ consistency }),
   headers: {
@@ -54,7 +56,9 @@ const read = route({
 });
 
 const write = bytesRoute({
-  ...{ method: "PUT", address, ofNode: true },
+  method: "PUT",
+  address,
+  ofNode: true,
   summary: "Sets a node's data; makes the node if there is none",
   query: z.strictObject(makes),
   headers: {
@@ -88,7 +92,9 @@ const write = bytesRoute({
 });
 
 const append = bytesRoute({
-  ...{ method: "POST", address, ofNode: true },
+  method: "POST",
+  address,
+  ofNode: true,
   summary: "Makes a child whose name ends in the next number",
   query: z.strictObject({
     prefix: z.string().meta({ pattern: NODE_PATH.prefix }).default("").describe("What its name begins with."),
@@ -105,7 +111,9 @@ const append = bytesRoute({
 });
 
 const remove = route({
-  ...{ method: "DELETE", address, ofNode: true },
+  method: "DELETE",
+  address,
+  ofNode: true,
   summary: "Deletes a node",
   query: z.strictObject({ recursive: flag.default(false).describe("true: with all below it; none is no error.") }),
   headers: { "If-Match": ifMatch },

@@ -12,7 +12,8 @@ const Session = z.object({
 });
 
 const open = route({
-  ...{ method: "POST", address },
+  method: "POST",
+  address,
   summary: "Opens a session, for ephemeral nodes",
   body: z.strictObject({
     timeoutMs: z.int().min(1000).max(3_600_000).default(30_000).describe("Ends after so long without a heartbeat."),
@@ -29,7 +30,8 @@ const open = route({
 });
 
 const heartbeat = route({
-  ...{ method: "PUT", address: `${address}/{id}` },
+  method: "PUT",
+  address: `${address}/{id}`,
   summary: "Keeps a session for another timeoutMs",
   answers: { 204: { doc: "It lives." } },
   async run({ parameter, sessions }) {
@@ -39,7 +41,8 @@ const heartbeat = route({
 });
 
 const close = route({
-  ...{ method: "DELETE", address: `${address}/{id}` },
+  method: "DELETE",
+  address: `${address}/{id}`,
   summary: "Ends a session and its ephemeral nodes",
   answers: { 204: { doc: "Ended." } },
   async run({ parameter, sessions }) {

@@ -19,7 +19,8 @@ const PATIENCE_MS = 1500;
 const NEVER_KEPT = { "cache-control": "no-store" };
 
 const who = route({
-  ...{ method: "GET", address },
+  method: "GET",
+  address,
   summary: "Who has signed in with this browser",
   answers: { 200: { doc: "What the console shows, and whether it may change anything.", schema: Visitor } },
   async run({ zk, signIns, cookies, console, caller }) {
@@ -37,7 +38,9 @@ const who = route({
 });
 
 const signIn = route({
-  ...{ method: "POST", address, isSafe: true },
+  method: "POST",
+  address,
+  isSafe: true,
   summary: "Signs in: what this browser asks for is asked with this identity",
   body: z.union([
     z.strictObject({
@@ -70,7 +73,9 @@ async function bearerOf(zk: ZooKeeper): Promise<string> {
 }
 
 const signOut = route({
-  ...{ method: "DELETE", address, isSafe: true },
+  method: "DELETE",
+  address,
+  isSafe: true,
   summary: "Signs out",
   answers: { 204: { doc: "Forgotten, here and by the browser." } },
   async run({ signIns, cookies }) {

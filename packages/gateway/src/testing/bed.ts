@@ -21,7 +21,8 @@ export async function openBed(t: TestContext, options: Partial<GatewayOptions> =
     await server.stop();
   });
   return {
-    ...{ server, gateway },
+    server,
+    gateway,
     faults: () => records.filter(({ level }) => level === "error").map(({ message }) => message),
     ask: (method, address, more) => fetch(`http://127.0.0.1:${gateway.port}${address}`, { method, ...more }),
   };

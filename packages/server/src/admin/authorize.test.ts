@@ -19,8 +19,14 @@ const REQUIRE_SASL = { "java.security.auth.login.config": "jaas.conf", sessionRe
 const OWN = ["close_session", "files", "history", "learner_master", "top"];
 const PRIVILEGED = [...OWN, "restore", "shed_connections", "snapshot"];
 const RESTRICTED = [
-  ...["connections", "dump", "watches", "watches_by_path"],
-  ...["connection_stat_reset", "observer_connection_stat_reset", "set_trace_mask", "stat_reset"],
+  "connections",
+  "dump",
+  "watches",
+  "watches_by_path",
+  "connection_stat_reset",
+  "observer_connection_stat_reset",
+  "set_trace_mask",
+  "stat_reset",
 ];
 
 async function start(t: TestContext, settings: Record<string, string>, rootAcl?: readonly ACL[]): Promise<Bed> {

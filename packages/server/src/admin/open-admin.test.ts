@@ -104,8 +104,12 @@ test("a member without a quorum is alive and not ready", async (t) => {
   const dataDir = join(directory, "alone");
   const [quorum, election] = [await freePort(), await freePort()];
   const bed = await start(t, {
-    ...{ dataDir, initLimit: "5", syncLimit: "2", "server.1": `127.0.0.1:${quorum}:${election}` },
-    ...{ "server.2": "127.0.0.1:1:2", "server.3": "127.0.0.1:3:4" },
+    dataDir,
+    initLimit: "5",
+    syncLimit: "2",
+    "server.1": `127.0.0.1:${quorum}:${election}`,
+    "server.2": "127.0.0.1:1:2",
+    "server.3": "127.0.0.1:3:4",
   });
   const answer = await bed.ask("/readyz");
   const { serving } = (await answer.json()) as { serving: string };

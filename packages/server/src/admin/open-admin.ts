@@ -102,7 +102,8 @@ async function opened(
     const { port } = options;
     const why = error instanceof ConfigError ? "TLS cannot begin" : `cannot listen; choose another ${setting}`;
     logger.error(`no ${what}: ${why}. Clients are served all the same`, {
-      ...{ host, port },
+      host,
+      port,
       problem: (error as Error).message,
     });
     return undefined;
@@ -115,7 +116,9 @@ async function httpsOf(server: RunningServer, logger: Logger): Promise<Https | u
   if (!config.adminForceHttps && !config.adminPortUnification) return undefined;
   const { Https } = await import("../tls/index.ts");
   return Https.open({
-    ...{ config, logger, clock: new NodeClock() },
+    config,
+    logger,
+    clock: new NodeClock(),
     allowsPlain: !config.adminForceHttps,
     certificateNeededBy: config.adminNeedClientAuth ? "admin.needClientAuth" : null,
     onPlain: () => stats.plainToAdmin++,

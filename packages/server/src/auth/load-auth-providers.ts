@@ -7,6 +7,7 @@
 import { createRequire } from "node:module";
 import { isAbsolute, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import { errorMessage } from "@vivarium/core/base";
 import type { Id } from "@vivarium/core/protocol";
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
@@ -34,7 +35,7 @@ export async function loadAuthProviders(
       return new ConfigError([problem]);
     };
     const loaded = await importFrom(directory, module).catch((error: unknown) => {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorMessage(error);
       throw refuse(
         `"${module}" cannot be loaded: ${reason}`,
         `Run npm install ${module} in ${directory}, or correct the name.`,

@@ -2,7 +2,9 @@
  * The public keys of whoever issues tokens, from a file in the format JWKS. Looked at again for each token, so that keys that
  * are exchanged count at once; what cannot be read changes nothing but the log.
  */
+
 import { readFile, stat } from "node:fs/promises";
+import { errorMessage } from "@vivarium/core/base";
 import { createLocalJWKSet, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
 
 export interface TokenKeysOptions {
@@ -43,7 +45,7 @@ export class TokenKeys {
     try {
       this.#keys = await readKeys(file);
     } catch (error) {
-      const problem = error instanceof Error ? error.message : String(error);
+      const problem = errorMessage(error);
       warn("the keys for tokens have changed and cannot be used; the old ones stay in force", { file, problem });
     }
   }

@@ -60,7 +60,10 @@ export class TokenProvider implements AuthProvider {
     const { issuer = "", audience, algorithms, clockToleranceSec: clockTolerance } = settings;
     try {
       const { payload } = await verify(Buffer.from(auth).toString("latin1").trim(), await keys.current(), {
-        ...{ issuer, audience: [...audience], algorithms: [...algorithms], clockTolerance },
+        issuer,
+        audience: [...audience],
+        algorithms: [...algorithms],
+        clockTolerance,
         requiredClaims: ["exp"],
         currentDate: new Date(clock.wallMs()),
       });

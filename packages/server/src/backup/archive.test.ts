@@ -15,7 +15,11 @@ async function begin(options: Partial<ArchiveOptions> = {}) {
   const folder = new BackupFolder({ disk, path: "/archive", key: null });
   let ended = () => {};
   const archive = new Archive({
-    ...{ clock, logger, intervalMs: 1000, renewalMs: HOUR_MS, retention: { count: 2 } },
+    clock,
+    logger,
+    intervalMs: 1000,
+    renewalMs: HOUR_MS,
+    retention: { count: 2 },
     openFolder: async () => folder,
     origin: () => originOf(disk, { dataDir: "/data" }),
     onArchived: () => ended(),
@@ -23,7 +27,11 @@ async function begin(options: Partial<ArchiveOptions> = {}) {
     ...options,
   });
   return {
-    ...{ disk, server, clock, records, archive },
+    disk,
+    server,
+    clock,
+    records,
+    archive,
     /** Until the next run has ended. */
     run: () =>
       new Promise<void>((resolve) => {

@@ -83,7 +83,10 @@ export class Archive {
     const { clock, logger, retention } = this.#options;
     const { folder } = await this.#hold();
     const { backup, isNew } = await takeBackup({
-      ...{ folder, origin, isFull: await this.#isDue(folder, origin), nowMs: () => clock.wallMs() },
+      folder,
+      origin,
+      isFull: await this.#isDue(folder, origin),
+      nowMs: () => clock.wallMs(),
       signal: this.#closing.signal,
       onNotice: (message) => this.#log.warn(message),
     });

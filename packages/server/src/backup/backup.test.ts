@@ -36,7 +36,10 @@ async function backUp(disk: Disk, { isFull = false, key = null, from = "/data", 
   const lock = await folder.lock("a test");
   try {
     const taken = await takeBackup({
-      ...{ folder, isFull, origin: originOf(source ?? disk, { dataDir: from }), nowMs: () => nowMs },
+      folder,
+      isFull,
+      origin: originOf(source ?? disk, { dataDir: from }),
+      nowMs: () => nowMs,
       onNotice: (message) => notices.push(message),
     });
     return { ...taken, notices };

@@ -28,7 +28,9 @@ export async function loadBackup(backup: Backup, through: Zxid, onFile = (_: str
   }
   let differsAt: Zxid | null = null;
   const options = {
-    ...{ extendedTypes: true, emulate353Ttl: false, digest: true },
+    extendedTypes: true,
+    emulate353Ttl: false,
+    digest: true,
     onDigestMismatch: (zxid: Zxid) => {
       differsAt ??= zxid;
     },
@@ -68,7 +70,10 @@ async function replay(backup: Backup, tree: DataTree, through: Zxid): Promise<nu
   if (through <= after) return 0;
   let replayed = 0;
   await readTxnLog({
-    ...{ disk: backup, directory: backup.path, after, through },
+    disk: backup,
+    directory: backup.path,
+    after,
+    through,
     visit(entry) {
       tree.apply(readTxn(entry));
       replayed++;

@@ -75,19 +75,25 @@ export function manifestText(manifest: Manifest, seal: ((text: string) => string
   const { origin, begunMs, checkedMs, snapshot, logs, last, landmarks, keyId, clusterId, history, committed } =
     manifest;
   const content = {
-    ...{ format: FORMAT, version: VERSION, origin },
-    ...{ begun: timeText(begunMs), checked: timeText(checkedMs) },
+    format: FORMAT,
+    version: VERSION,
+    origin,
+    begun: timeText(begunMs),
+    checked: timeText(checkedMs),
     clusterId,
     history,
     committed: committed === null ? null : zxidText(committed),
     snapshot: snapshotFields(snapshot),
     logs: logs.map(({ first, through, earliestMs, latestMs, ...file }) => ({
       ...file,
-      ...{ first: zxidText(first), through: zxidText(through) },
-      ...{ earliest: timeText(earliestMs), latest: timeText(latestMs) },
+      first: zxidText(first),
+      through: zxidText(through),
+      earliest: timeText(earliestMs),
+      latest: timeText(latestMs),
     })),
     last: last && lastFields(last),
-    ...{ landmarks, keyId },
+    landmarks,
+    keyId,
   };
   const sealed = seal === null ? content : { ...content, seal: seal(JSON.stringify(content)) };
   return `${JSON.stringify(sealed, null, 2)}\n`;
@@ -149,17 +155,24 @@ function manifestOf(fields: Fields): Manifest {
     committed: fields.has("committed") ? fields.zxid("committed") : null,
     snapshot: {
       ...fileOf(snapshot),
-      ...{ zxid: snapshot.zxid("zxid"), wholeFrom: snapshot.zxid("wholeFrom") },
-      ...{ latestMs: snapshot.time("latest"), znodes: snapshot.count("znodes") },
+      zxid: snapshot.zxid("zxid"),
+      wholeFrom: snapshot.zxid("wholeFrom"),
+      latestMs: snapshot.time("latest"),
+      znodes: snapshot.count("znodes"),
     },
     logs: fields.objects("logs").map((log) => ({
       ...fileOf(log),
-      ...{ first: log.zxid("first"), through: log.zxid("through") },
-      ...{ earliestMs: log.time("earliest"), latestMs: log.time("latest") },
+      first: log.zxid("first"),
+      through: log.zxid("through"),
+      earliestMs: log.time("earliest"),
+      latestMs: log.time("latest"),
     })),
     last: last && {
-      ...{ zxid: last.zxid("zxid"), timeMs: last.time("time"), checksum: last.count("checksum") },
-      ...{ file: last.text("file"), offset: last.count("offset") },
+      zxid: last.zxid("zxid"),
+      timeMs: last.time("time"),
+      checksum: last.count("checksum"),
+      file: last.text("file"),
+      offset: last.count("offset"),
     },
     landmarks: fields.texts("landmarks"),
     keyId: fields.isNull("keyId") ? null : fields.text("keyId"),

@@ -65,7 +65,9 @@ export async function firstCreated(
   const found: OldNode[] = [];
   try {
     await readTxnLog({
-      ...{ disk, directory, after },
+      disk,
+      directory,
+      after,
       visit(entry) {
         const { header, body } = readTxn(entry);
         for (const part of body.type === OpCode.multi ? body.txns : [body]) {

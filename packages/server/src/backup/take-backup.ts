@@ -320,7 +320,8 @@ async function* behindHeader(records: AsyncIterable<Uint8Array>) {
 
 function joined(before: Omit<StoredLog, keyof StoredFile>, news: Omit<StoredLog, keyof StoredFile>) {
   return {
-    ...{ first: before.first, through: news.through },
+    first: before.first,
+    through: news.through,
     earliestMs: Math.min(before.earliestMs, news.earliestMs),
     latestMs: Math.max(before.latestMs, news.latestMs),
   };

@@ -4,7 +4,8 @@ import { JaasSyntaxError, parseJaas } from "./jaas-file.ts";
 
 const plain = (text: string) =>
   parseJaas(text).map(({ name, line, modules }) => ({
-    ...{ name, line },
+    name,
+    line,
     modules: modules.map(({ options, ...module }) => ({ ...module, options: Object.fromEntries(options) })),
   }));
 

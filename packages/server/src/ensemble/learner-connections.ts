@@ -122,8 +122,14 @@ export class LearnerConnections {
     const budgetMs = tries === ONCE ? Math.min(dialTimeoutMs, cnxTimeoutMs) : dialTimeoutMs;
     return dialLeader({
       redialMs: timeouts.redialMs,
-      ...{ ...ports, handshake: handshakes.quorum, logger, leader },
-      ...{ initTimeoutMs, budgetMs, maxPacketBytes, ...tries },
+      ...ports,
+      handshake: handshakes.quorum,
+      logger,
+      leader,
+      initTimeoutMs,
+      budgetMs,
+      maxPacketBytes,
+      ...tries,
     });
   }
 }

@@ -33,7 +33,11 @@ export interface PeerState {
 export function peerFacts(state: PeerState): ServerFacts {
   const { config, server, stats, clientPort, secureClientPort, settings, membership, term, database } = state;
   return {
-    ...{ config, server, stats, clientPort, secureClientPort },
+    config,
+    server,
+    stats,
+    clientPort,
+    secureClientPort,
     budget: state.budget,
     serverState: term?.name ?? (server === null ? "follower" : "read-only"),
     serverId: membership.id,

@@ -128,7 +128,9 @@ export class QuorumPeer implements RunningServer {
     this.#alarms = new LogThrottle({ logger, now, burst: 1, intervalMs: ALARM_INTERVAL_MS });
     this.#observerMasters = new ObserverMasters({ ...ports, membership, port: settings.observerMasterPort });
     this.#connections = new LearnerConnections({
-      ...{ ...this.#options, log: this.#log, observerMasters: this.#observerMasters },
+      ...this.#options,
+      log: this.#log,
+      observerMasters: this.#observerMasters,
     });
     this.#pauses = new TermPauses({ ...ports, ...settings, membership });
     this.#cxids = new ForwardedCxids(membership.id, ports.random);
@@ -157,8 +159,13 @@ export class QuorumPeer implements RunningServer {
 
   facts(): ServerFacts {
     return peerFacts({
-      ...{ config: this.#options.config, settings: this.#settings, membership: this.#membership, stats: this.#stats },
-      ...{ ...this.#port.numbers, term: this.#term, database: this.#database },
+      config: this.#options.config,
+      settings: this.#settings,
+      membership: this.#membership,
+      stats: this.#stats,
+      ...this.#port.numbers,
+      term: this.#term,
+      database: this.#database,
       budget: this.#options.ports.budget,
       repair: this.#memberRepair,
       identity: this.#memberIdentity,

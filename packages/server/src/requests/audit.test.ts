@@ -44,8 +44,11 @@ test("each change is a line with its client's names; reads are none", async () =
       { ...who, operation: "create", znode: "/a0000000000", znode_type: "ephemeral_sequential", result: "success" },
       { ...who, operation: "setData", znode: "/b", result: "failure" },
       {
-        ...{ session, user, operation: "ephemeralZNodeDeletionOnSessionCloseOrExpire" },
-        ...{ znode: "/a0000000000", result: "success" },
+        session,
+        user,
+        operation: "ephemeralZNodeDeletionOnSessionCloseOrExpire",
+        znode: "/a0000000000",
+        result: "success",
       },
       { user, operation: "serverStop", result: "invoked" },
     ],

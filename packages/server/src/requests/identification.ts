@@ -8,6 +8,7 @@
  *   sasl: token ─► SaslLogins ─► token ─► ... ─► user ─► ids ─┘
  */
 
+import { errorMessage } from "@vivarium/core/base";
 import { buffer, encode, int, number, ProtocolError, type Reader, record } from "@vivarium/core/jute";
 import {
   AuthPacket,
@@ -120,7 +121,7 @@ export class Identification {
     reading.stop(Reason.proof);
     let reason: string | undefined;
     const proven = await proof.catch((error: unknown) => {
-      reason = error instanceof Error ? error.message : String(error);
+      reason = errorMessage(error);
       return undefined;
     });
     if (connection.state !== "open") return;

@@ -56,8 +56,13 @@ test("what no role allows is refused, from the next request on, on living connec
   assert.equal(await judge(alice, reads), "OK OK OK OK NOAUTH NOAUTH");
   assert.equal(await judge(root, reads), "OK OK OK OK OK OK");
   const others = [
-    ...[exists("/app/a"), getChildren("/app"), setData("/app/a", ""), setACL("/app/a", OPEN_ACL_UNSAFE)],
-    ...[create("/app/b"), remove("/app/b"), create("/c")],
+    exists("/app/a"),
+    getChildren("/app"),
+    setData("/app/a", ""),
+    setACL("/app/a", OPEN_ACL_UNSAFE),
+    create("/app/b"),
+    remove("/app/b"),
+    create("/c"),
   ];
   assert.equal(await judge(other, others), "NOAUTH NOAUTH NOAUTH NOAUTH NOAUTH NOAUTH NOAUTH");
   assert.equal(await judge(alice, others), "OK OK OK OK OK OK NOAUTH");

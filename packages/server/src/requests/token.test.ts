@@ -137,10 +137,12 @@ test("an expired token can be told to prove nothing and to harm nobody", async (
   const client = await bed.client();
   const [expired, fresh] = [sign(bed, { exp: nowSec(bed) - 100 }), sign(bed, {})];
   assert.deepEqual(await answer(bed, client, auth("token", expired), create("/a", { acl: CREATOR_ALL_ACL })), [
-    ...["OK", "INVALIDACL"],
+    "OK",
+    "INVALIDACL",
   ]);
   assert.deepEqual(await answer(bed, client, auth("token", fresh), create("/a", { acl: CREATOR_ALL_ACL })), [
-    ...["OK", "OK"],
+    "OK",
+    "OK",
   ]);
 });
 

@@ -115,7 +115,10 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.#establishedZxid = options.establishedZxid ?? 0;
     this.sessions = options.sessions;
     this.#identification = new Identification({
-      ...{ auth: options.auth, config, stats: options.stats, clock },
+      auth: options.auth,
+      config,
+      stats: options.stats,
+      clock,
       dataOf: (path) => dataOf(tree, path),
       resume: (connection) => listener.postpone(connection),
       warn: (message, fields) => this.log.warn(message, fields),

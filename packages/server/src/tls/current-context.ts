@@ -2,7 +2,9 @@
  * The TLS context of one kind of port, which follows its files: when they change it is made anew, and new connections see
  * the new certificates. What cannot be read changes nothing but the log.
  */
+
 import { stat } from "node:fs/promises";
+import { errorMessage } from "@vivarium/core/base";
 import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
 import { Revocations } from "./revocations.ts";
 import { filesOf, loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
@@ -68,7 +70,7 @@ export class CurrentContext {
         this.#current = await loadContext(files);
         this.#tell("TLS certificates were read again; connections that stand keep theirs");
       } catch (error) {
-        const problem = error instanceof Error ? error.message : String(error);
+        const problem = errorMessage(error);
         logger.warn("TLS files have changed and cannot be used; the old ones stay in force", { problem });
       }
     }

@@ -1,5 +1,7 @@
 /** Key stores and trust stores of every format, told apart by their own bytes, as what TLS needs of them. */
+
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { errorMessage } from "@vivarium/core/base";
 import { JKS_MAGIC, readJks } from "./jks.ts";
 import { isPkcs12, readPkcs12 } from "./pkcs12.ts";
 import { StoreError } from "./store-error.ts";
@@ -64,7 +66,7 @@ function readPem(text: string, passphrase: string): StoredEntries {
     const keys = blocks("[A-Z ]*PRIVATE KEY").map((key) => createPrivateKey({ key, passphrase }));
     return { keys: keys.map((key) => ({ key, certificates })), trusted: certificates };
   } catch (error) {
-    const problem = error instanceof Error ? error.message : String(error);
+    const problem = errorMessage(error);
     throw new StoreError(`a key or certificate in it cannot be read: ${problem}`, "Is its password right?", error);
   }
 }

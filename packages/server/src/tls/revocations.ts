@@ -5,6 +5,7 @@
  */
 
 import type { X509Certificate } from "node:crypto";
+import { errorMessage } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
 import type { Chain } from "./client-certificate.ts";
 import { type Answer, OcspError, type Question, readAnswer, writeQuestion } from "./ocsp.ts";
@@ -56,7 +57,7 @@ export class Revocations {
       }
       return null;
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorMessage(error);
       return `nobody could say by OCSP whether its certificate was revoked: ${reason}`;
     }
   }

@@ -19,9 +19,23 @@ export interface Onlooker {
 }
 
 const beginsWithPath = new Set<number>([
-  ...[OpCode.create, OpCode.create2, OpCode.createContainer, OpCode.createTTL, OpCode.delete, OpCode.setData],
-  ...[OpCode.setACL, OpCode.exists, OpCode.getData, OpCode.getACL, OpCode.getChildren, OpCode.getChildren2],
-  ...[OpCode.sync, OpCode.addWatch, OpCode.checkWatches, OpCode.removeWatches, OpCode.getEphemerals],
+  OpCode.create,
+  OpCode.create2,
+  OpCode.createContainer,
+  OpCode.createTTL,
+  OpCode.delete,
+  OpCode.setData,
+  OpCode.setACL,
+  OpCode.exists,
+  OpCode.getData,
+  OpCode.getACL,
+  OpCode.getChildren,
+  OpCode.getChildren2,
+  OpCode.sync,
+  OpCode.addWatch,
+  OpCode.checkWatches,
+  OpCode.removeWatches,
+  OpCode.getEphemerals,
   OpCode.getAllChildrenNumber,
 ]);
 

@@ -126,8 +126,16 @@ test("bytes are counted by namespace, up to so many of them, and anew after a re
   const sums = (all: Map<string, Distribution>) =>
     [...all].map(([name, { count, total }]) => `${name} ${count} ${total}`);
   for (const request of [
-    ...[create("/a", { data: "12345" }), create("/ab"), creating("/a/xy", "/c"), creating("/a/z", "/c"), remove("/c")],
-    ...[getData("/a"), exists("/ab"), getChildren("/a"), getData("/a/none"), getChildren("/")],
+    create("/a", { data: "12345" }),
+    create("/ab"),
+    creating("/a/xy", "/c"),
+    creating("/a/z", "/c"),
+    remove("/c"),
+    getData("/a"),
+    exists("/ab"),
+    getChildren("/a"),
+    getData("/a/none"),
+    getChildren("/"),
     { ...multi({ type: OpCode.getData, path: "/a", watch: false }), type: OpCode.multiRead },
   ])
     await one.call(request);

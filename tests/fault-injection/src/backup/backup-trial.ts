@@ -67,9 +67,13 @@ class BackupTrial {
   readonly #writers: { readonly writer: Writer; readonly history: History }[] = [];
   #server: ServerProcess | null = null;
   readonly report: BackupCrashReport = {
-    ...{ rounds: 0, acknowledged: 0, inDoubt: 0, carriedOut: 0 },
+    rounds: 0,
+    acknowledged: 0,
+    inDoubt: 0,
+    carriedOut: 0,
     restored: { archive: 0, command: 0 },
-    ...{ earlier: 0, interrupted: 0 },
+    earlier: 0,
+    interrupted: 0,
   };
 
   constructor(options: BackupCrashOptions, home: string, port: number) {
@@ -110,10 +114,15 @@ class BackupTrial {
   async #start(): Promise<void> {
     const pick = <T>(...values: T[]) => values[this.#random.int(values.length)] as T;
     const settings = {
-      ...{ snapCount: pick(60, 200, 1000), preAllocSize: pick(16, 64, 1024), maxClientCnxns: 0 },
-      ...{ "autopurge.purgeInterval": 1, "snapshot.compression.method": pick("", "", "gz", "snappy") },
-      ...{ "archive.folder": join(this.#home, "archive"), "archive.interval": pick(10, 10, 50) },
-      ...{ "archive.renewal": pick(10, 500, 86_400_000), "archive.keep": pick(2, 5) },
+      snapCount: pick(60, 200, 1000),
+      preAllocSize: pick(16, 64, 1024),
+      maxClientCnxns: 0,
+      "autopurge.purgeInterval": 1,
+      "snapshot.compression.method": pick("", "", "gz", "snappy"),
+      "archive.folder": join(this.#home, "archive"),
+      "archive.interval": pick(10, 10, 50),
+      "archive.renewal": pick(10, 500, 86_400_000),
+      "archive.keep": pick(2, 5),
     };
     this.#server = new ServerProcess({ dataDir: join(this.#home, "data"), port: this.#port, settings });
     await this.#server.serving();

@@ -10,8 +10,17 @@ const data = (text: string) => new Uint8Array(Buffer.from(text));
 /** What a restored server shows when the root was last set at `zxid`, to `text`. */
 function seen(text: string, { zxid, version }: { zxid: number; version: number }): Observation {
   const stat = {
-    ...{ czxid: 1, mzxid: zxid, pzxid: 1, ctime: 5, mtime: 5, version, cversion: 0, aversion: 0 },
-    ...{ ephemeralOwner: 0n, dataLength: text.length, numChildren: 0 },
+    czxid: 1,
+    mzxid: zxid,
+    pzxid: 1,
+    ctime: 5,
+    mtime: 5,
+    version,
+    cversion: 0,
+    aversion: 0,
+    ephemeralOwner: 0n,
+    dataLength: text.length,
+    numChildren: 0,
   };
   return new Map([["/w", { data: data(text), stat }]]);
 }

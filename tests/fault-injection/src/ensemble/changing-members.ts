@@ -30,10 +30,17 @@ const SIZE = 5;
 const FIRST = 3;
 const HOST = "127.0.0.1";
 const SETTINGS = [
-  ...["tickTime=1000", "initLimit=20", "syncLimit=10", "4lw.commands.whitelist=*", "maxClientCnxns=0"],
-  ...["reconfigEnabled=true", "standaloneEnabled=false", "skipACL=yes"],
+  "tickTime=1000",
+  "initLimit=20",
+  "syncLimit=10",
+  "4lw.commands.whitelist=*",
+  "maxClientCnxns=0",
+  "reconfigEnabled=true",
+  "standaloneEnabled=false",
+  "skipACL=yes",
   // On a machine that does much else nobody may be served for longer than sessions live otherwise.
-  ...["minSessionTimeout=120000", "maxSessionTimeout=240000"],
+  "minSessionTimeout=120000",
+  "maxSessionTimeout=240000",
 ];
 
 export class ChangingMembers {

@@ -26,7 +26,10 @@ export interface Situation {
 type Draw = (situation: Situation, pick: <T>(all: readonly T[]) => T | undefined) => Omit<Change, "kind"> | null;
 
 const request = (part: Partial<ReconfigRequest>): ReconfigRequest => ({
-  ...{ joiningServers: null, leavingServers: null, newMembers: null, curConfigId: -1 },
+  joiningServers: null,
+  leavingServers: null,
+  newMembers: null,
+  curConfigId: -1,
   ...part,
 });
 /** Removes a server that does not exist: the members stay, but every server stores a new version of them. */

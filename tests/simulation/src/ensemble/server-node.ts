@@ -7,6 +7,7 @@
  * What it logs goes into the trace; an error line that no injected fault explains is a violation.
  */
 
+import { errorMessage } from "@vivarium/core/base";
 import { makeZxid, type Txn, type Zxid } from "@vivarium/core/protocol";
 import { boundlessMemory, createLogger, type LogRecord } from "@vivarium/core/runtime";
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
@@ -296,7 +297,7 @@ export class ServerNode {
   }
 
   #notStarted(error: unknown, life: Process): void {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = errorMessage(error);
     const isExpected = error instanceof StorageError && this.onRefusal(error);
     if (!this.#hasExcuse && !isExpected) {
       this.#options.truth.report(
@@ -402,6 +403,6 @@ function configOf(id: number, text: string): ServerConfig {
 
 function fieldsText(fields: LogRecord["fields"]): string {
   return Object.entries(fields)
-    .map(([name, value]) => ` ${name}=${value instanceof Error ? value.message : String(value)}`)
+    .map(([name, value]) => ` ${name}=${errorMessage(value)}`)
     .join("");
 }

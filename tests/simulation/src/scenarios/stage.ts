@@ -9,6 +9,7 @@
 
 import assert from "node:assert/strict";
 import type { ZooKeeper } from "@vivarium/client";
+import { errorStack } from "@vivarium/core/base";
 import { type QuorumPacket, zxidHex } from "@vivarium/core/protocol";
 import { RawClient } from "@vivarium/test-support";
 import { checkTree } from "../checkers/check-tree.ts";
@@ -331,7 +332,7 @@ function positionOf({ running }: ServerNode, truth: Truth): number {
 }
 
 function textOf(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+  return errorStack(error);
 }
 
 /** STAGE_TRACE=1 shows every line of what happens. */

@@ -48,7 +48,8 @@ test("roles are loaded, changed and explained; a file that makes no sense change
   const roles = await file("roles.json", text(bob));
   const before = await acl("check", "bob", "/app/own", "--json", "--roles", roles);
   assert.deepEqual(await acl("load", roles), {
-    ...{ code: 0, err: "" },
+    code: 0,
+    err: "",
     out: "Done: 2 roles say who may do what, beside the ACLs.\n",
   });
   const after = await acl("check", "bob", "/app/own", "--json");

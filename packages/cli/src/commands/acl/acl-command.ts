@@ -98,7 +98,9 @@ async function check(
   if (asJson) return terminal.print(`${JSON.stringify(decisions, null, 2)}\n`);
   if (acl === undefined) terminal.complain(`${path} does not exist.\n`);
   const rows = decisions.map(({ what, isAllowed, acl, role }) => [
-    ...[what, isAllowed ? "yes" : "no", acl ?? "no entry"],
+    what,
+    isAllowed ? "yes" : "no",
+    acl ?? "no entry",
     role === undefined ? "there are none" : (role ?? "no role"),
   ]);
   terminal.print(tableText(["", "allowed", "by its ACL", "by a role"], rows));

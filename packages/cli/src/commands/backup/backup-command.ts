@@ -167,7 +167,10 @@ async function take(plan: Taking, folder: BackupFolder, progress: ProgressLine):
     const lock = await folder.lock("vivarium backup");
     try {
       const { backup, isNew, bytes, isCurrent } = await takeBackup({
-        ...{ folder, origin, isFull: plan.isFull || origin.isSnapshotOnly, nowMs: Date.now },
+        folder,
+        origin,
+        isFull: plan.isFull || origin.isSnapshotOnly,
+        nowMs: Date.now,
         onNotice: (message) => progress.note(message),
         onProgress: (file, done, total) => progress.watch(file, total === 0 ? 1 : done / total),
       });

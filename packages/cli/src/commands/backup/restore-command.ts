@@ -177,7 +177,10 @@ function readTarget(line: CommandLine): string | Part {
   if (misplaced !== undefined) throw new UsageError(`--${misplaced.name} applies only to --to, not to --subtree.`);
   if (!/^\/(?!.*\/$)/.test(subtree)) throw new UsageError(`--subtree ${subtree}: write a path, such as /app.`);
   return {
-    ...{ subtree, hosts, isPruned: line.has("prune"), isMeant: line.has("yes") },
+    subtree,
+    hosts,
+    isPruned: line.has("prune"),
+    isMeant: line.has("yes"),
     auth: readAuth(line.value("auth-file")),
     applyArguments: sequenceArguments(line),
     identity: identityOptions.flatMap(({ name, value }) =>

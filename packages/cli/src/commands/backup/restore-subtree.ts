@@ -116,7 +116,8 @@ async function inShell({ hosts, auth, identity }: RestoreSubtreeOptions, lines: 
   const exitCode = await runShell({
     words: [hosts, "--yes", ...(isData ? ["--json"] : []), ...identity],
     input: Readable.from([...login, ...lines].map((line) => `${line}\n`)),
-    ...{ output, errors },
+    output,
+    errors,
   });
   return { exitCode, said: output.text, complaints: errors.text };
 }

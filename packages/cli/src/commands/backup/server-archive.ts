@@ -15,8 +15,12 @@ export function openArchive(server: RunningServer, config: ServerConfig, logger:
   stats.archiveAgeMs = () => Math.max(0, clock.wallMs() - (stats.archivedMs ?? startedMs));
   const { archiveIntervalMs, archiveRenewalMs, archiveKept, archiveKeyFile } = config;
   return new Archive({
-    ...{ origin, logger, clock, retention: archiveKept },
-    ...{ intervalMs: archiveIntervalMs, renewalMs: archiveRenewalMs },
+    origin,
+    logger,
+    clock,
+    retention: archiveKept,
+    intervalMs: archiveIntervalMs,
+    renewalMs: archiveRenewalMs,
     openFolder: async () => new BackupFolder({ disk, path, key: await readKey(archiveKeyFile, "archive.keyFile") }),
     onArchived(wallMs) {
       stats.archivedMs = wallMs;

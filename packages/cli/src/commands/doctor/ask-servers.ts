@@ -45,7 +45,11 @@ export async function askServer(view: ServerView, options: Omit<ViewOptions, "ho
     if (!Number.isNaN(wallMs)) clock = { aheadMs: wallMs - (sentMs + tookMs / 2), exactToMs: tookMs / 2 };
   }
   return {
-    ...{ view, refused, restricted, clock, dump: answers.dump },
+    view,
+    refused,
+    restricted,
+    clock,
+    dump: answers.dump,
     name: view.id === null ? String(view.client) : `server ${view.id} (${view.client ?? "no client port"})`,
     figures: new Map(pairs(answers.mntr, /^zk_(\S+)\t(-?[\d.]+)$/gm).map(([name, value]) => [name, Number(value)])),
     clusterId: /^zk_cluster_id\t(\S+)\nzk_cluster_id_state\tconfirmed$/m.exec(answers.mntr)?.[1],

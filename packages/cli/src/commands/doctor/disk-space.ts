@@ -34,7 +34,8 @@ export function diskFindings(facts: DirectoryFacts): Finding[] {
   if (isSoon || freeBytes < Math.min(LEAST_FREE_BYTES, LEAST_FREE_SHARE * totalBytes)) {
     const date = !isSoon ? undefined : new Date(fullAt).toISOString().slice(0, 16).replace("T", " ");
     findings.push({
-      ...{ kind: "disk-full", severity: fullAt !== undefined && fullAt - nowMs < DAY_MS ? "error" : "warning" },
+      kind: "disk-full",
+      severity: fullAt !== undefined && fullAt - nowMs < DAY_MS ? "error" : "warning",
       where: directory,
       cause:
         date === undefined
@@ -49,7 +50,9 @@ export function diskFindings(facts: DirectoryFacts): Finding[] {
   }
   if (isPurged === undefined && snapshotCount >= MANY_SNAPSHOTS) {
     findings.push({
-      ...{ kind: "purge-off", severity: "warning", where: directory },
+      kind: "purge-off",
+      severity: "warning",
+      where: directory,
       cause: "Old snapshots and logs seem never to be deleted.",
       evidence: [`There are ${plural(snapshotCount, "snapshot")}.`],
       remedy: "Write autopurge.purgeInterval=1 into zoo.cfg, and restart the server.",

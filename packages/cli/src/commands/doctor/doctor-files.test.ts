@@ -47,8 +47,14 @@ async function strayNode(directory: string): Promise<void> {
   await mkdir(directory);
   const stat = { czxid: 1, mzxid: 1, ctime: 1, mtime: 1, version: 0, cversion: 0, aversion: 0, pzxid: 1 };
   const source: SnapshotSource = {
-    ...{ zxid: 1, sessions: [], sessionCount: 0, acls: [[1, [...OPEN_ACL_UNSAFE]]], aclCount: 1 },
-    ...{ digest: () => null, lastProcessedZxid: () => 1, close: () => {} },
+    zxid: 1,
+    sessions: [],
+    sessionCount: 0,
+    acls: [[1, [...OPEN_ACL_UNSAFE]]],
+    aclCount: 1,
+    digest: () => null,
+    lastProcessedZxid: () => 1,
+    close: () => {},
     writeNodes(writer) {
       for (const [path, ephemeralOwner] of [
         ["", 0n],

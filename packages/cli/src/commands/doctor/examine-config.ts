@@ -37,7 +37,9 @@ async function examineFile(file: string, isCompared: boolean): Promise<ExaminedC
 function findingOf(problem: ConfigProblem, file: string, severity: Finding["severity"]): Finding {
   const { key, message, hint, line } = problem;
   return {
-    ...{ kind: "configuration", severity, where: line === undefined ? file : `${file}:${line}` },
+    kind: "configuration",
+    severity,
+    where: line === undefined ? file : `${file}:${line}`,
     cause: severity === "error" ? `No server can start with it: ${key}: ${message}.` : `${key}: ${message}.`,
     evidence: [formatProblem({ ...problem, hint: "" })],
     remedy: hint === "" ? "Correct that line." : hint,
@@ -48,7 +50,9 @@ function purgeOf(config: ServerConfig, file: string): Finding[] {
   if (config.autopurgePurgeIntervalHours > 0) return [];
   return [
     {
-      ...{ kind: "purge-off", severity: "warning", where: file },
+      kind: "purge-off",
+      severity: "warning",
+      where: file,
       cause: "Old snapshots and logs are never deleted, and fill the disk in the end.",
       evidence: [`autopurge.purgeInterval=${config.given.get("autopurge.purgeInterval") ?? "0 (the default)"}`],
       remedy: "Write autopurge.purgeInterval=1, and restart the server.",
@@ -100,7 +104,9 @@ export function compareConfigs(configs: readonly NamedConfig[]): Finding[] {
     if (new Set(values.map(({ value }) => value)).size < 2) return [];
     return [
       {
-        ...{ kind: "configuration-differs", severity: "error", where: configs.map(({ file }) => file).join(", ") },
+        kind: "configuration-differs",
+        severity: "error",
+        where: configs.map(({ file }) => file).join(", "),
         cause: `Members of one ensemble do not agree about ${name}.`,
         evidence: values.map(({ file, value }) => `${file}: ${value}`),
         remedy: "Write the same in all files, and restart those servers whose file has changed, one after the other.",
@@ -116,7 +122,9 @@ export function compareConfigs(configs: readonly NamedConfig[]): Finding[] {
       );
     if (twin === undefined) continue;
     findings.push({
-      ...{ kind: "configuration-differs", severity: "error", where: `${twin.file}, ${file}` },
+      kind: "configuration-differs",
+      severity: "error",
+      where: `${twin.file}, ${file}`,
       cause: `Two servers have the number ${config.id}: the others take one for the other.`,
       evidence: [twin, { file, config }].map((each) => `${each.config.dataDir}/myid: ${config.id}`),
       remedy: "Write into myid the number that the server's own line has.",

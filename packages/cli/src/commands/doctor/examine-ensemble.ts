@@ -122,7 +122,9 @@ async function askOutsiders(
 
 function noQuorum(hosts: string, problems: readonly string[]): Finding {
   return {
-    ...{ kind: "no-quorum", severity: "error", where: hosts },
+    kind: "no-quorum",
+    severity: "error",
+    where: hosts,
     cause: "No quorum serves: nothing can be written.",
     evidence: problems,
     remedy:
@@ -149,7 +151,9 @@ async function examineTree(zk: ZooKeeper, most: number): Promise<Diagnosis> {
 async function deadlocks(zk: ZooKeeper, paths: readonly string[]): Promise<Finding[]> {
   const { deadlocks: circles } = await inspectLocks(zk, paths);
   return circles.map((circle) => ({
-    ...{ kind: "deadlock", severity: "error", where: circle.map(({ waitsFor }) => waitsFor).join(", ") },
+    kind: "deadlock",
+    severity: "error",
+    where: circle.map(({ waitsFor }) => waitsFor).join(", "),
     cause: "These wait for each other's locks, and will wait for ever.",
     evidence: circle.map(
       ({ sessionId, holder, waitsFor }, index) =>

@@ -283,7 +283,9 @@ export function cannotStart(error: unknown): Finding[] {
   const [cause = "", ...advice] = error.message.split(". ");
   return [
     {
-      ...{ kind: "damaged-files", severity: "error", where: error.file },
+      kind: "damaged-files",
+      severity: "error",
+      where: error.file,
       cause: "A server cannot start from these files.",
       evidence: [`${cause}.`],
       remedy: advice.join(". "),
@@ -296,7 +298,11 @@ async function factsOf(directory: string, isPurged: boolean | undefined): Promis
   const stats = await Promise.all(files.map(({ path }) => disk.stat(path)));
   const { bavail, blocks, bsize } = await statfs(directory);
   return {
-    ...{ directory, isPurged, nowMs: Date.now(), freeBytes: bavail * bsize, totalBytes: blocks * bsize },
+    directory,
+    isPurged,
+    nowMs: Date.now(),
+    freeBytes: bavail * bsize,
+    totalBytes: blocks * bsize,
     files: stats.flatMap((found) => (found === null ? [] : [found])),
     snapshotCount: (await listSnapshots(disk, directory)).length,
   };

@@ -35,7 +35,9 @@ const notServing: Check = each(({ name, view }) => {
     };
   }
   return {
-    ...{ kind: "not-serving", severity: "error", where: name },
+    kind: "not-serving",
+    severity: "error",
+    where: name,
     cause: "This server does not serve.",
     evidence: [`${view.problem ?? view.state}.`],
     remedy:
@@ -46,7 +48,9 @@ const notServing: Check = each(({ name, view }) => {
 const lag: Check = each(({ name, view }) => {
   if (view.lag === null || view.lag < MAX_LAG) return undefined;
   return {
-    ...{ kind: "lag", severity: "warning", where: name },
+    kind: "lag",
+    severity: "warning",
+    where: name,
     cause: "This server is behind: its clients read what is old, and it could not lead at once.",
     evidence: [`${plural(view.lag, "transaction")} behind the leader.`],
     remedy: "See whether its disk is slow (below, or iostat), its processor busy, or its line to the leader.",
@@ -59,7 +63,9 @@ const slowSync: Check = each(({ name, figures }) => {
   );
   if (mean < SLOW_SYNC_MS || count < ENOUGH_SYNCS) return undefined;
   return {
-    ...{ kind: "slow-fsync", severity: "warning", where: name },
+    kind: "slow-fsync",
+    severity: "warning",
+    where: name,
     cause: "The disk of the transaction log is slow, and every write waits for it.",
     evidence: [
       `A sync takes ${Math.round(mean)} ms on average and took ${max} ms at most, in ${plural(count, "sync")}.`,
@@ -79,7 +85,10 @@ const clocks: Check = (servers) => {
     if (apartMs - first.exactToMs - last.exactToMs >= CLOCKS_APART_MS) {
       return [
         {
-          ...{ kind: "clocks", severity: "warning", where: `${first.name}, ${last.name}`, remedy },
+          kind: "clocks",
+          severity: "warning",
+          where: `${first.name}, ${last.name}`,
+          remedy,
           cause:
             "The clocks of these servers differ, so times of nodes jump when another one leads, and TTL nodes end too early or late.",
           evidence: [`${last.name} is ${Math.round(apartMs)} ms ahead of ${first.name}.`],
@@ -97,7 +106,10 @@ const clocks: Check = (servers) => {
       return [];
     return [
       {
-        ...{ kind: "clocks", severity: "warning", where: name, remedy },
+        kind: "clocks",
+        severity: "warning",
+        where: name,
+        remedy,
         cause: "This server's clock is ahead of the leader's, or the line between them is very slow.",
         evidence: [`Even the fastest proposal seemed to take ${leastMs} ms.`],
       },
@@ -112,7 +124,9 @@ const connections: Check = each(({ name, settings, clients, figures }) => {
   const [host, count] = [...counts].sort((a, b) => b[1] - a[1])[0] ?? ["", 0];
   if (most <= 0 || count < NEAR * most) return undefined;
   return {
-    ...{ kind: "connections", severity: "warning", where: name },
+    kind: "connections",
+    severity: "warning",
+    where: name,
     cause: `Clients at ${host} have nearly as many connections as one address may have. The next ones are refused.`,
     evidence: [
       `${count} of ${most} (maxClientCnxns) come from ${host}, ${figures.get("num_alive_connections") ?? clients.length} in all.`,
@@ -128,7 +142,9 @@ const files: Check = each(({ name, figures }) => {
   );
   if (most <= 0 || open < NEAR * most) return undefined;
   return {
-    ...{ kind: "file-descriptors", severity: "warning", where: name },
+    kind: "file-descriptors",
+    severity: "warning",
+    where: name,
     cause: "The server has nearly as many files and connections open as the system lets it.",
     evidence: [`${open} of ${most}.`],
     remedy: "Raise the limit (LimitNOFILE= for systemd, ulimit -n), and restart the server.",
@@ -145,7 +161,9 @@ const memory: Check = each(({ name, figures, environment }) => {
     ours === undefined ? [total - free, most, 0.95] : [figures.get("resident_memory_bytes") ?? 0, ours, NEAR];
   if (!(used >= near * limit)) return undefined;
   return {
-    ...{ kind: "memory", severity: "warning", where: name },
+    kind: "memory",
+    severity: "warning",
+    where: name,
     cause: "The server's memory is nearly used up.",
     evidence: [`${bytesText(used)} of ${bytesText(limit)}, for ${plural(figures.get("znode_count") ?? 0, "node")}.`],
     remedy:
@@ -162,7 +180,9 @@ const watches: Check = each(({ name, figures }) => {
   const count = figures.get("watch_count") ?? 0;
   if (count < MANY_WATCHES) return undefined;
   return {
-    ...{ kind: "watches", severity: "warning", where: name },
+    kind: "watches",
+    severity: "warning",
+    where: name,
     cause: "Clients have set a great many watches at this server.",
     evidence: [
       `${plural(count, "watch", "watches")} of ${plural(figures.get("num_alive_connections") ?? 0, "connection")}.`,
@@ -190,7 +210,9 @@ const settings: Check = (servers) =>
     if (new Set(values.map(({ value }) => value)).size < 2) return [];
     return [
       {
-        ...{ kind: "configuration-differs", severity: "error", where: values.map(({ server }) => server).join(", ") },
+        kind: "configuration-differs",
+        severity: "error",
+        where: values.map(({ server }) => server).join(", "),
         cause: `These members do not agree about ${name}.`,
         evidence: values.map(({ server, value }) => `${server}: ${name}=${value}`),
         remedy: "Write the same into each zoo.cfg, and restart those that have changed, one after the other.",
@@ -199,5 +221,13 @@ const settings: Check = (servers) =>
   });
 
 export const serverChecks: readonly Check[] = [
-  ...[notServing, lag, slowSync, clocks, connections, files, memory, watches, settings],
+  notServing,
+  lag,
+  slowSync,
+  clocks,
+  connections,
+  files,
+  memory,
+  watches,
+  settings,
 ];

@@ -22,7 +22,9 @@ export function sessionFindings(servers: readonly ServerFacts[], nowMs: number):
     const dueMs = expiry.get(session) ?? 0;
     if (connected.has(session) || dueMs - nowMs < LONG_MS) continue;
     findings.push({
-      ...{ kind: "stuck-ephemerals", severity: "warning", where: paths.slice(0, 5).join(", ") },
+      kind: "stuck-ephemerals",
+      severity: "warning",
+      where: paths.slice(0, 5).join(", "),
       cause: `The client of these ephemeral nodes has gone, but they stay until ${new Date(dueMs).toISOString()}.`,
       evidence: [`Session 0x${session} is connected to no server, and has so long a timeout.`],
       remedy:

@@ -47,7 +47,9 @@ export class TreeSurvey {
       ...crowded.map(([path, { count, sizeBytes }]): Finding => {
         const isOver = sizeBytes >= this.#maxBufferBytes;
         return {
-          ...{ kind: "many-children", severity: isOver ? "error" : "warning", where: path },
+          kind: "many-children",
+          severity: isOver ? "error" : "warning",
+          where: path,
           cause: isOver
             ? "It has so many children that clients cannot list them."
             : "It has nearly so many children that clients cannot list them.",
@@ -58,7 +60,9 @@ export class TreeSurvey {
       }),
       ...this.#large.map(({ path, dataBytes }): Finding => {
         return {
-          ...{ kind: "large-node", severity: "warning", where: path },
+          kind: "large-node",
+          severity: "warning",
+          where: path,
           cause: "Its data is nearly as large as a packet may be. Every reader and every server carries that much.",
           evidence: [`${bytesText(dataBytes)} of data.`, limit],
           remedy: "Keep the data elsewhere, and in the node only where that is.",
@@ -78,7 +82,9 @@ export function stuckEphemerals(
   if (stuck.length === 0) return [];
   return [
     {
-      ...{ kind: "stuck-ephemerals", severity: "error", where },
+      kind: "stuck-ephemerals",
+      severity: "error",
+      where,
       cause: "There are ephemeral nodes of sessions that are over. Nobody will delete them.",
       evidence: stuck.slice(0, 10).map(([owner, paths]) => `Session 0x${owner}: ${paths.slice(0, 5).join(", ")}`),
       remedy: "Delete the nodes. Their owners have gone, so locks and registrations that they stand for are void.",

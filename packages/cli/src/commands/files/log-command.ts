@@ -107,7 +107,8 @@ async function list(
   let isGood = true;
   for (const path of await logFilesAt(disk, places)) {
     const reading = readLogFile({
-      ...{ disk, path },
+      disk,
+      path,
       keep(entry, zxid, offset) {
         const text = textOf(entry, zxid, offset);
         return text === undefined ? undefined : lines.add(text);

@@ -171,8 +171,10 @@ const hostsOf = (members: readonly EnsembleMember[]) =>
 
 /** For `vivarium member`. */
 const accessTo = ({ superUserFile }: EnsembleDirectory, members: readonly EnsembleMember[]) => [
-  ...["--server", hostsOf(members).join()],
-  ...["--auth-file", superUserFile],
+  "--server",
+  hostsOf(members).join(),
+  "--auth-file",
+  superUserFile,
 ];
 
 function greeting(

@@ -81,8 +81,12 @@ export class EnsembleDirectory {
 
   async #write(into: string, id: number, members: readonly EnsembleMember[], superDigest: string): Promise<void> {
     const lines = [
-      ...["tickTime=2000", "initLimit=10", "syncLimit=5", `dataDir=${this.#directoryOf(id)}`],
-      ...["reconfigEnabled=true", "standaloneEnabled=false"],
+      "tickTime=2000",
+      "initLimit=10",
+      "syncLimit=5",
+      `dataDir=${this.#directoryOf(id)}`,
+      "reconfigEnabled=true",
+      "standaloneEnabled=false",
       "session.generateSecret=true",
       `DigestAuthenticationProvider.superDigest=${superDigest}`,
       ...members.map((member) => `server.${member.id}=${formatServerLine(member)}`),

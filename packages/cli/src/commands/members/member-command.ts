@@ -255,8 +255,13 @@ function readHosts(text: string): string {
 function tableOf({ config, servers }: EnsembleView): string {
   const columns = ["id", "role", "state", "lag", "answer", "zxid", "clients"];
   const rows = servers.map(({ id, role, state, lag, answerMs, zxid, client }) => [
-    ...[id, role, state, lag, answerMs === null ? null : `${answerMs} ms`],
-    ...[zxid === null ? null : `0x${zxidHex(zxid)}`, client],
+    id,
+    role,
+    state,
+    lag,
+    answerMs === null ? null : `${answerMs} ms`,
+    zxid === null ? null : `0x${zxidHex(zxid)}`,
+    client,
   ]);
   const version = config === undefined || config.version === 0 ? "" : `\nversion ${zxidHex(config.version)}\n`;
   return `${tableText(columns, rows)}${version}`;

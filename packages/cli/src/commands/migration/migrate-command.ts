@@ -110,8 +110,12 @@ async function readPlan(line: CommandLine): Promise<Plan> {
   }
   readSettings(line.values("set"));
   return {
-    ...{ file: resolve(file), apache, vivarium: line.value("vivarium") },
-    ...{ isBack: line.has("back"), isCheck: line.has("check"), mayRisk: line.has("yes") },
+    file: resolve(file),
+    apache,
+    vivarium: line.value("vivarium"),
+    isBack: line.has("back"),
+    isCheck: line.has("check"),
+    mayRisk: line.has("yes"),
     settings: line.values("set"),
     identity: await readIdentity(line),
     withinMs: wholeNumber(line, { name: "within", from: 1, to: 1_000_000, otherwise: 600 }) * 1000,

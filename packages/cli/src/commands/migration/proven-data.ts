@@ -50,7 +50,9 @@ export async function proveData(config: ProvenConfig, through: Zxid): Promise<Pr
   };
   const continuity = await LogContinuity.read(disk, { snapshots, logs });
   const snapshot = await loadNewestSnapshot({
-    ...{ disk, directory: snapshots, onWarning: () => {} },
+    disk,
+    directory: snapshots,
+    onWarning: () => {},
     createSink: (zxid) => new SnapshotLoader(treeOptions, zxid),
   });
   if (snapshot === null) {
@@ -60,7 +62,11 @@ export async function proveData(config: ProvenConfig, through: Zxid): Promise<Pr
   const after = snapshot.file.zxid;
   if (through > after) {
     await readTxnLog({
-      ...{ disk, directory: logs, after, through, continuity },
+      disk,
+      directory: logs,
+      after,
+      through,
+      continuity,
       visit(entry) {
         tree.apply(readTxn(entry));
         return true;

@@ -62,7 +62,10 @@ const reconfig = command({
     }
     const newMembers = members ?? (file === undefined ? "" : membersOf(await readText(file)));
     const { config, stat } = await zk.reconfig({
-      ...{ joining: add ?? "", leaving: remove ?? "", newMembers, fromConfig: version },
+      joining: add ?? "",
+      leaving: remove ?? "",
+      newMembers,
+      fromConfig: version,
       signal,
     });
     yield value(config, change === undefined ? `Committed new configuration:\n${config}` : config);

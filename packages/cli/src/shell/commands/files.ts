@@ -17,7 +17,8 @@ const txnlog = command({
       "@vivarium/server/internal/data-files"
     );
     const reading = readLogFile({
-      ...{ disk: new NodeDisk(), path: file },
+      disk: new NodeDisk(),
+      path: file,
       // The data lies in memory that the reader uses again: its text is made here.
       keep(entry, zxid, offset) {
         const { txn, problem } = recordOf(entry, zxid, offset);

@@ -63,8 +63,12 @@ const ls = command({
       names,
       columns: ["name", "children", "bytes", "version", "changed", "kind"],
       row: (name, { numChildren, dataLength, version, mtime, ephemeralOwner }) => [
-        ...[name, numChildren, dataLength, version],
-        ...[new Date(mtime).toISOString(), ephemeralOwner === 0n ? "" : "ephemeral"],
+        name,
+        numChildren,
+        dataLength,
+        version,
+        new Date(mtime).toISOString(),
+        ephemeralOwner === 0n ? "" : "ephemeral",
       ],
     });
   },

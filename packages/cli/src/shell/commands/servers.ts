@@ -169,12 +169,11 @@ const top = command({
 });
 
 export const servers: readonly Command[] = [
-  ...[
-    chkzk,
-    top,
-    word("srvr", "Shows what the servers say of themselves."),
-    word("mntr", "Shows the servers' figures."),
-  ],
-  ...[word("cons", "Lists the servers' connections."), word("dump", "Lists sessions and their ephemeral nodes.")],
+  chkzk,
+  top,
+  word("srvr", "Shows what the servers say of themselves."),
+  word("mntr", "Shows the servers' figures."),
+  word("cons", "Lists the servers' connections."),
+  word("dump", "Lists sessions and their ephemeral nodes."),
   anyWord,
 ];

@@ -211,6 +211,13 @@ const big = command({
 
 export const trees: readonly Command[] = [
   tree,
-  ...[finder("find", false), finder("ifind", true), searcher("grep", false), searcher("igrep", true)],
-  ...[childCount, childMatches, du, summary, big],
+  finder("find", false),
+  finder("ifind", true),
+  searcher("grep", false),
+  searcher("igrep", true),
+  childCount,
+  childMatches,
+  du,
+  summary,
+  big,
 ];

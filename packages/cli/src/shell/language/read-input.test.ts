@@ -78,7 +78,11 @@ test("words that nobody can use are given back, never dropped", () => {
 
 test("where another command begins, flags are its own", () => {
   const time = command({
-    ...{ name: "time", topic: "shell", does: "Times.", example: "time ls", flags: { quiet: on("q", "Says less.") } },
+    name: "time",
+    topic: "shell",
+    does: "Times.",
+    example: "time ls",
+    flags: { quiet: on("q", "Says less.") },
     args: { command: verbatim("command") },
     async run() {},
   });
@@ -90,7 +94,11 @@ test("where another command begins, flags are its own", () => {
 
 test("an optional word before one that is needed is left out first", () => {
   const find = command({
-    ...{ name: "find", topic: "trees", does: "Finds.", example: "find a", flags: {} },
+    name: "find",
+    topic: "trees",
+    does: "Finds.",
+    example: "find a",
+    flags: {},
     args: { path: optional(path), match: one(text) },
     async run() {},
   });

@@ -9,7 +9,7 @@ import { personPrinter } from "../results/person.ts";
 import { notice } from "../results/result.ts";
 import { Screen } from "../results/screen.ts";
 import { runWords } from "../run-line.ts";
-import type { RunShellOptions } from "../run-shell.ts";
+import type { RunShellOptions } from "../run-shell-options.ts";
 import { CommandShell } from "../shell.ts";
 import { complete } from "./completion.ts";
 import { HistoryFile } from "./history-file.ts";

@@ -174,9 +174,7 @@ class Acceptor extends Context implements GssContext<GssStep> {
     const { library, handle } = this;
     const answer = [{}];
     const status = check(library, (minor) =>
-      library.accept(
-        ...[minor, handle, this.#credential, input(token), null, this.#client, null, answer, null, null, null],
-      ),
+      library.accept(minor, handle, this.#credential, input(token), null, this.#client, null, answer, null, null, null),
     );
     return { token: take(library, answer), isEstablished: status !== CONTINUE_NEEDED };
   }
@@ -216,7 +214,18 @@ class Initiator extends Context implements GssContext<Promise<GssStep>> {
     if (this.#credential[0] === null) await this.#acquire();
     const [credential, target, heard, answer] = [this.#credential[0], this.#names[0], input(token), [{}]];
     const major = await checkLater(library, library.initiate, [
-      ...[credential, handle, target, KRB5, FLAGS, 0, null, heard, null, answer, null, null],
+      credential,
+      handle,
+      target,
+      KRB5,
+      FLAGS,
+      0,
+      null,
+      heard,
+      null,
+      answer,
+      null,
+      null,
     ]);
     return { token: take(library, answer), isEstablished: major !== CONTINUE_NEEDED };
   }

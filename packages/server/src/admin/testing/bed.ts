@@ -33,8 +33,12 @@ export async function startBed(
   early?: (bed: Pick<Bed, "ask">) => Promise<void>,
 ): Promise<Bed> {
   const given = {
-    ...{ clientPort: "0", clientPortAddress: "127.0.0.1", dataDir: join(directory, String(++servers)) },
-    ...{ "admin.enableServer": "true", "admin.serverAddress": "127.0.0.1", "admin.serverPort": "0" },
+    clientPort: "0",
+    clientPortAddress: "127.0.0.1",
+    dataDir: join(directory, String(++servers)),
+    "admin.enableServer": "true",
+    "admin.serverAddress": "127.0.0.1",
+    "admin.serverPort": "0",
     ...settings,
   };
   const { config } = parseConfig({

@@ -14,9 +14,15 @@ export function newDisk(): MemoryDisk {
 
 function openStorage(disk: Disk, dataDir: string): Promise<Storage> {
   return Storage.open({
-    ...{ disk, clock, random: new SeededRandom(1), dataDir, holder: "a small server" },
+    disk,
+    clock,
+    random: new SeededRandom(1),
+    dataDir,
+    holder: "a small server",
     config: { preAllocSizeKb: 4, snapCount: 1_000_000 },
-    ...{ onFlushed: () => {}, onSnapshotDue: () => {}, onWarning: () => {} },
+    onFlushed: () => {},
+    onSnapshotDue: () => {},
+    onWarning: () => {},
     onFatal(error) {
       throw error;
     },

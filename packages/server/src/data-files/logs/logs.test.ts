@@ -17,7 +17,8 @@ const disk = new NodeDisk();
 async function linesOf(path: string): Promise<string[]> {
   const lines: string[] = [];
   const reading = readLogFile({
-    ...{ disk, path },
+    disk,
+    path,
     keep: (entry, zxid, offset) => {
       const { txn } = recordOf(entry, zxid, offset);
       return txn && txnText(txn);
@@ -120,7 +121,8 @@ async function historyOf(t: TestContext, path: string): Promise<string[]> {
   const changes: string[] = [];
   for (const log of await logFilesAt(disk, [folder])) {
     const reading = readLogFile({
-      ...{ disk, path: log },
+      disk,
+      path: log,
       keep(entry, zxid, offset) {
         const { txn } = recordOf(entry, zxid, offset);
         return txn && history.apply(txn).map(changeText);

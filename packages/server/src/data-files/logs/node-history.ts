@@ -50,7 +50,8 @@ export async function* historyOf(files: DataFiles, path: string): AsyncGenerator
   const damages: string[] = [];
   for (const log of await logFilesAt(disk, [logs])) {
     const reading = readLogFile({
-      ...{ disk, path: log },
+      disk,
+      path: log,
       keep(entry, zxid, offset) {
         const step = walk.record(entry, zxid);
         // The ACL may have changed between the snapshot and the first record.

@@ -62,7 +62,9 @@ async function copyRecords(
   let position = 0;
   for (;;) {
     const reading = readLogFile({
-      ...{ disk, path: from, from: position },
+      disk,
+      path: from,
+      from: position,
       keep: (entry, zxid) => (zxid > through ? undefined : { zxid, bytes: entry.bytes.slice(entry.offset, entry.end) }),
     });
     let next = await reading.next();

@@ -51,7 +51,8 @@ export async function* compareSnapshots(options: CompareOptions): AsyncGenerator
     keep: (node, acls) => void (isAsked(node) && prints.add(printOf(node, acls))),
   }).next();
   const created = readNodes({
-    ...{ disk, path: right },
+    disk,
+    path: right,
     keep(node, acls): Difference | undefined {
       if (!isAsked(node)) return undefined;
       const slot = prints.find(printOf(node, acls));
@@ -78,7 +79,8 @@ export async function* compareSnapshots(options: CompareOptions): AsyncGenerator
     };
     await readNodes({ disk, path: right, keep: keepChanged }).next();
     yield* readNodes({
-      ...{ disk, path: left },
+      disk,
+      path: left,
       keep(node, acls): Difference | undefined {
         if (!isAsked(node)) return undefined;
         const slot = prints.find(printOf(node, acls));

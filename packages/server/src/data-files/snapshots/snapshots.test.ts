@@ -21,7 +21,7 @@ async function nodesOf(path: string): Promise<Map<string, NodeEntry>> {
 
 async function differences(left: string, right: string, keptBytes?: number): Promise<Difference[]> {
   const all: Difference[] = [];
-  const options = { ...{ disk, left, right, withStat: true }, ...(keptBytes === undefined ? {} : { keptBytes }) };
+  const options = { disk, left, right, withStat: true, ...(keptBytes === undefined ? {} : { keptBytes }) };
   for await (const batch of compareSnapshots(options)) all.push(...batch);
   return all.sort((a, b) => (a.path < b.path ? -1 : 1));
 }

@@ -247,8 +247,12 @@ export class TestServer {
     const isMaster = observerMasters && this.learner?.isServing && this.term.role === Role.participant;
     if (!isMaster || role !== Role.observer) return false;
     this.#master ??= new ObserverMaster({
-      ...{ id, ...timing, rules, epoch: this.disk.currentEpoch },
-      ...{ committedLog: this.#committedLog, membership: this.membership },
+      id,
+      ...timing,
+      rules,
+      epoch: this.disk.currentEpoch,
+      committedLog: this.#committedLog,
+      membership: this.membership,
     });
     return true;
   }
