@@ -1,4 +1,3 @@
-/** An accepted election connection whose other end has not yet said who it is. */
 import { ProtocolError } from "@vivarium/core/jute";
 import { type ElectionGreeting, readElectionGreeting } from "@vivarium/core/protocol";
 import type { Clock, Connection, Timer } from "@vivarium/core/runtime";
@@ -8,12 +7,13 @@ export interface AwaitedGreetingOptions {
   connection: Connection;
   clock: Clock;
   timeoutMs: number;
-  /** `rest`: what came with the greeting. The connection's callbacks are to be set anew. */
+  /** `rest` holds the bytes received after the greeting. The callee must set the connection's callbacks. */
   onGreeting: (greeting: ElectionGreeting, rest: Uint8Array) => void;
-  /** The connection is closed. `problem` is null when the other end had said nothing at all, as those do that only probe a port. */
+  /** Called after the connection is closed. `problem` is null if the peer sent nothing, as in a port probe. */
   onFail: (problem: string | null) => void;
 }
 
+/** Reads the greeting (Apache's InitialMessage) that identifies the peer on an accepted election connection. */
 export class AwaitedGreeting {
   /** When the connection was accepted, in monotonic milliseconds. */
   readonly sinceMs: number;
@@ -26,12 +26,12 @@ export class AwaitedGreeting {
     const { connection, clock, timeoutMs } = options;
     this.#options = options;
     this.sinceMs = clock.monotonicMs();
-    this.#timer = clock.setTimer(timeoutMs, () => this.#fail(`it did not say who it is within ${timeoutMs} ms`));
+    this.#timer = clock.setTimer(timeoutMs, () => this.#fail(`no greeting was received within ${timeoutMs} ms`));
     connection.onData = (chunk) => this.#received(chunk);
-    connection.onClose = (error) => this.#fail(error?.message ?? "it closed before it had said who it is");
+    connection.onClose = (error) => this.#fail(error?.message ?? "the peer closed the connection before its greeting was complete");
   }
 
-  /** Hangs up; nobody is told. */
+  /** Closes the connection without calling either callback. */
   cancel(): void {
     const { connection } = this.#options;
     this.#timer.cancel();

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { ByteQueue } from "./byte-queue.ts";
 
-test("bytes come out as they went in, however they are cut and read, from memory that is taken back", () => {
+test("preserves the bytes for any chunk and read sizes, even if the source buffers are reused", () => {
   const turn = fc.record({ size: fc.integer({ min: 1, max: 300 }), read: fc.nat({ max: 400 }) });
   fc.assert(
     fc.property(fc.array(turn, { maxLength: 60 }), (turns) => {
@@ -27,7 +27,7 @@ test("bytes come out as they went in, however they are cut and read, from memory
   );
 });
 
-test("what waits is not moved for each chunk that comes behind it", () => {
+test("does not move the buffered bytes for every appended chunk", () => {
   const queue = new ByteQueue();
   const { reader } = queue;
   let moves = 0;

@@ -1,16 +1,16 @@
-/**
- * Bytes that have arrived and are not yet understood, in one piece of memory, behind a reader. What arrives is lent: it
- * is read where it lies, and only what is left over when its memory is taken back is copied, to a place of our own that
- * is used again and again. It grows to twice what waits at most.
- */
 import { Reader } from "@vivarium/core/jute";
 
 const EMPTY = new Uint8Array(0);
-/** Memory that one large packet needed is not kept beyond this. */
+/** A buffer larger than this is released once it is empty. */
 const KEPT_BYTES = 1 << 20;
 
+/**
+ * A contiguous buffer of received bytes that are not parsed yet. Chunks are borrowed and read in place (zero-copy).
+ * Only the bytes still unread when a chunk is returned are copied, into a reusable buffer that grows to at most twice
+ * the buffered size.
+ */
 export class ByteQueue {
-  /** A window on all that waits, good until the next `append` or `keep`. Whoever reads moves it on. */
+  /** A view of all unread bytes, valid until the next `append` or `keep`. Reading from it consumes them. */
   readonly reader = new Reader(EMPTY);
   #own = EMPTY;
 
@@ -19,19 +19,19 @@ export class ByteQueue {
     return this.#own.length;
   }
 
-  /** `chunk` must stay as it is until `keep`. */
+  /** Borrows `chunk`, which must not change until `keep` is called. */
   append(chunk: Uint8Array): void {
     const { reader } = this;
     const waiting = reader.remaining;
     if (waiting === 0) return reader.reset(chunk, 0, chunk.length);
-    // A large packet comes in many chunks: what is there of it must not be moved for each.
+    // A large packet arrives in many chunks. Avoid moving the buffered part for each of them.
     const hasRoom = reader.bytes === this.#own && reader.end + chunk.length <= this.#own.length;
     if (!hasRoom) this.#moveTo(waiting + chunk.length);
     this.#own.set(chunk, reader.end);
     reader.end += chunk.length;
   }
 
-  /** The memory of the last chunk is taken back. */
+  /** Copies any unread bytes out of the borrowed chunk, so that its memory can be reused. */
   keep(): void {
     const { reader } = this;
     if (reader.remaining === 0) this.clear();
@@ -43,7 +43,7 @@ export class ByteQueue {
     if (this.#own.length > KEPT_BYTES) this.#own = EMPTY;
   }
 
-  /** Moves what waits to the beginning of our own memory, which has room for so many bytes then. */
+  /** Moves the unread bytes to the start of the owned buffer, and grows that buffer to at least `size` bytes. */
   #moveTo(size: number): void {
     const { reader } = this;
     const { bytes, offset, end, remaining } = reader;

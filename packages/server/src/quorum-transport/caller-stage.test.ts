@@ -1,11 +1,11 @@
-// Callers on the ports between servers who have not said anything yet.
+// Tests connections to the election and quorum ports that have not sent any data yet.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Connection, plainHandshake } from "@vivarium/core/runtime";
 import { callerSpeaksFirst } from "./caller-stage.ts";
 import { hostOf, PeerBed } from "./testing/peer-bed.ts";
 
-test("a connection is the protocol's from its first bytes on, which it hears too", async () => {
+test("a connection is passed to the protocol with its first bytes", async () => {
   const bed = new PeerBed();
   const network = bed.network.host(hostOf(1));
   const heard: string[] = [];
@@ -25,7 +25,7 @@ test("a connection is the protocol's from its first bytes on, which it hears too
   assert.deepEqual(heard, ["ready", "one", "two"]);
 });
 
-test("who is turned away at its first word says nothing more", async () => {
+test("a connection can be rejected when its first bytes arrive", async () => {
   const bed = new PeerBed();
   const accept = (connection: Connection) =>
     callerSpeaksFirst(plainHandshake).accept(connection, () => connection.destroy());
@@ -36,12 +36,12 @@ test("who is turned away at its first word says nothing more", async () => {
   assert.equal(caller.isClosed, true);
 });
 
-test("a server that speaks TLS to one that does not is turned away, with what to do about it", async () => {
+test("a TLS connection to a plaintext port is rejected with advice", async () => {
   const bed = new PeerBed();
   const problems: (string | undefined)[] = [];
   const accept = (connection: Connection) => {
     connection.onClose = (error) => void problems.push(error?.message);
-    callerSpeaksFirst(plainHandshake).accept(connection, () => assert.fail("this is no greeting"));
+    callerSpeaksFirst(plainHandshake).accept(connection, () => assert.fail("a TLS handshake must not reach the protocol"));
   };
   await bed.clock.runUntil(bed.network.host(hostOf(1)).listen({ port: 1 }, accept));
   const caller = bed.dial(hostOf(2), 1, 1);

@@ -1,13 +1,8 @@
-/**
- * Who connects to a port between servers speaks first, and until then may be anybody. Such callers are few at a time and
- * not for long, whatever else comes before the protocol: otherwise strangers who say nothing would hold the file
- * descriptors that this server's files, its clients and the other servers need. @see HandshakeStage
- */
 
 import type { Clock, LogThrottle } from "@vivarium/core/runtime";
 import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, maxOpenFiles } from "@vivarium/core/runtime";
 
-/** Callers that have said nothing may hold this part of all descriptors, and in any case so many. */
+/** Such connections may use this fraction of all file descriptors, but at least `MIN_CALLERS`. */
 const SHARE_OF_FILES = 1 / 16;
 const MIN_CALLERS = 16;
 
@@ -15,13 +10,22 @@ export interface CallerStageOptions {
   readonly handshake: Handshake;
   readonly clock: Clock;
   readonly log: LogThrottle;
-  /** From the connection to the protocol's first word, in milliseconds; 0: the default. */
+  /**
+   * The time allowed from accepting a connection to its first protocol bytes, in milliseconds. 0 selects the default.
+   */
   readonly timeoutMs?: number;
 }
 
+/**
+ * Limits the number and lifetime of connections to the election and quorum ports that have not sent protocol data yet.
+ * Otherwise idle, unauthenticated connections could exhaust the file descriptors needed for files, clients and other
+ * servers.
+ *
+ * @see HandshakeStage
+ */
 export function callerStage(options: CallerStageOptions): HandshakeStage {
   const handshakeTimeoutMs = options.timeoutMs || DEFAULT_HANDSHAKE_LIMITS.handshakeTimeoutMs;
-  // The other servers are few and speak at once; strangers who come back as soon as they are sent away must not keep them out.
+  // Real peers are few and send immediately. An attacker that reconnects after each eviction must not lock them out.
   const fairHandshakeMs = 0;
   const limits = {
     ...DEFAULT_HANDSHAKE_LIMITS,
@@ -39,14 +43,17 @@ function maxSilentCallers(): number {
 }
 
 const TLS_REFUSED =
-  "it speaks TLS, and this server does not: set portUnification=true on all servers first, then sslQuorum=true";
+  "the peer uses TLS, but this server does not: set portUnification=true on all servers first, then sslQuorum=true";
 
-/** No greeting and no packet begins like this; read as one, it would be that of a server with an id of seventeen digits. */
+/**
+ * Detects a TLS handshake. No greeting or packet starts with these bytes: as a greeting, they would mean a 17-digit
+ * server ID.
+ */
 function isTls(chunk: Uint8Array): boolean {
   return chunk[0] === 0x16 && chunk[1] === 0x03;
 }
 
-/** The protocol begins with the first bytes that come over it. */
+/** Extends a handshake so that an accepted connection is ready only when its first protocol bytes arrive. */
 export function callerSpeaksFirst(handshake: Handshake): Handshake {
   return {
     accept: (connection, onReady) =>

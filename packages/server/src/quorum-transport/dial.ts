@@ -1,4 +1,3 @@
-/** Dials one server at all its addresses at once; the first that is ready to talk is taken, the others are hung up. */
 import { formatHostAndPort, type HostAndPort, type MemberAddress } from "@vivarium/core/protocol";
 import {
   type Clock,
@@ -11,7 +10,7 @@ import {
 
 export interface DialOptions {
   network: Network;
-  /** At least one. Names are looked up now, so that a server may have moved since the last time. */
+  /** At least one address. Host names are resolved on every dial, because a server's IP address can change. */
   addresses: readonly HostAndPort[];
   timeoutMs: number;
   /**
@@ -19,22 +18,25 @@ export interface DialOptions {
    * retransmits a lost SYN with exponential backoff, so a single attempt can miss a healed partition by many seconds.
    */
   redial?: { readonly clock: Clock; readonly intervalMs: number };
-  /** What comes before the protocol. Default: nothing. */
+  /** Runs before the protocol starts, for example TLS. Default: none. */
   handshake?: Handshake;
-  /** See the same of the network. */
+  /** Passed to `Network.connect`. */
   lendsInput?: boolean;
-  /** Within this call the connection's callbacks are set. */
+  /** Must set the connection's callbacks before it returns. */
   onConnect: (connection: Connection) => void;
-  /** No address answered. */
+  /** Called when all addresses have failed. */
   onFail: (problem: string) => void;
 }
 
 export interface Dial {
-  /** Neither callback is called any more. */
+  /** Aborts the attempt. Neither callback is called afterwards. */
   cancel(): void;
 }
 
-/** Never calls back within this call. */
+/**
+ * Connects to all addresses of a server in parallel. Keeps the first connection that completes its handshake and closes
+ * the others. The callbacks are never called synchronously.
+ */
 export function dial(options: DialOptions): Dial {
   const { network, addresses, timeoutMs, redial, lendsInput = false, handshake = plainHandshake } = options;
   const waiting = new Map<Connection, HostAndPort>();
@@ -84,7 +86,7 @@ export function dial(options: DialOptions): Dial {
   return { cancel: hangUp };
 }
 
-/** The other end, as log lines show it. */
+/** Formats the remote address for log messages. */
 export function remoteEnd({ remoteAddress, remotePort }: Connection): string {
   return formatHostAndPort({ host: remoteAddress, port: remotePort });
 }

@@ -1,7 +1,3 @@
-/**
- * The one connection of a pair of servers that notifications go over, both ways: int length, payload. Of what is to be
- * sent only the latest counts, so it waits with its owner until this channel can take it.
- */
 import { FrameBuffer, ProtocolError } from "@vivarium/core/jute";
 import { MAX_NOTIFICATION_BYTES } from "@vivarium/core/protocol";
 import type { Connection } from "@vivarium/core/runtime";
@@ -11,17 +7,21 @@ export interface ElectionChannelOptions {
   connection: Connection;
   /** The largest message accepted, in bytes. Default: the protocol's limit. */
   maxMessageBytes?: number;
-  /** The payload is a window on memory that is reused. */
+  /** `payload` is a view of a reused buffer and is valid only during the call. */
   onMessage: (payload: Uint8Array) => void;
-  /** After back-pressure: the next message can be written. */
+  /** Called when backpressure ends and the next message can be written. */
   onReady: () => void;
-  /** It is over, and not by `close`. `isNonsense`: the peer sent what nobody can understand. */
+  /** Called when the connection ends, except through `close`. `isMalformed` is true if the peer sent invalid data. */
   onClose: (end: { problem: string; isNonsense: boolean }) => void;
 }
 
+/**
+ * The election connection between two servers. It carries length-prefixed notifications in both directions. It has no
+ * send queue: only the latest notification matters, so the owner holds it until the channel is ready.
+ */
 export class ElectionChannel {
   readonly remoteAddress: string;
-  /** The other end in log lines. */
+  /** The remote address, for log messages. */
   readonly remoteEnd: string;
   readonly #options: ElectionChannelOptions;
   readonly #connection: Connection;
@@ -43,15 +43,15 @@ export class ElectionChannel {
       this.#isBlocked = false;
       options.onReady();
     };
-    connection.onEnd = () => this.#over("it closed the connection");
-    connection.onClose = (error) => this.#over(error?.message ?? "it closed the connection");
+    connection.onEnd = () => this.#over("the peer closed the connection");
+    connection.onClose = (error) => this.#over(error?.message ?? "the peer closed the connection");
   }
 
   get isReady(): boolean {
     return !this.#isBlocked && !this.#isClosed;
   }
 
-  /** Only when ready. */
+  /** Sends a message. Call only while `isReady` is true. */
   write(payload: Uint8Array): void {
     const frame = new Uint8Array(4 + payload.length);
     new DataView(frame.buffer).setInt32(0, payload.length);
@@ -59,7 +59,7 @@ export class ElectionChannel {
     this.#isBlocked = !this.#connection.write(frame);
   }
 
-  /** Also for what came along with a greeting. */
+  /** Processes received bytes, including those that arrived together with the greeting. */
   received(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
     this.#frames.append(chunk);
@@ -88,7 +88,7 @@ export class ElectionChannel {
     this.#options.onClose({ problem, isNonsense });
   }
 
-  /** What was written and has not left is lost. */
+  /** Closes the connection and discards unsent data. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

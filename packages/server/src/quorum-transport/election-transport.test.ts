@@ -1,4 +1,4 @@
-/** Who dials whom, what is sent again, and what is refused on the election port. */
+/** Tests connection setup, resending and input validation on the election port. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeElectionGreeting, type Member } from "@vivarium/core/protocol";
@@ -10,7 +10,7 @@ import { ELECTION_PORT, hostOf, member, PeerBed, type RawEnd } from "./testing/p
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("utf8");
 const payload = (word: string): Uint8Array => Buffer.from(word);
 
-/** A message as it crosses the wire. */
+/** Adds the length prefix to a message. */
 function framed(word: string): Uint8Array {
   const frame = Buffer.alloc(4 + word.length);
   frame.writeInt32BE(word.length);
@@ -57,7 +57,7 @@ const orders = [
   [2, 3, 1],
 ];
 for (const latencyMs of [0, 3, 30]) {
-  test(`every order of sending gives one connection per pair and every message, over ${latencyMs} ms`, async () => {
+  test(`any send order gives one connection per pair and delivers every message, with ${latencyMs} ms latency`, async () => {
     for (const order of orders) {
       for (const pauseMs of [0, 1, 7, 50, 300]) {
         const bed = new Bed();
@@ -84,7 +84,7 @@ for (const latencyMs of [0, 3, 30]) {
   });
 }
 
-test("the larger id greets and keeps the connection; the bytes are those of Apache's server", async () => {
+test("the server with the larger ID keeps its connection and sends the same bytes as Apache", async () => {
   const connection = capturedElections.find(({ dialer, acceptor }) => dialer === 3 && acceptor === 2);
   assert.ok(connection);
   const [initial, ...notifications] = said(connection, 3);
@@ -102,7 +102,7 @@ test("the larger id greets and keeps the connection; the bytes are those of Apac
 });
 
 for (const size of [1, 7, 10_000]) {
-  test(`what Apache's servers say on a kept connection, in pieces of ${size}`, async () => {
+  test(`parses captured Apache notifications in chunks of ${size} bytes`, async () => {
     let count = 0;
     for (const connection of capturedElections) {
       const { dialer, acceptor } = connection;
@@ -132,7 +132,7 @@ for (const size of [1, 7, 10_000]) {
   });
 }
 
-test("the smaller id says where it is, hangs up, and is dialled back; meanwhile it does not dial again", async () => {
+test("the server with the smaller ID sends its greeting, disconnects, and waits to be dialled back", async () => {
   const bed = new Bed();
   const ends = await bed.foreign(3, ELECTION_PORT);
   const { transport } = await bed.start(1);
@@ -163,14 +163,14 @@ test("the smaller id says where it is, hangs up, and is dialled back; meanwhile 
   await bed.settle(2);
   transport.connectAll();
   await bed.settle();
-  assert.equal(ends.length, 3, "nobody dialled back, so it is told again");
+  assert.equal(ends.length, 3, "the greeting is repeated if the peer does not dial back");
 });
 
 const dialBacks: [what: string, said: Uint8Array, at: number][] = [
   ["the address of its greeting, which has changed", greeting(1, hostOf(7)), 7],
-  ["its configured address when it only says 0.0.0.0 (ZOOKEEPER-2164)", greeting(1, "0.0.0.0"), 1],
-  ["its configured address when it only says ::", greeting(1, "::"), 1],
-  ["its configured address when it says none, as before 3.5", Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1), 1],
+  ["its configured address if the greeting has 0.0.0.0 (ZOOKEEPER-2164)", greeting(1, "0.0.0.0"), 1],
+  ["its configured address if the greeting has ::", greeting(1, "::"), 1],
+  ["its configured address if the greeting has none, as before 3.5", Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1), 1],
 ];
 for (const [what, bytes, at] of dialBacks) {
   test(`a server with a smaller id is dialled back at ${what}`, async () => {
@@ -187,7 +187,7 @@ for (const [what, bytes, at] of dialBacks) {
   });
 }
 
-test("a restarted server is heard again at once, and told the last message once more", async () => {
+test("a restarted server reconnects immediately and receives the last message again", async () => {
   const bed = new Bed();
   const { transport, heard } = await bed.start(3);
   const one = await bed.start(1);
@@ -203,7 +203,7 @@ test("a restarted server is heard again at once, and told the last message once 
   assert.deepEqual(heard, ["1: LOOKING"]);
 });
 
-test("a server that dials us although we thought it connected has lost that connection", async () => {
+test("a new greeting from a connected server replaces its stale connection", async () => {
   const bed = new Bed();
   const ends = await bed.foreign(1, ELECTION_PORT);
   const { transport } = await bed.start(3);
@@ -218,7 +218,7 @@ test("a server that dials us although we thought it connected has lost that conn
   assert.equal(ends[1]?.hex, Buffer.concat([greeting(3), framed("vote")]).toString("hex"));
 });
 
-test("who is dialled back while it still dials gives its own dial up", async () => {
+test("a server cancels its pending dial when the peer dials it", async () => {
   const bed = new Bed();
   Object.assign(bed.network, { latencyMs: (from: string) => (from === hostOf(3) ? 1 : 50) });
   const ends = await bed.foreign(3, ELECTION_PORT);
@@ -233,7 +233,7 @@ test("who is dialled back while it still dials gives its own dial up", async () 
   assert.deepEqual(ends, []);
 });
 
-test("a newer connection takes the place of an older; another host behind the same id is told", async () => {
+test("a new connection replaces the old one, and a different host with the same ID is logged", async () => {
   const bed = new Bed();
   const { transport, heard } = await bed.start(1);
   const ends: RawEnd[] = [];
@@ -254,7 +254,7 @@ test("a newer connection takes the place of an older; another host behind the sa
   assert.equal(transport.isConnected(2), true);
 });
 
-test("a server with our own id is refused, and told apart by its address", async () => {
+test("a peer with this server's ID is refused, and its address is logged", async () => {
   const bed = new Bed();
   const { heard } = await bed.start(2);
   const raw = bed.dial(hostOf(8), 2, ELECTION_PORT);
@@ -268,7 +268,7 @@ test("a server with our own id is refused, and told apart by its address", async
   assert.equal(record?.fields["itsAddresses"], "10.0.0.8:3888");
 });
 
-test("unknown servers are accepted and answered, never dialled, and forgotten when they go", async () => {
+test("unknown servers are accepted and answered, never dialled, and forgotten when they disconnect", async () => {
   const bed = new Bed();
   const { transport, heard } = await bed.start(2);
   transport.send(77, payload("nobody"));
@@ -287,7 +287,7 @@ test("unknown servers are accepted and answered, never dialled, and forgotten wh
   assert.deepEqual(bed.warnings, []);
 });
 
-test("observers of old without an id get one each", async () => {
+test("legacy observers without an ID are each assigned one", async () => {
   const bed = new Bed();
   const { heard } = await bed.start(2);
   for (const word of ["a", "b"]) {
@@ -317,7 +317,7 @@ const nonsense: [what: string, bytes: Uint8Array | number[], problem: RegExp][] 
   ["a message too long", joined([greeting(3), Uint8Array.from(int(524_289))]), /a message of 524289 bytes/],
 ];
 for (const [what, bytes, problem] of nonsense) {
-  test(`${what} closes that connection with one line; others go on`, async () => {
+  test(`${what} closes only that connection and logs one warning`, async () => {
     const bed = new Bed();
     const { transport, heard } = await bed.start(1);
     const good = bed.dial(hostOf(2), 1, ELECTION_PORT);
@@ -337,19 +337,19 @@ for (const [what, bytes, problem] of nonsense) {
   });
 }
 
-test("a server may be heard while it is dialled, while it is to dial back, and while it is connected", async () => {
+test("a server is reachable while it is being dialled, expected to dial back, or connected", async () => {
   const bed = new Bed();
   const ends = await bed.foreign(3, ELECTION_PORT);
   const unreachable: number[] = [];
   const { transport } = await bed.start(1, { onDisconnected: (id) => unreachable.push(id) });
-  assert.equal(transport.mayBeHeard(3), false, "nobody has anything to tell it");
+  assert.equal(transport.mayBeHeard(3), false, "nothing has been sent to it");
   for (const id of [2, 3]) {
     transport.send(id, payload("vote"));
     assert.equal(transport.mayBeHeard(id), true, "is dialled");
   }
   await bed.settle();
   assert.deepEqual([ends.length, unreachable], [1, [2]]);
-  assert.equal(transport.mayBeHeard(2), false, "nobody listens there");
+  assert.equal(transport.mayBeHeard(2), false, "its port is closed");
   assert.equal(transport.mayBeHeard(3), true, "dials back");
   const back = bed.dial(hostOf(3), 1, ELECTION_PORT);
   back.connection.write(greeting(3));
@@ -360,7 +360,7 @@ test("a server may be heard while it is dialled, while it is to dial back, and w
   assert.equal(transport.mayBeHeard(3), false);
 });
 
-test("who says nothing, or not all, is hung up on after the time for it; a mere probe leaves no line", async () => {
+test("a missing or incomplete greeting times out, and a port probe is not logged", async () => {
   const bed = new Bed();
   await bed.start(1, { greetingTimeoutMs: 700 });
   const probe = bed.dial(hostOf(8), 1, ELECTION_PORT);
@@ -373,10 +373,10 @@ test("who says nothing, or not all, is hung up on after the time for it; a mere 
   assert.deepEqual([probe.isClosed, silent.isClosed, half.isClosed], [true, false, false]);
   await bed.settle(1);
   assert.deepEqual([silent.isClosed, half.isClosed], [true, true]);
-  assert.deepEqual(bed.problems, ["it did not say who it is within 700 ms"]);
+  assert.deepEqual(bed.problems, ["no greeting was received within 700 ms"]);
 });
 
-test("a server that swallows everything delays nobody, and is dialled once at a time (ZOOKEEPER-3756)", async () => {
+test("an unreachable server does not delay others, and has one dial at a time (ZOOKEEPER-3756)", async () => {
   const bed = new Bed();
   for (const other of [1, 3]) bed.network.cut(hostOf(2), hostOf(other));
   const network = bed.network.host(hostOf(3));
@@ -404,7 +404,7 @@ test("a server that swallows everything delays nobody, and is dialled once at a 
   assert.deepEqual(two.heard, ["3: lost"]);
 });
 
-test("a slow reader gets the latest message, not those between", async () => {
+test("a slow reader gets the latest message and skips intermediate ones", async () => {
   const bed = new Bed();
   const { transport } = await bed.start(1);
   const raw = bed.dial(hostOf(2), 1, ELECTION_PORT);
@@ -421,21 +421,21 @@ test("a slow reader gets the latest message, not those between", async () => {
   assert.equal(transport.haveDelivered(), true);
 });
 
-test("a message to ourselves comes back, but not within send", async () => {
+test("a message to the server itself is delivered asynchronously", async () => {
   const bed = new Bed();
   const { transport, heard } = await bed.start(2);
   transport.send(2, payload("mine"));
   assert.deepEqual(heard, []);
   await bed.settle();
   assert.deepEqual(heard, ["2: mine"]);
-  assert.equal(transport.haveDelivered(), false, "there is nobody else");
+  assert.equal(transport.haveDelivered(), false, "there is no peer");
   transport.send(2, payload("late"));
   await transport.close();
   await bed.settle();
   assert.deepEqual(heard, ["2: mine"]);
 });
 
-test("a server with several addresses is reached at the one that answers, and told all of ours", async () => {
+test("a server with several addresses is dialled at a reachable one, and the greeting lists all local addresses", async () => {
   const bed = new Bed();
   const [near, far] = [member(1), member(1, hostOf(11))];
   bed.members.set(1, { ...near, addresses: [...near.addresses, ...far.addresses] });
@@ -451,7 +451,7 @@ test("a server with several addresses is reached at the one that answers, and to
   assert.equal(ends[0]?.hex, Buffer.concat(expected).toString("hex"));
 });
 
-test("too many connections are refused with a line", async () => {
+test("connections over the limit are refused with a warning", async () => {
   const bed = new Bed();
   await bed.start(1, { maxConnections: 2 });
   const ends = [8, 8, 8].map((id) => bed.dial(hostOf(id), 1, ELECTION_PORT));
@@ -498,7 +498,7 @@ test("a large notification is accepted from a member only", async () => {
   );
 });
 
-test("a port in use is tried again, then given up with a message that names it", async () => {
+test("binding a port in use is retried, then fails with an error that names the port", async () => {
   const bed = new Bed();
   const other = await bed.network.host(hostOf(1)).listen({ port: ELECTION_PORT }, () => {});
   await assert.rejects(bed.start(1), /cannot listen for other servers on 10\.0\.0\.1:3888: .*in use/);
@@ -510,7 +510,7 @@ test("a port in use is tried again, then given up with a message that names it",
   await transport.close();
 });
 
-/** A network on which listening fails with this error until `cure`. */
+/** Wraps a network so that `listen` fails with this error code until `recover` is called. */
 function ailing(network: Network, code: string): { network: Network; cure: () => void } {
   let isAiling = true;
   const listen: Network["listen"] = async (options, onConnection) => {
@@ -523,7 +523,7 @@ function ailing(network: Network, code: string): { network: Network; cure: () =>
   return { network: { ...network, listen }, cure };
 }
 
-test("while its own name is unknown a server goes on trying, however often, and says what can be done", async () => {
+test("a server retries without limit while its own host name does not resolve, and logs advice", async () => {
   const bed = new Bed();
   const { network, cure } = ailing(bed.network.host(hostOf(1)), "ENOTFOUND");
   bed.clock.setTimer(60_000, cure);
@@ -533,7 +533,7 @@ test("while its own name is unknown a server goes on trying, however often, and 
   await transport.close();
 });
 
-test("what keeps a server from listening is told with what to do about it", async () => {
+test("a bind error includes advice", async () => {
   for (const [code, wanted] of [
     ["EADDRNOTAVAIL", /This machine has no such address/],
     ["EACCES", /Ports below 1024 need a privilege/],
@@ -546,7 +546,7 @@ test("what keeps a server from listening is told with what to do about it", asyn
   }
 });
 
-test("closed while it waits for its port, a transport waits no longer", async () => {
+test("closing the transport stops its bind retries", async () => {
   const bed = new Bed();
   const { network } = ailing(bed.network.host(hostOf(1)), "ENOTFOUND");
   const options = { network, clock: bed.clock, log: bed.log, id: 1, members: bed.members, onMessage: () => {} };
@@ -558,7 +558,7 @@ test("closed while it waits for its port, a transport waits no longer", async ()
   assert.deepEqual(transport.ports, []);
 });
 
-test("closed, a transport says, hears and dials nothing more", async () => {
+test("a closed transport does not send, receive or dial", async () => {
   const bed = new Bed();
   const one = await bed.start(1);
   const three = await bed.start(3);

@@ -1,17 +1,3 @@
-/**
- * Carries notifications between the servers of an ensemble: one connection per pair, which the server with the larger id
- * has dialled and the other accepted. A server with the smaller id dials only to say where it is, and is dialled back.
- *
- *   FastLeaderElection ── send(to, payload) ──► slot of the peer ──► ElectionChannel ⇄ the other server
- *            ▲─────────────── onMessage ◄──────────────────────────────┘
- *
- * A slot holds one message: a newer one takes the place of one that has not left. On a new connection the last one is
- * sent again, for the one before may have lost it. Nothing is dialled again unless there is something to send
- * (`send`) or the election asks for it (`connectAll`). Of a server with several addresses, the one in use may be cut off
- * without a word: when such a server is silent, the election has it dialled at all of them, and the first to answer is taken.
- *
- * @see fact sheet "quorum-protocol", section 2; QuorumCnxManager
- */
 import {
   ANONYMOUS_OBSERVER,
   type ElectionGreeting,
@@ -31,33 +17,45 @@ import { inTurn } from "./peer-login.ts";
 
 export interface ElectionTransportOptions {
   network: Network;
-  /** What comes before the greeting, on both sides. Default: nothing. */
+  /** Runs before the greeting on both sides, for example TLS. Default: none. */
   handshake?: Handshake;
-  /** What comes behind it: who dials may have to log in. Default: nothing. */
+  /** Runs after the greeting, to authenticate the dialling server. Default: none. */
   login?: Handshake;
   clock: Clock;
   log: LogThrottle;
   /** This server's id. */
   id: number;
-  /** All servers in the memberships now known, this one too; looked into at every dial. Others may connect, and are not dialled. */
+  /**
+   * The servers of all known memberships, including this server. Read on every dial. Other servers may connect but are
+   * not dialled.
+   */
   members: ReadonlyMap<number, Member>;
-  /** `payload` is a window on memory that is reused. Never called within a call to this transport. */
+  /** `payload` is a view of a reused buffer. Never called synchronously from a method of this transport. */
   onMessage: (from: number, payload: Uint8Array) => void;
-  /** The connection with a server has ended, or could not be had. Never called within a call to this transport. */
+  /**
+   * Called when a connection to a server ends or cannot be opened. Never called synchronously from a method of this
+   * transport.
+   */
   onDisconnected?: (serverId: number) => void;
   /** `quorumListenOnAllIPs` */
   onAllAddresses?: boolean;
   /** `tcpKeepAlive` */
   keepAlive?: boolean;
-  /** `cnxTimeout`: for a dial, in milliseconds. Default 5000. */
+  /** `cnxTimeout`: the connect timeout, in milliseconds. Default 5000. */
   cnxTimeoutMs?: number;
-  /** `connectAll` dials servers with several addresses anew that have been silent for so long, in milliseconds. Default: never. */
+  /**
+   * `connectAll` redials a server with several addresses after this many milliseconds without a message. Default:
+   * never.
+   */
   redialAfterMs?: number;
-  /** How long a peer may take to say who it is: `quorumCnxnTimeoutMs`, or syncLimit × tickTime. Default 5000. */
+  /** The timeout for a peer's greeting: `quorumCnxnTimeoutMs`, or syncLimit × tickTime. Default 5000. */
   greetingTimeoutMs?: number;
-  /** `electionPortBindRetry`: tries to listen, a second apart; 0 for no end. Default 3. */
+  /** `electionPortBindRetry`: the number of bind attempts, one second apart; 0 for unlimited. Default 3. */
   bindAttempts?: number;
-  /** Connections at a time. Beyond that, one that has not sent its greeting yields if it can. Default 1000. */
+  /**
+   * The maximum number of connections. At the limit, a connection that has not sent its greeting is evicted if
+   * possible. Default 1000.
+   */
   maxConnections?: number;
 }
 
@@ -66,28 +64,44 @@ const DEFAULT_GREETING_TIMEOUT_MS = 5000;
 const DEFAULT_BIND_ATTEMPTS = 3;
 const DEFAULT_MAX_CONNECTIONS = 1000;
 /**
- * Any caller can claim an ID that the membership does not list, as a joining server does. These two limits keep what such
- * peers can hold to 2 MiB. A notification carries the membership's text, which takes about 100 bytes per server.
+ * Any peer can claim an ID that the membership does not list, as a joining server does. These two limits cap the memory
+ * for such peers at 2 MiB. A notification carries the membership's text, which takes about 100 bytes per server.
  */
 const MAX_UNLISTED_PEERS = 64;
 const MAX_UNLISTED_MESSAGE_BYTES = 32 << 10;
-/** After telling a server with a larger id where we are, its dial is awaited for so long before we tell it again. */
+/** How long to wait for a server with a larger ID to dial back before sending it another greeting. */
 const DIAL_BACK_WAIT_MS = 200;
 
 interface Peer {
   readonly id: number;
   channel: ElectionChannel | null;
-  /** When it last said anything, or connected. */
+  /** When the peer last connected or sent a message. */
   heardMs: number;
   dial: Dial | null;
-  /** Until then we wait to be dialled back. */
+  /** The time until which this server waits for the peer to dial back. */
   dialsBackUntilMs: number;
-  /** The message that has not left. */
+  /** The unsent message, if any. */
   waiting: Uint8Array | null;
-  /** The last one that has. */
+  /** The last message sent. */
   last: Uint8Array | null;
 }
 
+/**
+ * Carries election notifications between the servers of an ensemble. Each pair of servers has one connection, opened by
+ * the server with the larger ID. The server with the smaller ID dials only to send its address, and is then dialled
+ * back.
+ *
+ *   FastLeaderElection ── send(to, payload) ──► the peer's slot ──► ElectionChannel ⇄ the other server
+ *            ▲─────────────── onMessage ◄─────────────────────────────┘
+ *
+ * A slot holds one message, and a newer message replaces an unsent one. The last message is resent on a new connection,
+ * because the previous connection may have lost it. The transport redials only on `send` or `connectAll`.
+ *
+ * If a peer has several addresses, the one in use can fail silently. When such a peer is idle, `connectAll` dials all
+ * of its addresses and keeps the first connection that succeeds.
+ *
+ * @see QuorumCnxManager
+ */
 export class ElectionTransport {
   readonly #options: ElectionTransportOptions;
   readonly #peers = new Map<number, Peer>();
@@ -95,7 +109,7 @@ export class ElectionTransport {
   /** The peers that were in no membership when they connected. */
   readonly #unlisted = new FairPool<Peer>();
   #listeners: PeerListeners | null = null;
-  /** Dialled connections on which we only said where we are. */
+  /** Closing connections that were opened only to request a dial-back. */
   readonly #farewells = new Set<Connection>();
   #nextAnonymousId = -1;
   #isClosed = false;
@@ -105,9 +119,10 @@ export class ElectionTransport {
   }
 
   /**
-   * Listens where the membership says. Called again, after that has changed, the port moves and connections stay.
-   * @param attempts as `bindAttempts`
-   * @throws Error when none of the election addresses can be listened on.
+   * Listens on this server's election addresses. Call it again after they change to rebind. Existing connections stay
+   * open.
+   * @param attempts see `bindAttempts`
+   * @throws Error if none of the election addresses can be bound
    */
   async listen(attempts = this.#options.bindAttempts ?? DEFAULT_BIND_ATTEMPTS): Promise<void> {
     const { clock, log } = this.#options;
@@ -123,7 +138,7 @@ export class ElectionTransport {
       {
         clock,
         attempts,
-        onFailure: ({ message }) => log.warn("not ready for elections yet, and tries again", { problem: message }),
+        onFailure: ({ message }) => log.warn("cannot listen on the election port yet; retrying", { problem: message }),
         isOver: () => this.#isClosed,
       },
     );
@@ -139,7 +154,7 @@ export class ElectionTransport {
     return electionAddresses(this.#options.members.get(serverId)?.addresses ?? []);
   }
 
-  /** Nothing is sent or received any more. */
+  /** Closes the listeners and all connections. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const greeting of this.#greetings.entries()) {
@@ -162,12 +177,15 @@ export class ElectionTransport {
     await listeners?.close();
   }
 
-  /** Those listened on now. */
+  /** The bound ports. */
   get ports(): number[] {
     return this.#listeners?.ports ?? [];
   }
 
-  /** Takes the place of what still waits for that server. A message to ourselves comes back soon. */
+  /**
+   * Sends a message, replacing any unsent message for that server. A message to this server itself is delivered
+   * asynchronously.
+   */
   send(to: number, payload: Uint8Array): void {
     const { id, clock, onMessage } = this.#options;
     if (this.#isClosed) return;
@@ -185,14 +203,14 @@ export class ElectionTransport {
   }
 
   /**
-   * The election is over: what was said in it is not repeated on new connections. A server that comes back would take it
-   * for a vote of today, and wait at a door where nobody leads.
+   * Stops resending the votes of a finished election on new connections. A restarted server would treat them as current
+   * and try to follow a server that no longer leads.
    */
   forgetVotes(): void {
     for (const peer of this.#peers.values()) peer.last = null;
   }
 
-  /** Dials every server that was ever sent to and is not connected, or may be so no longer. */
+  /** Dials every known peer that is disconnected, or whose connection may have failed silently. */
   connectAll(): void {
     for (const peer of this.#peers.values()) if (peer.channel === null || this.#isSilent(peer)) this.#dial(peer);
   }
@@ -202,7 +220,9 @@ export class ElectionTransport {
     return this.#addressesOf(id).length > 1 && clock.monotonicMs() - heardMs >= redialAfterMs;
   }
 
-  /** Whether at least one server has been sent all there was for it: then it is the answer that is missing. */
+  /**
+   * Whether at least one peer has no unsent message. If so, the election is waiting for responses, not for connections.
+   */
   haveDelivered(): boolean {
     for (const { waiting } of this.#peers.values()) if (waiting === null) return true;
     return false;
@@ -212,7 +232,7 @@ export class ElectionTransport {
     return this.#peers.get(serverId)?.channel != null;
   }
 
-  /** Whether there is a connection, or may be one in a moment: it is being dialled, or has been told to dial us. */
+  /** Whether the server is connected, is being dialled, or has been asked to dial back. */
   mayBeHeard(serverId: number): boolean {
     const peer = this.#peers.get(serverId);
     if (peer === undefined) return false;
@@ -236,7 +256,7 @@ export class ElectionTransport {
     channel.write(waiting);
   }
 
-  /** Unless that is under way. A connection that there is stays until there is another. */
+  /** Dials a peer unless an attempt is in progress. An existing connection stays open until it is replaced. */
   #dial(peer: Peer, addresses: readonly HostAndPort[] = this.#addressesOf(peer.id)): void {
     const { network, clock, cnxTimeoutMs = DEFAULT_CNX_TIMEOUT_MS } = this.#options;
     if (peer.dial !== null || clock.monotonicMs() < peer.dialsBackUntilMs) return;
@@ -264,7 +284,7 @@ export class ElectionTransport {
     });
   }
 
-  /** Where this server dials, it says who it is before it proves it. */
+  /** The handshake for outgoing connections. The greeting is sent before authentication. */
   get #greets(): Handshake {
     const { id, handshake = plainHandshake, login = plainHandshake } = this.#options;
     const greeting: Handshake = {
@@ -327,7 +347,10 @@ export class ElectionTransport {
     return victim !== undefined;
   }
 
-  /** Counts a peer that no membership lists. @returns false if there are too many, and none of them yields */
+  /**
+   * Admits a peer that no membership lists.
+   * @returns false if the limit is reached and no other such peer can be evicted
+   */
   #admitUnlisted(peer: Peer, { remoteAddress }: Connection): boolean {
     const { clock, members } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -336,7 +359,7 @@ export class ElectionTransport {
       const isIdle = ({ id, heardMs }: Peer): boolean => members.has(id) || nowMs - heardMs >= IDLE_CONNECTION_MS;
       const victim = this.#unlisted.evictFor(remoteAddress, isIdle);
       if (victim === undefined) return false;
-      // One that has become a member only gives up its place.
+      // A peer that has since become a member frees its slot but stays connected.
       if (!members.has(victim.id)) this.#drop(victim);
     }
     peer.heardMs = nowMs;
@@ -358,7 +381,7 @@ export class ElectionTransport {
     if (this.#isClosed) return connection.destroy();
     const { id } = this.#options;
     if (greeting.serverId === id) return this.#impostor(connection, greeting);
-    // Observers of old have no id; we name them, and cannot dial them.
+    // Legacy observers have no ID. They are assigned a negative one and cannot be dialled.
     const isAnonymous = greeting.serverId === ANONYMOUS_OBSERVER;
     const peer = this.#peer(isAnonymous ? this.#nextAnonymousId-- : greeting.serverId);
     if (!this.#options.members.has(peer.id) && !this.#admitUnlisted(peer, connection)) {
@@ -368,7 +391,7 @@ export class ElectionTransport {
     }
     if (isAnonymous || peer.id > id) return this.#keep(peer, connection);
     hangUp(connection);
-    // It has no connection to us, or would not have dialled, whatever we think we have.
+    // The peer would not have dialled if it had a connection, so any existing one is stale.
     this.#hangUp(peer);
     const addresses = greeting.addresses.filter(({ host }) => !isEveryAddress(host));
     this.#dial(peer, addresses.length > 0 ? addresses : this.#addressesOf(peer.id));
@@ -389,7 +412,7 @@ export class ElectionTransport {
     });
   }
 
-  /** This is the connection with that server from now on. */
+  /** Makes `connection` the channel to this peer, replacing any previous one. */
   #keep(peer: Peer, connection: Connection): void {
     const before = peer.channel;
     const channel = new ElectionChannel({
@@ -416,7 +439,7 @@ export class ElectionTransport {
       });
     }
     before?.close();
-    // Greeting it now would make it give this connection up.
+    // A greeting from a pending dial would make the peer close this connection.
     peer.dial?.cancel();
     peer.dial = null;
     peer.dialsBackUntilMs = 0;
@@ -426,7 +449,7 @@ export class ElectionTransport {
     this.#flush(peer);
   }
 
-  /** What was never in a membership is not remembered once it is gone. */
+  /** Removes a disconnected peer that is in no membership. */
   #forgetUnknown(peer: Peer): void {
     if (this.#options.members.has(peer.id)) return;
     this.#peers.delete(peer.id);

@@ -1,4 +1,7 @@
-/** What lies between servers: election connections, packets and snapshot streams, byte-compatible with Apache's. */
+/**
+ * Server-to-server transport: election connections, quorum packets and snapshot streams. Wire-compatible with Apache
+ * ZooKeeper.
+ */
 export { callerStage } from "./caller-stage.ts";
 export { ElectionTransport } from "./election-transport.ts";
 export { dialLeader } from "./learner-dialer.ts";

@@ -1,7 +1,3 @@
-/**
- * How a learner reaches the leader that was elected: some tries with pauses between, for the leader may still be on its
- * way to its post; at all its addresses at once; all within one budget of time. @see Learner.connectToLeader
- */
 import type { Member } from "@vivarium/core/protocol";
 import type { Clock, Connection, Handshake, Logger, Network } from "@vivarium/core/runtime";
 import { dial, quorumAddresses } from "./dial.ts";
@@ -9,16 +5,16 @@ import { PacketStream, type PacketStreamLimits } from "./packet-stream.ts";
 
 export interface DialLeaderOptions extends PacketStreamLimits {
   network: Network;
-  /** What comes before the first packet. Default: nothing. */
+  /** Runs before the first packet, for example TLS and SASL. Default: none. */
   handshake?: Handshake;
   clock: Clock;
   logger: Logger;
   leader: Member;
-  /** initLimit × tickTime: the longest silence of the leader until its owner says otherwise, in milliseconds. */
+  /** The stream's initial read timeout, in milliseconds: initLimit × tickTime. */
   initTimeoutMs: number;
-  /** For all tries together: `connectToLearnerMasterLimit` × tickTime; by default `initTimeoutMs`. */
+  /** The total time for all attempts: `connectToLearnerMasterLimit` × tickTime. Default `initTimeoutMs`. */
   budgetMs?: number;
-  /** While the leader does not answer at all, another connection is opened at this interval. Default: never. */
+  /** While the leader does not respond at all, another connection is opened at this interval. Default: never. */
   redialMs?: number;
   /** Default 5. */
   attempts?: number;
@@ -29,7 +25,12 @@ export interface DialLeaderOptions extends PacketStreamLimits {
 const DEFAULT_ATTEMPTS = 5;
 const DEFAULT_PAUSE_MS = 100;
 
-/** Resolves with a stream that has told nothing yet: set its callbacks at once. @throws Error that names the leader */
+/**
+ * Connects a learner to the elected leader, dialling all of its addresses in parallel. It retries within `budgetMs`,
+ * because the leader may not be listening yet. The caller must set the stream's callbacks immediately.
+ * @throws Error if no attempt succeeds
+ * @see Learner.connectToLeader
+ */
 export async function dialLeader(options: DialLeaderOptions): Promise<PacketStream> {
   const { clock, logger, leader, initTimeoutMs, budgetMs = initTimeoutMs } = options;
   const { attempts = DEFAULT_ATTEMPTS, pauseMs = DEFAULT_PAUSE_MS } = options;
@@ -42,7 +43,7 @@ export async function dialLeader(options: DialLeaderOptions): Promise<PacketStre
       const tries = attempt === 1 ? "one try" : `${attempt} tries`;
       throw new Error(`cannot connect to the leader, server ${leader.id}, in ${tries}: ${problem}`);
     }
-    logger.debug("the leader does not answer yet", { serverId: leader.id, attempt, problem });
+    logger.debug("cannot connect to the leader yet; retrying", { serverId: leader.id, attempt, problem });
     await new Promise<void>((resolve) => clock.setTimer(pauseMs, resolve));
   }
 }

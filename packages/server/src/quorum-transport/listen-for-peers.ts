@@ -1,7 +1,3 @@
-/**
- * Listens for other servers, on all addresses that the configuration gives this one. It may have several because networks
- * fail: one of them is enough to begin with, and the others are tried again for as long as that is listened on.
- */
 import { formatHostAndPort, type HostAndPort } from "@vivarium/core/protocol";
 import {
   type Clock,
@@ -15,32 +11,32 @@ import {
 import { listenPersistently, UNKNOWN_NAME } from "./listen-persistently.ts";
 
 /**
- * Descriptors that other servers' connections leave to this one's files. Clients leave more (`spareFileDescriptors`), so
- * that the ensemble goes on when they have taken all they can.
+ * File descriptors that peer connections must leave free for this server's files. Client connections leave more
+ * (`spareFileDescriptors`), so the ensemble keeps working when clients reach their limit.
  */
 const SPARE_DESCRIPTORS = 32;
 
-/** Tries to listen. */
+/** The value of `attempts` that retries forever. */
 const WITHOUT_END = 0;
 
 export interface ListenForPeersOptions {
   network: Network;
   clock: Clock;
   log: LogThrottle;
-  /** This server's own, as configured. */
+  /** This server's configured addresses. */
   addresses: readonly HostAndPort[];
-  /** `quorumListenOnAllIPs`: the ports of `addresses`, on every address of this machine. */
+  /** `quorumListenOnAllIPs`: bind the ports of `addresses` on all interfaces. */
   onAllAddresses?: boolean;
   keepAlive?: boolean;
-  /** See the same of the network. */
+  /** Passed to `Network.listen`. */
   lendsInput?: boolean;
-  /** What comes before the protocol. Default: nothing. */
+  /** Runs before the protocol starts, for example TLS. Default: none. */
   handshake?: Handshake;
   onConnection: (connection: Connection) => void;
   onError?: (error: Error) => void;
 }
 
-/** An address of this server's own server.N line cannot be listened on. */
+/** An address in this server's server.N line cannot be bound. */
 export class PeerListenError extends Error {
   override readonly name = "PeerListenError";
 
@@ -54,7 +50,7 @@ export class PeerListenError extends Error {
 
 const CORRECT_THE_LINE = "Correct this server's own server.N line.";
 const NAME_IS_UNKNOWN =
-  "This machine does not know its own host name of the server.N line: enter it in the DNS or in /etc/hosts, or write 0.0.0.0 in its place, on this server only, to listen on every address.";
+  "The host name in this server's server.N line does not resolve: add it in the DNS or in /etc/hosts, or write 0.0.0.0 in its place, on this server only, to listen on every address.";
 const advice: Readonly<Record<string, string>> = {
   ...Object.fromEntries([...UNKNOWN_NAME].map((code) => [code, NAME_IS_UNKNOWN])),
   EADDRINUSE: "Stop what listens there, or give this server another port in its server.N line, on all servers.",
@@ -65,7 +61,11 @@ const advice: Readonly<Record<string, string>> = {
 
 type Place = HostAndPort | { readonly port: number };
 
-/** @throws PeerListenError that names an address and says what to do, when none of them can be listened on */
+/**
+ * Listens for other servers on all configured addresses. Multiple addresses exist for redundancy, so binding one is
+ * enough. The others are retried in the background until the listeners are closed.
+ * @throws PeerListenError if no address can be bound
+ */
 export async function listenForPeers(options: ListenForPeersOptions): Promise<PeerListeners> {
   const { addresses, onAllAddresses = false } = options;
   const everywhere = [...new Set(addresses.map(({ port }) => port))].map((port) => ({ port }));
@@ -109,7 +109,7 @@ export class PeerListeners {
     for (const at of missing) void this.#await(at);
   }
 
-  /** Those listened on now. */
+  /** The bound ports. */
   get ports(): number[] {
     return this.#listeners.map(({ port }) => port);
   }
@@ -120,7 +120,7 @@ export class PeerListeners {
       clock,
       attempts: WITHOUT_END,
       onFailure: ({ message }) =>
-        log.warn("the other servers reach this one at its other addresses only, until this is mended", {
+        log.warn("cannot listen on one of this server's addresses; retrying while peers use the other addresses", {
           problem: message,
         }),
       isOver: () => this.#isClosed,
@@ -130,7 +130,7 @@ export class PeerListeners {
     if (this.#isClosed) await listener.close();
   }
 
-  /** Accepts no more; connections that exist stay. */
+  /** Stops accepting connections. Existing connections stay open. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const listener of this.#listeners) await listener.close();

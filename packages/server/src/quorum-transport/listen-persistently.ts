@@ -1,24 +1,27 @@
-/**
- * Listening, tried again: a server that was just restarted may find its port not yet free, and one that was just deployed
- * its own name not yet known. Each try looks the name up anew.
- */
 import type { Clock } from "@vivarium/core/runtime";
 
 export interface ListenRetry {
   readonly clock: Clock;
-  /** Tries before it is given up; 0 for no end. While this server's own name is unknown, none is counted. */
+  /**
+   * The maximum number of attempts, or 0 for unlimited. Failures to resolve this server's host name are not counted.
+   */
   readonly attempts: number;
   readonly onFailure: (error: Error) => void;
-  /** Nobody wants to listen any more. */
+  /** Returns true to stop retrying. */
   readonly isOver: () => boolean;
 }
 
-/** What the operating system says of a host name that it cannot turn into an address. */
+/** The error codes for a host name that does not resolve. */
 export const UNKNOWN_NAME: ReadonlySet<unknown> = new Set(["ENOTFOUND", "EAI_AGAIN", "EAI_NODATA", "EAI_FAIL"]);
 
 const PAUSE_MS = 1000;
 
-/** What `listen` resolves with, or null when it is over. @throws the error of the last try */
+/**
+ * Retries `listen`. After a restart the port may still be in use, and after a deployment the host name may not resolve
+ * yet. Each attempt resolves the name again.
+ * @returns the result of `listen`, or null if cancelled
+ * @throws the error of the last attempt
+ */
 export async function listenPersistently<T>(listen: () => Promise<T>, retry: ListenRetry): Promise<T | null> {
   let failures = 0;
   while (!retry.isOver()) {

@@ -1,12 +1,12 @@
-/**
- * One connection while one of its ends logs in to the other: its bytes as they come, and in the end the connection as it
- * was, with what has already arrived behind the login. Both sides of PeerLogin are made of this.
- */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import type { Connection } from "@vivarium/core/runtime";
 import { SaslError } from "@vivarium/core/sasl";
 import { ByteQueue } from "./byte-queue.ts";
 
+/**
+ * Base class for an authentication exchange on a peer connection. It takes over the connection's callbacks and buffers
+ * its input. On success it restores the callbacks and delivers any bytes that arrived after the exchange.
+ */
 export abstract class LoginTalk {
   protected readonly connection: Connection;
   readonly #queue = new ByteQueue();
@@ -27,14 +27,18 @@ export abstract class LoginTalk {
     };
   }
 
-  /** Takes one packet from the window; false: more has to arrive. @throws SaslError, ProtocolError */
+  /**
+   * Consumes one packet from `reader`.
+   * @returns false if more bytes are needed
+   * @throws SaslError, ProtocolError
+   */
   protected abstract take(reader: Reader): boolean;
-  /** The other end says no more. */
+  /** Called when the peer closes its side of the connection. */
   protected abstract ended(): void;
-  /** The talk is over, whatever came of it. */
+  /** Called once when the exchange ends, on success or failure. */
   protected abstract dispose(): void;
 
-  /** The protocol may speak. */
+  /** Ends the exchange and passes the connection to the protocol. */
   protected handOver(): void {
     if (this.#isOver) return;
     const { connection } = this;
@@ -46,7 +50,7 @@ export abstract class LoginTalk {
     if (rest.length > 0) connection.onData(rest);
   }
 
-  /** What to say to the other end before the connection is closed. */
+  /** The packet to send before closing the connection on failure, if any. */
   protected refusal(): Uint8Array | null {
     return null;
   }
@@ -64,7 +68,7 @@ export abstract class LoginTalk {
     this.#queue.keep();
   }
 
-  /** Takes all packets that are there. */
+  /** Processes all buffered packets. */
   protected readOn(): void {
     try {
       while (!this.#isOver && this.take(this.#queue.reader)) {}

@@ -1,8 +1,3 @@
-/**
- * What goes out on a connection between leader and learner, in the order in which it was asked for: packets, gathered and
- * written once per turn, and snapshots, written in slices as the other end takes them. While a snapshot is on its way,
- * packets wait behind it.
- */
 import { broken, Fifo } from "@vivarium/core/base";
 import { SpareMemory, Writer } from "@vivarium/core/jute";
 import { QuorumPacket, type SnapshotSource } from "@vivarium/core/protocol";
@@ -10,11 +5,17 @@ import { type Clock, type Connection, freeMemory } from "@vivarium/core/runtime"
 import { snapshotStream } from "./snapshot-stream.ts";
 
 const FIRST_OUTPUT_BYTES = 4096;
-/** A buffer that has grown beyond this is given back once it is sent; a busy turn's proposals fit. */
+/**
+ * A buffer that has grown beyond this size is released after it is sent. The proposals of a busy event-loop turn fit in
+ * it.
+ */
 const KEPT_OUTPUT_BYTES = 2 << 20;
-/** Once this much has gathered it is written, or queued as one chunk. So a long queue costs its size and little more. */
+/** A batch of this size is written or queued as one chunk, so a long queue has little memory overhead. */
 const CHUNK_BYTES = 1 << 20;
-/** Sent chunks are kept for reuse up to this size. The others are freed at once: the garbage collector comes too late. */
+/**
+ * Sent chunks are pooled for reuse up to this total size. The others are freed explicitly, because garbage collection
+ * is too late.
+ */
 const SPARE_BYTES = 3 << 20;
 
 interface Chunk {
@@ -29,11 +30,17 @@ interface RunningSnapshot {
   readonly reject: (error: Error) => void;
 }
 
+/**
+ * The ordered output of a connection between leader and learner. Packets are batched and written once per event-loop
+ * turn. Snapshots are written in slices, with backpressure. Packets sent during a snapshot are queued behind it.
+ */
 export class PacketOutput {
   readonly #connection: Connection;
   readonly #clock: Clock;
   readonly #spare = new SpareMemory(SPARE_BYTES, freeMemory);
-  /** Whole packets that wait for the connection or behind a snapshot. They leave before those in `#out`. */
+  /**
+   * Complete packets that wait for the connection to drain or for a snapshot. They are written before those in `#out`.
+   */
   readonly #chunks = new Fifo<Chunk>();
   #chunkBytes = 0;
   /** The memory of the write that blocked the connection, which reads from it until it drains. */
@@ -42,12 +49,12 @@ export class PacketOutput {
   #snapshot: RunningSnapshot | null = null;
   #flushIsDue = false;
   #sliceIsDue = false;
-  /** The connection has more than is good and will say when to go on. */
+  /** True while the connection signals backpressure. */
   #isBlocked = false;
   #isOver = false;
-  /** Pieces of snapshots given to the connection so far: whether one gets on. */
+  /** The number of snapshot slices written so far, used to detect a stalled transfer. */
   slices = 0;
-  /** When the peer last took queued data, in monotonic milliseconds. */
+  /** When the peer last read queued data, in monotonic milliseconds. */
   drainedMs = Number.NEGATIVE_INFINITY;
 
   constructor(connection: Connection, clock: Clock) {
@@ -62,7 +69,7 @@ export class PacketOutput {
     };
   }
 
-  /** Bytes that have not left. */
+  /** The number of unsent bytes. */
   get queuedBytes(): number {
     return this.#chunkBytes + this.#out.length + this.#connection.bufferedBytes;
   }
@@ -79,7 +86,7 @@ export class PacketOutput {
     });
   }
 
-  /** Writes what has gathered, instead of at the end of the turn. */
+  /** Writes the batched packets now instead of at the end of the event-loop turn. */
   flush(): void {
     if (this.#snapshot === null && !this.#isBlocked && !this.#isOver) this.#write();
   }
@@ -118,7 +125,7 @@ export class PacketOutput {
     return false;
   }
 
-  /** Streams it behind all packets so far, and closes it. Rejects when the connection ends first. */
+  /** Streams a snapshot after all packets sent so far, and closes `source`. Rejects if the connection ends first. */
   sendSnapshot(source: SnapshotSource): Promise<void> {
     if (this.#isOver || this.#snapshot !== null) {
       source.close();
@@ -136,7 +143,7 @@ export class PacketOutput {
     if (this.#snapshot === null) return this.#write();
     if (this.#sliceIsDue) return;
     this.#sliceIsDue = true;
-    // One slice per turn of the event loop, so that everyone else has theirs.
+    // Write one slice per event-loop turn, so that other work is not starved.
     this.#clock.defer(() => {
       this.#sliceIsDue = false;
       if (!this.#isBlocked && this.#snapshot !== null) this.#sendSlice(this.#snapshot);
@@ -158,13 +165,13 @@ export class PacketOutput {
   }
 
   #snapshotEnds(): RunningSnapshot {
-    const snapshot = this.#snapshot ?? broken("a snapshot that ends was being sent");
+    const snapshot = this.#snapshot ?? broken("a snapshot is in progress when it ends");
     this.#snapshot = null;
     snapshot.source.close();
     return snapshot;
   }
 
-  /** Nothing is written any more; what has gathered leaves first, unless it stands behind a snapshot. */
+  /** Writes the pending packets, unless they are queued behind a snapshot, and stops all further output. */
   end(reason: string): void {
     if (this.#isOver) return;
     if (this.#snapshot === null) this.#write(true);
@@ -173,7 +180,10 @@ export class PacketOutput {
     this.discard();
   }
 
-  /** Frees the packets that the connection has not been given. Nothing may be sent after them: `end` must follow. */
+  /**
+   * Frees the packets not yet written to the connection. The caller must call `end` next, because the stream now has a
+   * gap.
+   */
   discard(): void {
     for (let chunk = this.#chunks.shift(); chunk !== undefined; chunk = this.#chunks.shift()) freeMemory(chunk.memory);
     this.#chunkBytes = 0;

@@ -1,4 +1,4 @@
-/** Packets out of a stream: the words of real servers however they are cut, and nonsense refused before it costs anything. */
+/** Tests packet parsing with captured Apache traffic in any chunk size, and the early rejection of malformed input. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode, Writer } from "@vivarium/core/jute";
@@ -9,7 +9,7 @@ import { capturedQuorums, joined, pieces, said } from "./testing/capture.ts";
 const LIMIT = 4096;
 
 for (const size of [1, 3, 17, 1_000_000]) {
-  test(`what Apache's servers say, in pieces of ${size} bytes`, () => {
+  test(`parses captured Apache packets in chunks of ${size} bytes`, () => {
     let count = 0;
     for (const connection of capturedQuorums) {
       for (const from of [connection.dialer, connection.acceptor]) {
@@ -37,7 +37,7 @@ for (const size of [1, 3, 17, 1_000_000]) {
   });
 }
 
-/** A packet's beginning: type, zxid, then ints as given. */
+/** Builds the start of a packet: type, zxid, then the given ints. */
 function beginning(type: number, ...ints: number[]): Uint8Array {
   const writer = new Writer();
   writer.int(type);
@@ -49,18 +49,18 @@ function beginning(type: number, ...ints: number[]): Uint8Array {
 const nonsense: [what: string, bytes: Uint8Array, problem: RegExp][] = [
   ["type 0", beginning(0), /^packet type 0 does not exist$/],
   ["a type after the last", beginning(20), /^packet type 20 does not exist$/],
-  ["a client", Uint8Array.of(0, 0, 0, 45, 0, 0), /^packet type 45 does not exist$/],
+  ["a client connect request", Uint8Array.of(0, 0, 0, 45, 0, 0), /^packet type 45 does not exist$/],
   ["TLS", Uint8Array.of(0x16, 3, 1, 2, 0), /this is how TLS begins/],
   ["SASL", Uint8Array.of(0x5f, 0x24, 0x35, 0x01), /this is how quorum SASL begins/],
-  ["a text", Buffer.from("GET / HTTP/1.1"), /^packet type 1195725856 does not exist$/],
+  ["an HTTP request", Buffer.from("GET / HTTP/1.1"), /^packet type 1195725856 does not exist$/],
   ["data of a negative length", beginning(5, -2), /the length -2 in it/],
   ["more data than accepted", beginning(2, LIMIT + 1), /a packet of 4097 bytes; 4096 are accepted/],
-  ["the largest length there is", beginning(2, 0x7fff_ffff), /a packet of 2147483647 bytes/],
+  ["the maximum int as a length", beginning(2, 0x7fff_ffff), /a packet of 2147483647 bytes/],
   ["a negative count of identities", beginning(1, -1, -2), /with -2 identities/],
   ["too many identities", beginning(1, -1, 1001), /with 1001 identities/],
   ["a scheme of a negative length", beginning(1, -1, 1, -5), /the length -5 in it/],
   ["identities that together are too long", beginning(1, -1, 2, -1, LIMIT), /a packet of \d+ bytes/],
-  ["an epoch beyond what is exact", Uint8Array.of(0, 0, 0, 4, 0x40, ...Array(15).fill(0)), /beyond 2\^53/],
+  ["a zxid beyond the safe integer range", Uint8Array.of(0, 0, 0, 4, 0x40, ...Array(15).fill(0)), /beyond 2\^53/],
 ];
 for (const [what, bytes, problem] of nonsense) {
   test(`${what} is refused`, () => {
@@ -70,7 +70,7 @@ for (const [what, bytes, problem] of nonsense) {
   });
 }
 
-test("a packet of the largest size is accepted, and its memory grows with what has arrived", () => {
+test("a packet of the maximum size is accepted, and memory is allocated only as its bytes arrive", () => {
   const packet = quorumPacket(QuorumPacketType.PROPOSAL, 7, new Uint8Array(LIMIT - 20).fill(3));
   const reader = new PacketReader(LIMIT);
   const [first, ...rest] = pieces(encode(QuorumPacket, packet), 20);

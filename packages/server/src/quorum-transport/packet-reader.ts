@@ -1,9 +1,3 @@
-/**
- * Finds QuorumPackets in a stream that does not say how long they are. The size of a packet is known once its lengths
- * have arrived; each is checked before it is believed, so nonsense is refused before memory is taken for it.
- *
- *   int type | long zxid | buffer data | vector<Id> authinfo
- */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { MAX_IDENTITIES, QuorumPacket, QuorumPacketType } from "@vivarium/core/protocol";
 import { ByteQueue } from "./byte-queue.ts";
@@ -11,15 +5,21 @@ import { ByteQueue } from "./byte-queue.ts";
 const DATA_AT = 4 + 8 + 4;
 const LAST_TYPE = QuorumPacketType.INFORMANDACTIVATE;
 const EXTENSION_TYPES: readonly number[] = [QuorumPacketType.DIGEST, QuorumPacketType.CLUSTERID];
-/** What a peer that wants to authenticate by SASL sends first, in its first four bytes. */
+/** The first four bytes of a quorum SASL packet. */
 const SASL_MAGIC_HIGH = 0x5f243501;
 const TLS_HANDSHAKE = 0x16;
 
+/**
+ * Parses QuorumPackets from a byte stream. Packets have no length prefix, so the size is computed from the length
+ * fields as they arrive. Each length is validated before memory is allocated for it.
+ *
+ *   int type | long zxid | buffer data | vector<Id> authinfo
+ */
 export class PacketReader {
   readonly #queue = new ByteQueue();
-  /** The largest packet that is accepted next, in bytes. */
+  /** The size limit for the next packet, in bytes. */
   maxPacketBytes: number;
-  /** Fewer bytes than this cannot be a whole packet. */
+  /** The minimum number of bytes needed to complete the next packet. */
   #needed = 0;
 
   /** @param maxPacketBytes the largest packet, in bytes. */
@@ -27,7 +27,7 @@ export class PacketReader {
     this.maxPacketBytes = maxPacketBytes;
   }
 
-  /** What waits, for those who read what is no packet. */
+  /** The unread bytes, for reading data that is not a packet, such as a snapshot. */
   get reader(): Reader {
     return this.#queue.reader;
   }
@@ -40,7 +40,7 @@ export class PacketReader {
     this.#queue.append(chunk);
   }
 
-  /** The memory of what was appended is taken back. */
+  /** Copies any unread bytes out of the appended chunk, so that its memory can be reused. */
   keep(): void {
     this.#queue.keep();
   }
@@ -59,7 +59,7 @@ export class PacketReader {
     return QuorumPacket.read(reader);
   }
 
-  /** Bytes of the packet at the reader, or as many as are needed to say more. */
+  /** The size of the next packet, or a lower bound if its length fields have not all arrived. */
   #sizeAt(reader: Reader): number {
     const { view, offset, remaining } = reader;
     if (remaining < 4) return 4;
@@ -71,7 +71,7 @@ export class PacketReader {
     if (remaining < size) return size;
     const count = view.getInt32(offset + size - 4);
     if (count < -1 || count > MAX_IDENTITIES) throw new ProtocolError(`a packet with ${count} identities`);
-    // A scheme and an id each.
+    // Each identity has two strings: a scheme and an ID.
     for (let strings = 2 * count; strings > 0; strings--) {
       size += 4;
       if (remaining < size) return size;

@@ -1,4 +1,4 @@
-/** A connection between leader and learner: order, silence, back-pressure, snapshots between packets, and how it ends. */
+/** Tests a leader-learner connection: ordering, read timeouts, backpressure, snapshots and closing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode, type Infer } from "@vivarium/core/jute";
@@ -15,7 +15,7 @@ const packet = (name: keyof typeof QuorumPacketType, zxid = 0, data: Uint8Array 
   quorumPacket(QuorumPacketType[name], zxid, data);
 const bytesOf = (...packets: Packet[]): Uint8Array => joined(packets.map((each) => encode(QuorumPacket, each)));
 
-/** What a stream tells, in order, as short words. */
+/** Records a stream's events as strings, in order. */
 function heard(stream: PacketStream): string[] {
   const told: string[] = [];
   stream.onPacket = ({ type, zxid }) => told.push(`${quorumPacketName(type)} ${zxid}`);
@@ -34,7 +34,7 @@ function received({ chunks }: RawEnd): string[] {
   return names;
 }
 
-test("what is sent in one turn leaves in one write, in order", async () => {
+test("packets sent in one event-loop turn are batched into one write, in order", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   for (let zxid = 1; zxid <= 100; zxid++) stream.send(packet("PROPOSAL", zxid, new Uint8Array(10)));
@@ -50,7 +50,7 @@ test("what is sent in one turn leaves in one write, in order", async () => {
 });
 
 for (const size of [1, 1000]) {
-  test(`a whole sync as Apache's leader sends it, snapshot included, in pieces of ${size}`, async () => {
+  test(`reads a captured Apache sync, including its snapshot, in chunks of ${size} bytes`, async () => {
     const scene = "SNAP: a follower lost its disk";
     const connection = capturedQuorums.find((each) => each.scene === scene);
     assert.ok(connection);
@@ -78,7 +78,7 @@ for (const size of [1, 1000]) {
   });
 }
 
-test("behind SNAP nothing is read until somebody takes the snapshot, however long that takes", async () => {
+test("after SNAP, reading stops without a timeout until receiveSnapshot is called", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const told = heard(stream);
@@ -98,7 +98,7 @@ test("behind SNAP nothing is read until somebody takes the snapshot, however lon
   await assert.rejects(stream.receiveSnapshot(copy), /no snapshot is expected/);
 });
 
-test("packets sent while a snapshot is on its way follow it; nothing is piled up on a slow learner", async () => {
+test("packets sent during a snapshot follow it, and little is buffered for a slow learner", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const state = SmallState.filled(200, 10_000);
@@ -121,7 +121,7 @@ test("packets sent while a snapshot is on its way follow it; nothing is piled up
   assert.ok(raw.chunks.length > 20, "in slices");
 });
 
-test("a snapshot whose learner goes away is given up, and its source closed", async () => {
+test("a snapshot is aborted and its source closed when the learner disconnects", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const told = heard(stream);
@@ -137,7 +137,7 @@ test("a snapshot whose learner goes away is given up, and its source closed", as
   assert.equal(told.length, 1);
 });
 
-test("a learner that takes its snapshot slowly is waited for, one that takes nothing is given up", async () => {
+test("a snapshot to a slow learner continues, and one to a stalled learner times out", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const state = SmallState.filled(200, 10_000);
@@ -155,7 +155,7 @@ test("a learner that takes its snapshot slowly is waited for, one that takes not
   assert.equal(state.isClosed, true);
 });
 
-test("a snapshot that makes no sense closes the connection and is told to who reads it", async () => {
+test("a malformed snapshot closes the connection and rejects receiveSnapshot", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const told = heard(stream);
@@ -168,7 +168,7 @@ test("a snapshot that makes no sense closes the connection and is told to who re
   assert.deepEqual(bed.warnings, ["closed the connection of a server"]);
 });
 
-test("nonsense closes with one line that names the peer; packets before it count, those behind it do not", async () => {
+test("a malformed packet closes the connection with one warning, and only earlier packets are delivered", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const told = heard(stream);
@@ -185,7 +185,7 @@ test("nonsense closes with one line that names the peer; packets before it count
   assert.equal(raw.isClosed, true);
 });
 
-test("silence beyond the limit closes; packets, and time spent paused, put that off", async () => {
+test("the read timeout closes the connection, and restarts on each packet and after a pause", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const told = heard(stream);
@@ -207,7 +207,7 @@ test("silence beyond the limit closes; packets, and time spent paused, put that 
   assert.deepEqual(told.slice(5), ["closed: nothing was received for 300 ms"]);
 });
 
-test("paused, nothing is handed on; resumed, everything is, in order", async () => {
+test("a paused stream delivers no packets, and delivers them in order when resumed", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const told: string[] = [];
@@ -224,7 +224,7 @@ test("paused, nothing is handed on; resumed, everything is, in order", async () 
   assert.deepEqual(told, ["1", "2", "3", "4"]);
 });
 
-test("who takes nothing is cut off when too much waits", async () => {
+test("a peer that does not read is disconnected when the send queue is full", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream({ maxQueuedBytes: 500_000 });
   const told = heard(stream);
@@ -240,7 +240,7 @@ test("who takes nothing is cut off when too much waits", async () => {
   assert.equal(bed.warnings.length, 1);
 });
 
-test("close lets what was sent leave, then ends; who does not hang up in turn is hung up on", async () => {
+test("close flushes pending packets, and destroys the connection if the peer does not close it", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const told = heard(stream);
@@ -260,7 +260,7 @@ test("close lets what was sent leave, then ends; who does not hang up in turn is
   await assert.rejects(stream.receiveSnapshot(new SmallState()), /done/);
 });
 
-test("closing from within a packet's callback stops the packets behind it", async () => {
+test("closing from within onPacket drops the later packets", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const told = heard(stream);
@@ -274,7 +274,7 @@ test("closing from within a packet's callback stops the packets behind it", asyn
   assert.deepEqual(told, ["ACK 1", "closed: enough"]);
 });
 
-test("a packet larger than a turn's worth of chunks arrives whole", async () => {
+test("a large packet is reassembled from many chunks", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const data = new Uint8Array(1_000_000).fill(9);

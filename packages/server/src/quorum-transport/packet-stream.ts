@@ -1,15 +1,3 @@
-/**
- * One connection between a leader and a learner, as packets. The leader's side comes from quorum-listener.ts, the
- * learner's from learner-dialer.ts; what the packets mean is the machines' business.
- *
- *   bytes ─► PacketReader ─► onPacket                    send, sendSnapshot ─► PacketOutput ─► bytes
- *                └─ after SNAP ─► receiveSnapshot(sink)
- *
- * What makes no sense closes the connection with one log line that names the peer. `onClose` comes exactly once, never
- * within a call to this stream, and no packet after it, nor after `close`.
- *
- * @see fact sheet "quorum-protocol", sections 5 and 7
- */
 import { ProtocolError } from "@vivarium/core/jute";
 import { type QuorumPacket, QuorumPacketType, type SnapshotSink, type SnapshotSource } from "@vivarium/core/protocol";
 import type { Clock, Connection, Logger, Timer } from "@vivarium/core/runtime";
@@ -21,7 +9,7 @@ import { SnapshotStreamParser } from "./snapshot-stream.ts";
 export interface PacketStreamLimits {
   /** The largest packet accepted, in bytes. Default {@link MAX_PACKET_BYTES}. */
   maxPacketBytes?: number;
-  /** The same for the first packet, before which the peer is unknown. Default: `maxPacketBytes`. */
+  /** The size limit for the first packet, which arrives before the peer is identified. Default: `maxPacketBytes`. */
   maxFirstPacketBytes?: number;
   /** More unsent bytes than this close the connection. Default {@link MAX_QUEUED_BYTES}. */
   maxQueuedBytes?: number;
@@ -31,14 +19,14 @@ export interface PacketStreamOptions extends PacketStreamLimits {
   connection: Connection;
   clock: Clock;
   logger: Pick<Logger, "warn">;
-  /** Told when the stream is over, before `onClose`: for who counts streams. */
+  /** Called just before `onClose`, so that a listener can count its open streams. */
   onOver?: () => void;
 }
 
-/** jute.maxbuffer's default twice, as Apache allows between servers, and something for the headers around it. */
+/** Twice the default of jute.maxbuffer, as Apache allows between servers, plus space for headers. */
 export const MAX_PACKET_BYTES = 2 * 0xfffff + 4096;
 export const MAX_QUEUED_BYTES = 256 << 20;
-/** How long a peer has to take what was sent before `close`, in milliseconds. */
+/** How long a peer has to read the remaining data after `close`, in milliseconds. */
 const LINGER_MS = 1000;
 
 interface Receiving {
@@ -55,14 +43,27 @@ export interface StreamFigures {
   readonly queuedBytes: number;
 }
 
+/**
+ * A connection between a leader and a learner that carries QuorumPackets. QuorumListener creates the leader's side and
+ * `dialLeader` the learner's. The ZAB state machines interpret the packets.
+ *
+ *   bytes ─► PacketReader ─► onPacket                    send, sendSnapshot ─► PacketOutput ─► bytes
+ *                └─ after SNAP ─► receiveSnapshot(sink)
+ *
+ * Malformed input closes the connection and logs one warning that names the peer. `onClose` is called exactly once, and
+ * never synchronously from a method of this stream. No packet is delivered after `onClose` or `close`.
+ */
 export class PacketStream {
-  /** The peer in log lines: its address, until whoever knows better says so ("server 2 at 10.0.0.2:40112"). */
+  /**
+   * The peer's name in log messages. It starts as the address, and the owner may refine it ("server 2 at
+   * 10.0.0.2:40112").
+   */
   name: string;
-  /** The packet's data is lent: what is to be kept of it beyond the call has to be copied. */
+  /** The packet's data is borrowed (zero-copy). Copy it to keep it after the call. */
   onPacket: (packet: QuorumPacket) => void = () => {};
-  /** Something has arrived that makes no packet whole: a sign of life all the same. */
+  /** Called when data arrives that does not complete a packet. It shows that the peer is alive. */
   onPart: () => void = () => {};
-  /** It is over. The reason is a sentence without its full stop. */
+  /** Called when the connection has closed. `reason` has no trailing full stop. */
   onClose: (reason: string) => void = () => {};
   readonly #connection: Connection;
   readonly #clock: Clock;
@@ -73,22 +74,22 @@ export class PacketStream {
   readonly #input: PacketReader;
   readonly #output: PacketOutput;
   #receiving: Receiving | null = null;
-  /** "snapshot": what comes next is no packet. */
+  /** The kind of data that comes next on the connection. */
   #expects: "packet" | "snapshot" = "packet";
-  /** Those that were whole. */
+  /** The number of complete packets received. */
   #packets = 0;
   #packetsSent = 0;
   readonly #connectedWallMs: number;
   #isReading = false;
   #isPaused = false;
-  /** The connection is told to deliver nothing. */
+  /** Whether the underlying connection is paused. */
   #isHeld = false;
   #closeReason: string | null = null;
   #readTimeoutMs = 0;
   #lastReadMs: number;
   #readTimer: Timer | null = null;
 
-  /** @param options.connection must have told nothing yet: its callbacks are set here. */
+  /** @param options.connection must not have delivered any data yet; the stream sets its callbacks */
   constructor(options: PacketStreamOptions) {
     const { connection, clock, logger, maxPacketBytes = MAX_PACKET_BYTES, maxQueuedBytes = MAX_QUEUED_BYTES } = options;
     this.name = remoteEnd(connection);
@@ -107,12 +108,12 @@ export class PacketStream {
     connection.onClose = (error) => this.#gone(error);
   }
 
-  /** Why it is closed; null while it is open. */
+  /** Why the stream was closed, or null while it is open. */
   get closeReason(): string | null {
     return this.#closeReason;
   }
 
-  /** What the admin command `observers` tells of it. */
+  /** Connection statistics for the `observers` admin command. */
   get figures(): StreamFigures {
     return {
       address: remoteEnd(this.#connection),
@@ -123,27 +124,29 @@ export class PacketStream {
     };
   }
 
-  /** Bytes sent that have not left. */
+  /** The number of unsent bytes. */
   get queuedBytes(): number {
     return this.#output.queuedBytes;
   }
 
-  /** The memory for input: an incomplete packet, what waits while the stream is paused, or the buffer kept from either. */
+  /**
+   * The memory held for input: an incomplete packet, data buffered while paused, or the buffer retained from either.
+   */
   get receivedBytes(): number {
     return Math.max(this.#input.heldBytes, this.#input.reader.remaining);
   }
 
-  /** The number of whole packets received. */
+  /** The number of complete packets received. */
   get packetsReceived(): number {
     return this.#packets;
   }
 
-  /** When the peer last sent something or took queued data, in monotonic milliseconds. */
+  /** When the peer last sent data or read queued data, in monotonic milliseconds. */
   get progressMs(): number {
     return Math.max(this.#lastReadMs, this.#output.drainedMs);
   }
 
-  /** Leaves at the end of this turn, with everything else that is sent in it. */
+  /** Queues a packet. All packets of one event-loop turn are written together at its end. */
   send(packet: QuorumPacket): void {
     if (this.#closeReason !== null) return;
     if (this.queuedBytes > this.#maxQueuedBytes) {
@@ -153,14 +156,14 @@ export class PacketStream {
     this.#output.send(packet);
   }
 
-  /** All that was sent in this turn leaves now. */
+  /** Writes the queued packets now. */
   flush(): void {
     this.#output.flush();
   }
 
   /**
-   * Streams a snapshot behind the SNAP that was sent before; packets sent meanwhile follow it. Closes `source` in any
-   * case. Rejects when the connection ends first, and ends it when the peer takes nothing of it for `patienceMs`.
+   * Streams a snapshot after the SNAP packet. Packets sent meanwhile follow it. Always closes `source`. Rejects if the
+   * connection ends first, and closes the connection if the peer reads nothing for `stallTimeoutMs`.
    */
   sendSnapshot(source: SnapshotSource, patienceMs: number): Promise<void> {
     const sent = this.#output.sendSnapshot(source);
@@ -174,9 +177,9 @@ export class PacketStream {
   }
 
   /**
-   * After SNAP, once: what follows goes to `sink`; until this is called nothing is read. Packets behind the snapshot come
-   * after those who wait for this promise have run. Rejects when the connection ends first or the snapshot makes no
-   * sense; then the sink must be thrown away.
+   * Reads the snapshot that follows SNAP into `sink`. Call it once per SNAP; reading is paused until then. Later
+   * packets are delivered only after the promise's continuations have run. Rejects if the connection ends first or the
+   * snapshot is malformed. The caller must then discard the sink.
    */
   receiveSnapshot(sink: SnapshotSink): Promise<void> {
     if (this.#closeReason !== null) return Promise.reject(new Error(this.#closeReason));
@@ -189,7 +192,7 @@ export class PacketStream {
     });
   }
 
-  /** The longest silence of the peer, while it is read from, in milliseconds from now; 0 for no limit. */
+  /** Sets and restarts the read timeout, in milliseconds; 0 disables it. Time spent paused does not count. */
   setReadTimeout(timeoutMs: number): void {
     this.#readTimeoutMs = timeoutMs;
     this.#lastReadMs = this.#clock.monotonicMs();
@@ -198,7 +201,7 @@ export class PacketStream {
     this.#watchSilence();
   }
 
-  /** No packets until `resume`; the peer is slowed down in turn. */
+  /** Stops delivering packets until `resume`, which applies backpressure to the peer. */
   pause(): void {
     this.#isPaused = true;
     if (this.#closeReason === null) this.#hold(true);
@@ -210,7 +213,7 @@ export class PacketStream {
     this.#readOn();
   }
 
-  /** Sends what is ready, then closes. */
+  /** Flushes pending packets, then closes the connection. */
   close(reason: string): void {
     if (this.#closeReason !== null) return;
     this.#closeReason = reason;
@@ -231,7 +234,7 @@ export class PacketStream {
     };
   }
 
-  /** Closes at once, and frees what has not been sent. */
+  /** Closes the connection immediately and frees unsent data. */
   abort(reason: string): void {
     if (this.#closeReason !== null) return;
     this.#output.discard();
@@ -239,7 +242,7 @@ export class PacketStream {
     this.#connection.destroy();
   }
 
-  /** As `close`, with a line in the log: the peer has done what it must not. */
+  /** Logs a warning about the peer's error or timeout, and closes the connection. */
   #fail(problem: string): void {
     if (this.#closeReason !== null) return;
     this.#logger.warn("closed the connection of a server", { peer: this.name, problem });
@@ -255,7 +258,7 @@ export class PacketStream {
     this.#input.keep();
   }
 
-  /** Hands on all that can be understood now. */
+  /** Parses and delivers all complete input. */
   #readOn(): void {
     if (this.#isReading) return;
     this.#isReading = true;
@@ -270,7 +273,7 @@ export class PacketStream {
     if (this.#closeReason === null) this.#hold(!this.#canRead());
   }
 
-  /** Time in which nothing is read does not count as the peer's silence. */
+  /** Pauses or resumes the connection. The read timeout restarts on resume. */
   #hold(isHeld: boolean): void {
     if (isHeld === this.#isHeld) return;
     this.#isHeld = isHeld;
@@ -285,7 +288,7 @@ export class PacketStream {
     return this.#expects === "packet" || this.#receiving !== null;
   }
 
-  /** Reads one packet or what there is of a snapshot; false when more has to arrive first. */
+  /** Reads one packet or the available part of a snapshot. Returns false if more bytes are needed. */
   #readOne(): boolean {
     if (this.#receiving !== null) return this.#readSnapshot(this.#receiving);
     const packet = this.#input.next();
@@ -325,7 +328,7 @@ export class PacketStream {
     const timeoutMs = this.#readTimeoutMs;
     if (timeoutMs === 0 || this.#closeReason !== null || this.#readTimer !== null || this.#isHeld) return;
     const leftMs = this.#lastReadMs + timeoutMs - this.#clock.monotonicMs();
-    // When this process has been busy, what has come meanwhile is read first: nobody was silent whom we did not listen to.
+    // Defer the check, so that data which arrived while this process was busy is read first.
     this.#readTimer = this.#clock.setTimer(leftMs, () => this.#clock.defer(() => this.#judgeSilence()));
   }
 

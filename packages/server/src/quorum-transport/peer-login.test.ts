@@ -1,4 +1,4 @@
-// One server logs in to another, or does not: what the protocol behind it gets, and who is turned away.
+// Tests quorum SASL authentication: which peers are rejected, and which bytes reach the protocol afterwards.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -27,7 +27,7 @@ async function loginOf({ clock }: PeerBed, options: Partial<PeerLoginOptions> = 
   return login;
 }
 
-/** A server that accepts connections, and one that dials it; each end says a word as soon as its protocol may speak. */
+/** Connects two servers. Each sends a message as soon as authentication has finished. */
 async function meet(options: { accepts?: Partial<PeerLoginOptions>; dials?: Partial<PeerLoginOptions> }) {
   const bed = new PeerBed();
   const [accepting, dialling] = [await loginOf(bed, options.accepts), await loginOf(bed, options.dials)];
@@ -50,7 +50,7 @@ async function meet(options: { accepts?: Partial<PeerLoginOptions>; dials?: Part
 
 const talk = ["a word of some length", "welcome"];
 
-test("with the right password both protocols speak; without a login, where none is wanted", async () => {
+test("the connection is usable with the right password, or without authentication if it is optional", async () => {
   for (const options of [
     {},
     { accepts: { acceptsStrangers: true } },
@@ -61,7 +61,7 @@ test("with the right password both protocols speak; without a login, where none 
   }
 });
 
-test("who has a wrong password, or none, does not get to speak, and both sides know why", async () => {
+test("a wrong or missing password is rejected, and both sides get an error", async () => {
   const cases: [options: Parameters<typeof meet>[0], accepting: RegExp, dialling: RegExp][] = [
     [{ dials: password("zk", "Secret") }, /wrong user or password/, /refuses|broke/],
     [{ dials: password("eve", "secret") }, /wrong user or password/, /refuses|broke/],
@@ -76,7 +76,7 @@ test("who has a wrong password, or none, does not get to speak, and both sides k
   }
 });
 
-/** Somebody who says these bytes to a server that wants a login, or does not. */
+/** Sends raw bytes to a server on which authentication is optional or required. */
 async function stranger(bytes: Uint8Array, acceptsStrangers: boolean) {
   const bed = new PeerBed();
   const login = await loginOf(bed, { acceptsStrangers });
@@ -91,7 +91,7 @@ async function stranger(bytes: Uint8Array, acceptsStrangers: boolean) {
   });
   const raw = new RawEnd(bed.network.host("10.0.0.9").connect({ host: "10.0.0.1", port: 1 }));
   await bed.clock.run(0);
-  // In pieces, as it may come.
+  // Send one byte at a time to test fragmentation.
   for (const byte of bytes) raw.connection.write(Uint8Array.of(byte));
   await bed.clock.run(10);
   raw.connection.end();
@@ -101,7 +101,7 @@ async function stranger(bytes: Uint8Array, acceptsStrangers: boolean) {
 
 const say = (token: Uint8Array) => encodeQuorumAuth({ status: QuorumAuthStatus.inProgress, token });
 
-test("strangers are heard from their first byte on, or not at all", async () => {
+test("all bytes of an unauthenticated peer are delivered if authentication is optional, and none otherwise", async () => {
   assert.deepEqual(await stranger(Buffer.from("notification"), true), { heard: "notification(end)", problems: [] });
   assert.deepEqual(await stranger(Buffer.from("few"), true), { heard: "few(end)", problems: [] });
   const refused = await stranger(Buffer.from("notification"), false);
@@ -109,7 +109,7 @@ test("strangers are heard from their first byte on, or not at all", async () => 
   assert.match(refused.problems.join(), /serverRequireSasl is true/);
 });
 
-test("who says nothing is let in after a while, if he may be a stranger, for he may wait for us", async () => {
+test("an idle peer is admitted after a delay if authentication is optional", async () => {
   for (const acceptsStrangers of [true, false]) {
     const bed = new PeerBed();
     const login = await loginOf(bed, { acceptsStrangers });
@@ -127,7 +127,7 @@ test("who says nothing is let in after a while, if he may be a stranger, for he 
   }
 });
 
-test("nonsense in a login closes the connection, whether one is wanted or not", async () => {
+test("a malformed SASL exchange closes the connection, even if authentication is optional", async () => {
   const cases: [Uint8Array, RegExp][] = [
     [Buffer.concat([say(new Uint8Array(0)), say(Buffer.from("nonsense"))]), /cannot be read/],
     [Buffer.concat([say(new Uint8Array(0)), Buffer.from("notification")]), /another packet in the middle/],

@@ -1,12 +1,3 @@
-/**
- * How servers prove to one another that they belong together: who dials logs in to who accepts, by SASL. One side may do
- * without as long as the other does not insist, so that an ensemble can begin with it server by server.
- *
- *   quorum port:    TLS, if any ─► login ─► packets
- *   election port:  TLS, if any ─► greeting ─► login ─► notifications
- *
- * @see SaslQuorumAuthServer, SaslQuorumAuthLearner
- */
 import type { Reader } from "@vivarium/core/jute";
 import {
   encodeQuorumAuth,
@@ -31,25 +22,25 @@ import { LoginTalk } from "./login-talk.ts";
 
 export interface PeerLoginOptions {
   readonly random: Random;
-  /** Who may log in here. */
+  /** The credentials that this server accepts. */
   readonly accepts: { readonly users: ReadonlyMap<string, string>; readonly kerberos: KerberosLogin | undefined };
-  /** As whom this server logs in elsewhere: one of the two. */
+  /** The credentials that this server presents: a password or a Kerberos login. */
   readonly dials: {
     readonly own: { readonly user: string; readonly password: string } | undefined;
     readonly kerberos: KerberosLogin | undefined;
   };
-  /** Who does not log in is accepted all the same: `quorum.auth.serverRequireSasl` is false. */
+  /** Whether unauthenticated peers are accepted: `quorum.auth.serverRequireSasl` is false. */
   readonly acceptsStrangers: boolean;
-  /** This server logs in where it dials: `quorum.auth.learnerRequireSasl`. */
+  /** Whether this server authenticates on outgoing connections: `quorum.auth.learnerRequireSasl`. */
   readonly logsIn: boolean;
-  /** Of the others; `_HOST` in it stands for the host that is dialled. */
+  /** The Kerberos service principal of the peers. `_HOST` is replaced by the dialled host. */
   readonly servicePrincipal: string;
   readonly clock: Clock;
-  /** Whether a member of the ensemble is on this host: Kerberos knows others too. */
+  /** Whether an ensemble member runs on this host. A Kerberos realm also contains principals that are not members. */
   isMemberHost(host: string): boolean;
 }
 
-/** Both names are fixed between Apache's servers. */
+/** The SASL service and host names that Apache servers use. */
 const SERVICE = "zookeeper-quorum";
 const HOST = "zk-quorum-sasl-md5";
 const NOTHING = new Uint8Array(0);
@@ -60,6 +51,15 @@ export function isMemberPrincipal(principal: string, isMemberHost: (host: string
   return host !== undefined && isMemberHost(host);
 }
 
+/**
+ * Quorum SASL authentication: the dialling server authenticates to the accepting server. Each direction can be made
+ * optional, so that an ensemble can enable authentication with rolling restarts.
+ *
+ *   quorum port:    TLS, if any ─► SASL ─► packets
+ *   election port:  TLS, if any ─► greeting ─► SASL ─► notifications
+ *
+ * @see SaslQuorumAuthServer, SaslQuorumAuthLearner
+ */
 export class PeerLogin implements Handshake {
   readonly #options: PeerLoginOptions;
   #door: Door | null = null;
@@ -69,7 +69,10 @@ export class PeerLogin implements Handshake {
     this.#options = options;
   }
 
-  /** Before anybody is dialled or accepted. @throws KerberosMissingError, SaslError */
+  /**
+   * Loads the credentials. Call before `dial` or `accept`.
+   * @throws KerberosMissingError, SaslError
+   */
   async open(): Promise<void> {
     const { accepts, dials, random } = this.#options;
     this.#door = await Door.open({ ...accepts, random, service: SERVICE, host: HOST });
@@ -94,11 +97,14 @@ export class PeerLogin implements Handshake {
     return this.#door.begin(token);
   }
 
-  /** Whoever has one of our passwords is one of us; of Kerberos' principals, those on our hosts. */
+  /**
+   * Authorizes an authenticated peer. Any configured password user is a member. A Kerberos principal must name a
+   * member's host.
+   */
   #checkMember(user: string): void {
     const { accepts, isMemberHost } = this.#options;
     if (accepts.users.has(user)) return;
-    if (!isMemberPrincipal(user, isMemberHost)) throw new SaslError(`${user} is no member of this ensemble`);
+    if (!isMemberPrincipal(user, isMemberHost)) throw new SaslError(`${user} is not a member of this ensemble`);
   }
 
   #loginTo(host: string): SaslClient {
@@ -113,13 +119,16 @@ export class PeerLogin implements Handshake {
 
 interface Acceptance {
   readonly begin: (token: Uint8Array) => SaslServer;
-  /** @throws SaslError for who has proven a name that is no member's */
+  /** @throws SaslError if the authenticated user is not a member */
   readonly check: (user: string) => void;
-  /** Measures how long one who says nothing may still want to log in; null: everybody has to. */
+  /** The clock for `OPTIONAL_AUTH_WAIT_MS`, or null if authentication is required. */
   readonly strangersWait: Clock | null;
 }
 
-/** Who logs in does so at once. Others may wait for us to speak first. */
+/**
+ * If authentication is optional, an idle peer is admitted after this time. A peer that authenticates starts
+ * immediately, but others may wait for this server to send first.
+ */
 const STRANGERS_WAIT_MS = 500;
 
 class AcceptedLogin extends LoginTalk {
@@ -164,7 +173,7 @@ class AcceptedLogin extends LoginTalk {
     return encodeQuorumAuth({ status: QuorumAuthStatus.error, token: NOTHING });
   }
 
-  /** Whoever only says where he is says no more, and is let in if he need not log in. */
+  /** A peer that only requests a dial-back closes after its greeting. It is admitted if authentication is optional. */
   protected ended(): void {
     if (this.#by.strangersWait !== null && this.#login === undefined) {
       this.handOver();
@@ -182,7 +191,7 @@ const NO_LOGIN = "it did not log in, and quorum.auth.serverRequireSasl is true";
 
 class DialledLogin extends LoginTalk {
   readonly #login: SaslClient;
-  /** What the other end says meanwhile waits: behind the last token it may be the protocol already. */
+  /** Input is not parsed while a response is being computed, because protocol data may follow the last token. */
   #isAnswering = false;
   #hasChallenge = false;
 
@@ -199,7 +208,7 @@ class DialledLogin extends LoginTalk {
     return packet !== undefined;
   }
 
-  /** Kerberos may have to be asked first. */
+  /** Responds asynchronously, because Kerberos may have to contact the KDC. */
   #answer(packet: QuorumAuthPacket): void {
     this.#isAnswering = true;
     this.#goOn(packet).then(
@@ -235,7 +244,7 @@ class DialledLogin extends LoginTalk {
   }
 }
 
-/** One behind the other. */
+/** Runs two handshakes in sequence. */
 export function inTurn(first: Handshake, second: Handshake): Handshake {
   return {
     accept: (connection, onReady) => first.accept(connection, () => second.accept(connection, onReady)),

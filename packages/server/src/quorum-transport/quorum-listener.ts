@@ -1,7 +1,3 @@
-/**
- * The quorum port of a server that leads: every learner that connects becomes a PacketStream. Who it is and whether it
- * is welcome, its first packet tells the Leader machine.
- */
 import type { MemberAddress } from "@vivarium/core/protocol";
 import type { Clock, Connection, Handshake, Network } from "@vivarium/core/runtime";
 import { FairPool, IDLE_CONNECTION_MS, type Logger, LogThrottle } from "@vivarium/core/runtime";
@@ -11,25 +7,32 @@ import { PacketStream, type PacketStreamLimits } from "./packet-stream.ts";
 
 export interface QuorumListenerOptions extends PacketStreamLimits {
   network: Network;
-  /** What comes before the first packet. Default: nothing. */
+  /** Runs before the first packet, for example TLS and SASL. Default: none. */
   handshake?: Handshake;
   clock: Clock;
   logger: Logger;
-  /** This server's own. */
+  /** This server's addresses. */
   addresses: readonly MemberAddress[];
   /** `quorumListenOnAllIPs` */
   onAllAddresses?: boolean;
   keepAlive?: boolean;
-  /** initLimit × tickTime: the longest silence of a learner until its owner says otherwise, in milliseconds. */
+  /** Each stream's initial read timeout, in milliseconds: initLimit × tickTime. */
   initTimeoutMs: number;
-  /** Connections at a time. Beyond that, an idle one or one of the address with the most yields. Default 1000. */
+  /**
+   * The maximum number of connections. At the limit, an idle connection or one from the address with the most is
+   * evicted. Default 1000.
+   */
   maxConnections?: number;
-  /** Within this call the stream's callbacks are set. */
+  /** Must set the stream's callbacks before it returns. */
   onStream: (stream: PacketStream) => void;
 }
 
 const DEFAULT_MAX_CONNECTIONS = 1000;
 
+/**
+ * The leader's quorum port. It wraps each learner connection in a PacketStream. The Leader state machine identifies and
+ * admits the learner from its first packet.
+ */
 export class QuorumListener {
   readonly #options: QuorumListenerOptions;
   readonly #warnings: LogThrottle;
@@ -43,7 +46,7 @@ export class QuorumListener {
     this.#warnings = new LogThrottle({ logger, now: () => clock.monotonicMs() });
   }
 
-  /** @throws Error when none of the addresses can be listened on: this server cannot lead. */
+  /** @throws Error if no address can be bound, in which case this server cannot lead */
   static async listen(options: QuorumListenerOptions): Promise<QuorumListener> {
     const listener = new QuorumListener(options);
     listener.#listeners = await listenForPeers({
@@ -57,7 +60,7 @@ export class QuorumListener {
     return listener;
   }
 
-  /** Those listened on now. */
+  /** The bound ports. */
   get ports(): number[] {
     return this.#listeners?.ports ?? [];
   }
@@ -85,13 +88,13 @@ export class QuorumListener {
       ({ stream, sinceMs }) => stream.packetsReceived === 0 && nowMs - sinceMs >= IDLE_CONNECTION_MS,
     );
     if (victim === undefined) return false;
-    const reason = "the quorum port is full, and this connection is idle or its address has the most";
+    const reason = "the quorum port is full, and this connection is idle or from the address with the most connections";
     this.#warnings.warn("closed a connection to admit another learner", { peer: victim.stream.name, reason });
     victim.stream.abort(reason);
     return true;
   }
 
-  /** Accepts no more; the streams that exist are their owner's. */
+  /** Stops accepting connections. Existing streams stay open until their owner closes them. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#warnings.flush();

@@ -1,4 +1,4 @@
-/** How learners and leader find each other on the quorum port. */
+/** Tests how learners connect to the leader's quorum port. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
@@ -52,7 +52,7 @@ test("packets go both ways", async () => {
   assert.match(leader.name, /^10\.0\.0\.2:/);
 });
 
-test("a leader that is not yet there is dialled five times, 100 ms apart", async () => {
+test("a leader that is not listening yet is dialled five times, 100 ms apart", async () => {
   const bed = new Bed();
   const refused = assert.rejects(bed.follow(2), {
     message: "cannot connect to the leader, server 1, in 5 tries: 10.0.0.1:2888: connect ECONNREFUSED 10.0.0.1:2888",
@@ -66,7 +66,7 @@ test("a leader that is not yet there is dialled five times, 100 ms apart", async
   assert.equal(stream.closeReason, null);
 });
 
-test("all tries together stay within the budget, also when nothing answers at all", async () => {
+test("all attempts stay within the time budget, even during a network partition", async () => {
   const bed = new Bed();
   const refused = assert.rejects(bed.follow(2, { budgetMs: 250 }), /in 3 tries/);
   await bed.clock.runUntil(refused);
@@ -77,7 +77,7 @@ test("all tries together stay within the budget, also when nothing answers at al
   assert.equal(bed.clock.monotonicMs(), 3200);
 });
 
-test("of several addresses the first that answers is taken and the others are hung up", async () => {
+test("with several addresses, the first connection is kept and the others are closed", async () => {
   const bed = new Bed();
   const latency = new Map([
     [hostOf(1), 50],
@@ -93,7 +93,7 @@ test("of several addresses the first that answers is taken and the others are hu
   assert.deepEqual([ends[0]?.length, ends[1]?.length], [0, 1]);
 });
 
-test("a learner that says nothing is hung up on after initLimit", async () => {
+test("an idle learner is disconnected after initLimit", async () => {
   const bed = new Bed();
   await bed.lead(1, { initTimeoutMs: 2000 });
   const raw = bed.dial(hostOf(2), 1, QUORUM_PORT);
@@ -104,7 +104,7 @@ test("a learner that says nothing is hung up on after initLimit", async () => {
   assert.deepEqual(bed.problems, ["nothing was received for 2000 ms"]);
 });
 
-test("a leader that says nothing is left after initLimit", async () => {
+test("the connection to an idle leader is closed after initLimit", async () => {
   const bed = new Bed();
   await bed.foreign(1, QUORUM_PORT);
   const stream = await bed.clock.runUntil(bed.follow(2, { initTimeoutMs: 1500 }));
@@ -112,7 +112,7 @@ test("a leader that says nothing is left after initLimit", async () => {
   assert.equal(stream.closeReason, "nothing was received for 1500 ms");
 });
 
-test("more connections than allowed are refused, until one is over", async () => {
+test("connections over the limit are refused until one closes", async () => {
   const bed = new Bed();
   await bed.lead(1, { maxConnections: 1 });
   const first = bed.dial(hostOf(2), 1, QUORUM_PORT);
@@ -129,10 +129,10 @@ test("more connections than allowed are refused, until one is over", async () =>
 });
 
 for (const { kind, hosts, waitMs, closed } of [
-  { kind: "a connection of the address with the most", hosts: [8, 8], waitMs: 0, closed: [false, true, false] },
+  { kind: "a connection from the address with the most connections", hosts: [8, 8], waitMs: 0, closed: [false, true, false] },
   { kind: "a connection that has sent no packet", hosts: [8, 9], waitMs: 1000, closed: [true, false, false] },
 ]) {
-  test(`on a full quorum port, ${kind} yields to a learner`, async () => {
+  test(`on a full quorum port, ${kind} is evicted for a learner`, async () => {
     const bed = new Bed();
     await bed.lead(1, { maxConnections: 2 });
     const ends = hosts.map((id) => bed.dial(hostOf(id), 1, QUORUM_PORT));
@@ -146,7 +146,7 @@ for (const { kind, hosts, waitMs, closed } of [
   });
 }
 
-test("closed, the port is free again and the streams stay", async () => {
+test("closing the listener frees the port and keeps the streams open", async () => {
   const bed = new Bed();
   const listener = await bed.lead(1);
   await assert.rejects(bed.lead(1), /cannot listen for other servers on 10\.0\.0\.1:2888/);
@@ -157,7 +157,7 @@ test("closed, the port is free again and the streams stay", async () => {
   assert.deepEqual(again.ports, [QUORUM_PORT]);
 });
 
-test("of several addresses of its own one is enough, and the others are listened on when they can be", async () => {
+test("binding one of several addresses is enough, and the others are retried", async () => {
   const bed = new Bed();
   const hosts = [hostOf(1), "10.1.0.1"];
   const network = bed.network.host(hostOf(1), "10.1.0.1");

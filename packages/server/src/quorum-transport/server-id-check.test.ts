@@ -26,7 +26,7 @@ test("a greeting and an end that arrive during a slow verification are delivered
   const greeting = encodeElectionGreeting({ serverId: 1, addresses: [{ host: hostOf(1), port: 1 }] });
   bed.dial(hostOf(1), 2, 1).connection.write(greeting);
   await bed.settle();
-  // A socket of Node.js reports its end even while it is paused.
+  // A Node.js socket reports its end even while it is paused.
   accepted?.onEnd();
   assert.equal(heard.length, 0);
   finish(null);

@@ -42,7 +42,7 @@ const ID_READERS = {
   },
 };
 
-/** The handshake step. It does nothing on dialled connections, and on those whose host is not to be verified. */
+/** Creates the handshake step. It does nothing on outgoing connections, or if host verification is disabled. */
 export function serverIdCheck(options: ServerIdCheckOptions): Handshake {
   return {
     ...plainHandshake,

@@ -1,4 +1,4 @@
-/** The snapshot between servers: real ones are read and written again byte by byte, and bad ones refused. */
+/** Tests that captured Apache snapshot streams round-trip byte for byte, and that malformed ones are rejected. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Writer } from "@vivarium/core/jute";
@@ -11,7 +11,7 @@ const snapshots = capturedQuorums.flatMap((connection) =>
   said(connection, connection.acceptor).filter(({ kind }) => kind === "snapshot"),
 );
 
-/** Reads pieces up to the one that ends the snapshot; what is left of that one comes back. */
+/** Parses chunks until the snapshot ends, and returns the unread rest of the last chunk. */
 function read(state: SmallState, parts: Uint8Array[]): Uint8Array | undefined {
   const queue = new ByteQueue();
   const parser = new SnapshotStreamParser(state);
@@ -24,7 +24,7 @@ function read(state: SmallState, parts: Uint8Array[]): Uint8Array | undefined {
 }
 
 for (const size of [1, 5, 64, 1_000_000]) {
-  test(`Apache's snapshots in pieces of ${size} bytes are read, and written again as they were`, () => {
+  test(`Apache's snapshots round-trip in chunks of ${size} bytes`, () => {
     assert.ok(snapshots.length >= 2);
     for (const { bytes, value } of snapshots) {
       const state = new SmallState();
@@ -39,12 +39,12 @@ for (const size of [1, 5, 64, 1_000_000]) {
   });
 }
 
-test("what follows the snapshot in the same piece is left", () => {
+test("bytes after the snapshot in the same chunk are left unread", () => {
   const [{ bytes } = { bytes: new Uint8Array(0) }] = snapshots;
   assert.deepEqual(read(new SmallState(), [joined([bytes, Uint8Array.of(1, 2, 3)])]), Uint8Array.of(1, 2, 3));
 });
 
-/** A snapshot without sessions, ACLs and nodes, with another ending. */
+/** Builds an empty snapshot with a custom ending. */
 function ending(write: (writer: Writer) => void): Uint8Array {
   const writer = new Writer();
   writer.int(0);
@@ -55,9 +55,9 @@ function ending(write: (writer: Writer) => void): Uint8Array {
 }
 
 const bad: [what: string, bytes: Uint8Array, problem: RegExp][] = [
-  ["another word at the end", ending((w) => w.ustring("BenWasHerf")), /ends with "BenWasHerf"/],
-  ["a word of another length", ending((w) => w.ustring("Ben")), /does not end with BenWasHere/],
-  ["a cut off word", ending((w) => w.int(10)), /the rest was cut off/],
+  ["a wrong signature", ending((w) => w.ustring("BenWasHerf")), /ends with "BenWasHerf"/],
+  ["a signature of the wrong length", ending((w) => w.ustring("Ben")), /does not end with BenWasHere/],
+  ["a truncated signature", ending((w) => w.int(10)), /the rest was cut off/],
   ["a negative count of sessions", Uint8Array.of(255, 255, 255, 255), /a count of -1 sessions/],
   ["a negative count of ACLs", Uint8Array.of(0, 0, 0, 0, 255, 255, 255, 254), /a count of -2 acls/],
 ];
@@ -65,7 +65,7 @@ for (const [what, bytes, problem] of bad) {
   test(`${what} is refused`, () => {
     assert.throws(
       () => {
-        assert.equal(read(new SmallState(), [bytes]), undefined, "more is awaited");
+        assert.equal(read(new SmallState(), [bytes]), undefined, "the parser needs more bytes");
         throw new Error("the rest was cut off");
       },
       { message: problem },

@@ -1,12 +1,12 @@
 /**
- * The snapshot that follows SNAP: the state's own part as in a snapshot file, without header and seals, then the word
- * that says it is whole.
+ * The snapshot that follows SNAP. It has the content of a snapshot file without the header and checksums, and ends with
+ * a signature.
  */
 import { ProtocolError, type Reader, Writer } from "@vivarium/core/jute";
 import { SNAPSHOT_SIGNATURE, type SnapshotSink, type SnapshotSource } from "@vivarium/core/protocol";
 import { SnapshotContentParser, writeContent } from "../storage/index.ts";
 
-/** The stream in order, in pieces of memory of their own. The caller closes the source. */
+/** Yields the stream in slices, each in a new buffer. The caller closes the source. */
 export function* snapshotStream(source: SnapshotSource): Generator<Uint8Array, void, void> {
   const writer = new Writer();
   for (const _ of writeContent(writer, source)) {
@@ -27,7 +27,11 @@ export class SnapshotStreamParser {
     this.#content = new SnapshotContentParser(sink, maxRecordBytes);
   }
 
-  /** Reads all that is whole; true once all of the stream is read, and nothing after it. @throws ProtocolError */
+  /**
+   * Consumes all complete records, and nothing after the end of the snapshot.
+   * @returns true once the snapshot is complete
+   * @throws ProtocolError
+   */
   read(reader: Reader): boolean {
     this.#isContentRead ||= this.#content.read(reader);
     if (!this.#isContentRead) return false;

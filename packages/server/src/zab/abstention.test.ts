@@ -1,4 +1,4 @@
-/** The election machine of a member that abstains, such as one under repair. */
+/** Tests leader election on a member that abstains, such as a member under repair. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_VOTE, NOTIFICATION_VERSION, ServerState } from "@vivarium/core/protocol";
@@ -21,7 +21,7 @@ const cases: { name: string; heard: Heard[]; leader?: number }[] = [
   },
   { name: "does not complete a leader's quorum", heard: [[3, LEADING, 3]] },
   {
-    name: "does not lead those who still follow it",
+    name: "does not become leader when other servers still follow it",
     heard: [
       [2, FOLLOWING, 1],
       [3, FOLLOWING, 1],
@@ -36,7 +36,7 @@ const cases: { name: string; heard: Heard[]; leader?: number }[] = [
     ],
   },
   {
-    name: "finds the others' leader, and does not report it to a latecomer",
+    name: "finds the elected leader, and does not report it to a LOOKING server",
     heard: [
       [2, FOLLOWING, 3],
       [3, LEADING, 3],

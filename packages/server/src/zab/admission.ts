@@ -1,9 +1,3 @@
-/**
- * Decides which learners a leader or an observer master admits.
- *
- * A server that has accepted a later epoch can never follow this leader. It is let in by an election, in which the current
- * followers must have the better votes, so that nothing they have acknowledged is lost to a latecomer.
- */
 import { type ClusterId, type Refusal, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import type { ClusterIdAgreement } from "./cluster-id-agreement.ts";
 import type { Discovery } from "./discovery.ts";
@@ -16,26 +10,39 @@ import type { PingRounds } from "./ping-rounds.ts";
 import type { Proposals } from "./proposals.ts";
 import type { Rules } from "./rules.ts";
 
+/**
+ * Decides which learners a leader or an observer master admits.
+ *
+ * A server that has accepted a later epoch can never follow this leader, so it can join only after a new election. The
+ * current followers must have the better votes in that election. Otherwise transactions that they acknowledged could be
+ * lost.
+ */
 export interface Admission {
-  /** A quorum follows. */
+  /** Whether a quorum has acknowledged NEWLEADER. */
   readonly isEstablished: boolean;
-  /** Null while there is none. */
+  /** Null until the cluster has an ID. */
   readonly clusterId: ClusterId | null;
   /**
-   * Takes FOLLOWERINFO or OBSERVERINFO. A refused learner has no effect on the epoch.
-   * @returns null if the learner may go on
-   * @throws ProtocolError if it has connected to the wrong kind of server
+   * Handles FOLLOWERINFO or OBSERVERINFO. A refused learner has no effect on the epoch.
+   * @returns null if the learner is admitted
+   * @throws ProtocolError if the learner has connected to the wrong kind of server
    */
   introduced(learner: LearnerLink, acceptedEpoch: number): Refusal | null;
-  /** A voter has accepted a later epoch than this leader's. @returns whether an election with it can do no harm */
+  /**
+   * Called when a voter has accepted a later epoch than this leader's.
+   * @returns whether the leader can safely step down for an election that includes this voter
+   */
   makesWayFor(serverId: number): boolean;
-  /** Takes ACKEPOCH. @returns why the learner must go; null if it may stay */
+  /**
+   * Handles ACKEPOCH.
+   * @returns the reason to disconnect the learner, or null if it is admitted
+   */
   accepted(learner: LearnerLink, history: History): string | null;
 }
 
 /**
  * The checks that leaders and observer masters share: the cluster ID, and an earlier refusal that the learner reports.
- * @returns why the learner is refused, as a predicate; null if it is not
+ * @returns the reason for refusal, worded to follow "server N", or null if the learner passes
  */
 export function identityRefusal(cluster: ClusterId | null, learner: LearnerLink, lastZxid: Zxid): string | null {
   const { clusterId, refused } = learner.extension ?? {};
@@ -46,9 +53,9 @@ export function identityRefusal(cluster: ClusterId | null, learner: LearnerLink,
 }
 
 /**
- * A leader of the old history may have no cluster ID. A recovered or restored learner must pass neither its ID nor its
- * raised epoch to that leader: both are what keeps the two histories apart.
- * @returns why the learner is refused, as a predicate; null if it is not
+ * A leader of the old history may have no cluster ID. A recovered or restored learner must not pass its cluster ID or
+ * its raised epoch to that leader, because these keep the two histories apart.
+ * @returns the reason for refusal, worded to follow "server N", or null if the learner passes
  */
 function laterHistoryRefusal({ extension }: LearnerLink, history: History, leaderZxid: Zxid): string | null {
   const own = extension?.clusterId;
@@ -68,9 +75,9 @@ export interface LeaderAdmissionParts {
 
 export class LeaderAdmission implements Admission {
   readonly #parts: LeaderAdmissionParts;
-  /** By server: the later epoch that it came with, and the first round of pings sent after that. */
+  /** By server ID: the later epoch that the server reported, and the first PING round sent after that. */
   readonly #ahead = new Map<number, { readonly epoch: number; readonly round: number }>();
-  /** Only an established leader can tell that a history is foreign. */
+  /** Only an established leader can detect a foreign history. */
   isEstablished = false;
 
   constructor(parts: LeaderAdmissionParts) {
@@ -116,8 +123,8 @@ export class LeaderAdmission implements Admission {
   }
 
   /**
-   * A server with a later epoch may be healthy, and this leader deposed without knowing it. That is ruled out once a quorum
-   * has answered a ping that was sent after the server first came with that epoch.
+   * A server with a later epoch may be healthy, and this leader may have been deposed without knowing it. That is ruled
+   * out once a quorum has answered a PING sent after the server first reported that epoch.
    */
   #hasOutlived(serverId: number, epoch: number): boolean {
     const pings = this.#parts.pings();
@@ -141,7 +148,7 @@ export class LeaderAdmission implements Admission {
     const refusal = this.#refusal(learner, history);
     if (refusal !== null) return `server ${serverId} ${refusal.reason}`;
     if (this.isEstablished && rules.foreignHistoryStaysOut) return null;
-    // -1: it had accepted this epoch before, and was counted then.
+    // A currentEpoch of -1 means that the learner had already accepted this epoch and was counted then.
     if (history.currentEpoch === -1 || discovery.ack(serverId, history)) return null;
     return `server ${serverId} has a longer history than this leader`;
   }

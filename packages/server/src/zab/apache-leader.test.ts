@@ -1,4 +1,7 @@
-/** Our learner under Apache's leader: fed with what a real one sent, it must say what Apache's learner said. */
+/**
+ * Replays captured packets of an Apache leader to the Learner, which must send the same packets as Apache's learner
+ * did.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -29,7 +32,7 @@ const connections = (JSON.parse(readFileSync(file, "utf8")) as Connection[]).fil
 const packetOf = (text: string): QuorumPacket =>
   QuorumPacket.read(new Reader(new Uint8Array(Buffer.from(text, "hex"))));
 
-/** What a learner says of its own accord: requests and the like come from its clients. */
+/** The packet types that the learner originates. Others, such as REQUEST, come from its clients. */
 const ownWords: readonly number[] = [
   QuorumPacketType.FOLLOWERINFO,
   QuorumPacketType.OBSERVERINFO,
@@ -58,7 +61,7 @@ function learnerFor(connection: Connection): Learner {
   });
 }
 
-/** Gives the learner all that the leader said; a disk that is never late answers it. */
+/** Feeds the learner every packet that the leader sent. Disk operations complete immediately. */
 function replay(connection: Connection): { said: string[]; served: boolean } {
   const learner = learnerFor(connection);
   const said: string[] = [];
@@ -89,7 +92,7 @@ function replay(connection: Connection): { said: string[]; served: boolean } {
     }
   };
   step({ type: "start" });
-  // A sync of a client is answered in order: the recording has the answers, so here are the questions.
+  // The capture contains only the leader's SYNC responses, so issue the matching client request before each.
   for (const { from, kind, hex } of connection.messages) {
     if (from !== connection.acceptor || hex === undefined) continue;
     if (kind === "SYNC") step({ type: "sync", id: 1, data: new Uint8Array(0), authinfo: [] });
@@ -108,7 +111,7 @@ for (const [index, connection] of connections.entries()) {
   test(`connection ${index} of server ${connection.dialer}: ${connection.scene}`, () => {
     const { said, served } = replay(connection);
     assert.ok(served);
-    // Whoever was killed at the end did not say its last words.
+    // The capture may lack the last packets of a learner that was killed.
     assert.deepEqual(said.slice(0, recorded.length), recorded.map(word));
   });
 }

@@ -1,23 +1,23 @@
-/**
- * How a leader obtains the cluster ID for its term.
- *
- *   proposed in LEADERINFO ─► stored by each learner before it acknowledges NEWLEADER ─► confirmed
- *
- * A learner always replaces its provisional ID with the leader's, and only confirmed IDs are compared. An ID is confirmed
- * once every voter has stored it, so two different IDs are never confirmed in one cluster, even if a leader crashes half-way,
- * a member loses the file, or Apache members take part in between. A bootstrap needs only a quorum: its leader and quorum
- * were empty, so any other history is a different one.
- */
 import type { ClusterId } from "@vivarium/core/protocol";
 import type { Membership } from "./membership.ts";
 
 export interface LeaderIdentity {
-  /** This server's own; null if it has none. */
+  /** This server's cluster ID, or null if it has none. */
   readonly clusterId: ClusterId | null;
   /** A random ID, used if neither this server nor its first learners have one. */
   readonly freshId: string;
 }
 
+/**
+ * Chooses and confirms the cluster ID for a leader's term.
+ *
+ *   proposed in LEADERINFO ─► stored by each learner before it acknowledges NEWLEADER ─► confirmed
+ *
+ * A learner always replaces its provisional ID with the leader's, and only confirmed IDs are compared. An ID is
+ * confirmed once every voter has stored it. So a cluster never confirms two different IDs, even if a leader crashes
+ * half-way, a member loses the file, or Apache members take part in between. A bootstrap needs only a quorum: its
+ * leader and quorum were empty, so any other history is a different history.
+ */
 export class ClusterIdAgreement {
   readonly #freshId: string;
   readonly #isBootstrap: boolean;
@@ -31,17 +31,17 @@ export class ClusterIdAgreement {
     this.#clusterId = isBootstrap ? null : clusterId;
   }
 
-  /** Null until the epoch is chosen, if this server has none. */
+  /** The term's cluster ID. If this server had none, it is null until the epoch is chosen. */
   get clusterId(): ClusterId | null {
     return this.#clusterId;
   }
 
-  /** Takes a learner's ID, so that the cluster keeps its ID under a leader that has lost it. */
+  /** Records a learner's cluster ID, so that the cluster keeps its ID under a leader that has lost it. */
   offer(clusterId: ClusterId | undefined): void {
     if (clusterId !== undefined && this.#offered?.isConfirmed !== true) this.#offered = clusterId;
   }
 
-  /** Fixes the ID for the term of this epoch. */
+  /** Chooses the cluster ID for the term of this epoch. */
   propose(epoch: number): void {
     this.#clusterId ??= this.#isBootstrap
       ? { id: this.#freshId, isConfirmed: false, origin: { baseZxid: 0, epoch } }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { CommittedLog, MAX_CATCH_UP_BYTES } from "./committed-log.ts";
 import { testEntry } from "./testing/test-entry.ts";
 
-test("of large entries it keeps what a learner can be sent at once, and all that the tree still lacks", () => {
+test("limits large entries to the catch-up size, but keeps every entry that the tree has not applied", () => {
   const log = new CommittedLog(0);
   const memory = new Uint8Array(MAX_CATCH_UP_BYTES / 64);
   const entry = (zxid: number): Uint8Array => {

@@ -1,52 +1,57 @@
-/**
- * The last committed transactions in memory, without a gap, from which a leader serves learners that are only a little
- * behind. One per server: it outlives roles, so that a new leader can serve what it learned as a follower.
- *
- *   before ─► entries, each the successor of the one before it ─► last
- *
- * @see known-protocol-bugs, 4925 and design rule 6
- */
 import { invariant } from "@vivarium/core/base";
 import { assertEntryZxid, type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 
 export interface LogEntry {
   readonly zxid: Zxid;
-  /** Header, body and digest, as in the log. */
+  /** The transaction's header, body and digest, encoded as in the transaction log. */
   readonly entry: Uint8Array;
 }
 
 /** Apache's `zookeeper.commitLogCount`. */
 export const COMMIT_LOG_COUNT = 500;
 
-/** The most that is kept for the sake of that count, however much memory there is: a learner is sent all of it at once. */
+/**
+ * Caps the bytes kept to satisfy `commitLogCount`, regardless of available memory, because a sync queues all of them at
+ * once.
+ */
 export const MAX_CATCH_UP_BYTES = 64 << 20;
 
-/** What an entry takes beside its bytes. */
+/** The estimated memory overhead of an entry, in addition to its encoded bytes. */
 export const ENTRY_BYTES = 64;
 
-/** Within an epoch counters follow each other; a later epoch begins with 1. */
+/**
+ * Whether `zxid` directly follows `previous`: it has the next counter in the same epoch, or counter 1 in a later epoch.
+ */
 export function isSuccessor(zxid: Zxid, previous: Zxid): boolean {
   return zxid === previous + 1 || (zxidEpoch(zxid) > zxidEpoch(previous) && zxidCounter(zxid) === 1);
 }
 
+/**
+ * The most recently committed transactions, in memory and without gaps. A leader uses them to sync learners that are
+ * only slightly behind. A server keeps one instance across roles, so a new leader can serve what it received as a
+ * follower.
+ *
+ *   before ─► consecutive entries ─► last
+ *
+ * @see ZKDatabase.committedLog, ZOOKEEPER-4925
+ */
 export class CommittedLog {
   readonly #limit: number;
   readonly #keptBytes: number;
   readonly #maxBytes: number;
-  /** Of the entries that are here. */
   #bytes = 0;
-  /** Entries before `#first` are dropped already; compacted now and then. */
+  /** Entries before index `#first` have been evicted. The array is compacted periodically. */
   #entries: LogEntry[] = [];
   #first = 0;
   #before: Zxid;
   #last: Zxid;
-  /** Entries after this one are kept whatever the limit says: a leader sets it to what its tree has applied. */
+  /** Entries after this zxid are never evicted. A leader sets it to the last zxid that its tree has applied. */
   keepAfter: Zxid = Number.POSITIVE_INFINITY;
 
   /**
-   * @param last what the tree stands at; entries follow it.
-   * @param keptBytes more than `limit` entries are kept as long as they take no more than this.
-   * @param maxBytes fewer than `limit` entries are kept if they take more than this, and more than `keptBytes`.
+   * @param last the last zxid applied to the tree; the first entry follows it
+   * @param keptBytes more than `limit` entries are kept while their total size is at most this
+   * @param maxBytes fewer than `limit` entries are kept if their total size exceeds both this and `keptBytes`
    */
   constructor(last: Zxid, limit = COMMIT_LOG_COUNT, keptBytes = 0, maxBytes = MAX_CATCH_UP_BYTES) {
     this.#before = last;
@@ -56,12 +61,12 @@ export class CommittedLog {
     this.#maxBytes = maxBytes;
   }
 
-  /** The memory that its entries take. */
+  /** The memory used by the entries. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** What stands directly before the first entry; history before it is not here. */
+  /** The zxid directly before the first entry. */
   get before(): Zxid {
     return this.#before;
   }
@@ -74,7 +79,7 @@ export class CommittedLog {
     return this.#entries.length - this.#first;
   }
 
-  /** Forgets all: the tree now stands at `last`, however it came there. */
+  /** Removes all entries and restarts the log after `last`, the tree's current zxid. */
   reset(last: Zxid): void {
     this.#entries = [];
     this.#first = 0;
@@ -83,7 +88,10 @@ export class CommittedLog {
     this.#last = last;
   }
 
-  /** Adds the successor. One that is not begins the log anew, for nobody may be served across a gap. */
+  /**
+   * Appends a transaction. If it does not directly follow the last entry, the log is reset first, so that no sync spans
+   * a gap.
+   */
   add(zxid: Zxid, entry: Uint8Array, { checked = true } = {}): void {
     invariant(zxid > this.last, "transactions are committed in zxid order");
     assertEntryZxid(entry, zxid, "that is committed");
@@ -104,14 +112,14 @@ export class CommittedLog {
     }
   }
 
-  /** The last zxid of this history that is not after `zxid`; undefined if that is before all that is here. */
+  /** Returns the highest known zxid that is at most `zxid`, or undefined if `zxid` is older than `before`. */
   floor(zxid: Zxid): Zxid | undefined {
     if (zxid < this.#before) return undefined;
     const index = this.#indexAfter(zxid) - 1;
     return index < this.#first ? this.#before : (this.#entries[index] as LogEntry).zxid;
   }
 
-  /** The entry of this transaction; undefined if it is not here. */
+  /** Returns the entry with this zxid, or undefined if the log does not hold it. */
   entryAt(zxid: Zxid): Uint8Array | undefined {
     const index = this.#indexAfter(zxid) - 1;
     const found = index < this.#first ? undefined : this.#entries[index];
@@ -120,7 +128,7 @@ export class CommittedLog {
 
   /** Entries after `zxid`, in order. */
   after(zxid: Zxid): LogEntry[] {
-    invariant(zxid >= this.#before, "nobody is served history that the committed log has dropped");
+    invariant(zxid >= this.#before, "a sync never reads entries that the committed log has evicted");
     return this.#entries.slice(this.#indexAfter(zxid));
   }
 

@@ -10,18 +10,18 @@ const quorums = (voters: number[], next?: number[]) => ({
 });
 const three = quorums([1, 2, 3]);
 
-/** Server 1 judges. Its own digest is 7, and `digests` are by server ID. */
+/** Verdicts from the view of server 1, whose digest is 7. `digests` is keyed by server ID. */
 const verdicts: readonly [string, ReturnType<typeof quorums>, digests: Record<number, number>, DigestVerdict][] = [
   ["all agree", three, { 1: 7, 2: 7, 3: 7 }, "confirmed"],
   ["a quorum agrees with it", three, { 1: 7, 2: 7, 3: 8 }, "confirmed"],
   ["a quorum agrees against it", three, { 1: 7, 2: 8, 3: 8 }, "outvoted"],
   ["a quorum agreed before it had reported", three, { 2: 8, 3: 8 }, "outvoted"],
   ["all differ", three, { 1: 7, 2: 8, 3: 9 }, "disputed"],
-  ["one other differs and the third is silent", three, { 1: 7, 2: 8 }, "disputed"],
-  ["an observer sides with the other", three, { 1: 7, 2: 8, 4: 8 }, "disputed"],
+  ["one other server differs and the third does not report", three, { 1: 7, 2: 8 }, "disputed"],
+  ["only an observer agrees with the differing server", three, { 1: 7, 2: 8, 4: 8 }, "disputed"],
   ["the leader misreports its digest", three, { 1: 8, 2: 8 }, "disputed"],
   ["one member is listed twice", three, { 2: 8 }, "disputed"],
-  ["no other reports", three, { 1: 7 }, "unknown"],
+  ["no other server reports", three, { 1: 7 }, "unknown"],
   ["it is the only voter", quorums([1]), { 1: 7 }, "unknown"],
   ["only the old membership has a quorum", quorums([1, 2, 3], [1, 2, 3, 4, 5]), { 1: 7, 2: 8, 3: 8 }, "disputed"],
 ];
@@ -47,7 +47,7 @@ const endings = [
   ["a quorum agrees", [report(2, 7n)], 0, [1, 2]],
   ["all have reported", [report(2, 8n), report(3, null)], 0, [1, 2]],
   ["the last member disconnects", [report(2, 8n), { type: "disconnected", serverId: 3 }], 0, [1, 2]],
-  ["time is up, ignoring invalid reports", [report(2, 7n, 4), report(9, 7n), report(1, 7n), request], 1000, [1]],
+  ["the timeout expires, ignoring invalid reports", [report(2, 7n, 4), report(9, 7n), report(1, 7n), request], 1000, [1]],
 ] as const;
 
 for (const [about, inputs, tickMs, reporters] of endings) {
@@ -75,7 +75,7 @@ for (const [scanMs, pauseMs] of [
   });
 }
 
-test("a member that was not asked yet ends the pause, but members that come and go do not", () => {
+test("a member not yet queried ends the pause, but a reconnecting member does not", () => {
   const machine = new DigestComparison({ membership: three, intervalMs: 100, timeoutMs: 1000 });
   const isCompared = (other: number) => {
     const outputs = machine.step({ ...request, witnesses: [1, other] }, 0);

@@ -19,9 +19,9 @@ type Quorums = Pick<Membership, "id" | "committed" | "proposed">;
  */
 export type DigestVerdict = "outvoted" | "confirmed" | "disputed" | "unknown";
 
-/** What `reports` mean for this member, which recomputed `own` at the same zxid. */
+/** Returns the verdict for this member, which recomputed the digest `own` at the same zxid as `reports`. */
 export function digestVerdict(own: bigint, reports: readonly DigestReport[], membership: Quorums): DigestVerdict {
-  // The member trusts its own result over the leader's account of it.
+  // The member trusts its own result over the copy that the leader reports.
   const table = reports.map((report) => (report.serverId === membership.id ? { ...report, digest: own } : report));
   const others = table.filter(({ serverId }) => serverId !== membership.id);
   const agreed = quorumDigest(table, membership);
@@ -47,14 +47,14 @@ export interface DigestComparisonOptions {
 }
 
 export type DigestComparisonInput =
-  /** A member asks for a comparison. `witnesses` are the servers whose reports count, the leader included. */
+  /** A member requests a comparison. `witnesses` are the servers whose reports count, including the leader. */
   | { readonly type: "request"; readonly zxid: Zxid; readonly witnesses: readonly number[] }
   /** `digest` is null if the member has none at that zxid. */
   | { readonly type: "report"; readonly serverId: number; readonly zxid: Zxid; readonly digest: bigint | null }
   | { readonly type: "disconnected"; readonly serverId: number }
   | { readonly type: "tick" };
 
-/** Both go to all members. */
+/** The leader broadcasts both outputs to all members. */
 export type DigestComparisonOutput =
   | { readonly type: "start"; readonly zxid: Zxid }
   | { readonly type: "results"; readonly zxid: Zxid; readonly reports: readonly DigestReport[] };
@@ -72,15 +72,15 @@ interface Round {
 const PAUSE_FACTOR = 10;
 
 /**
- * The leader's part: runs one comparison at a time, with a pause between two. A request that arrives in between is
- * dropped, because a member repeats it for as long as its alarm is open. A member that has not been asked yet may
- * complete a quorum, so it ends the pause, but only once.
+ * The leader's side of a digest comparison. It runs one comparison at a time and pauses between them. Requests that
+ * arrive meanwhile are dropped, because a member repeats its request while its alarm is open. A member that has not
+ * been queried yet may complete a quorum, so it ends the pause early, but only once.
  */
 export class DigestComparison {
   readonly #options: DigestComparisonOptions;
   #round: Round | null = null;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
-  /** The servers that have been asked since the last full pause. */
+  /** The servers queried since the last full pause. */
   readonly #asked = new Set<number>();
 
   constructor(options: DigestComparisonOptions) {
@@ -115,11 +115,14 @@ export class DigestComparison {
     return [{ type: "results", zxid: round.zxid, reports: round.reports }];
   }
 
-  /** Further reports cannot change any verdict: a quorum agrees, and each member of it is confirmed by another. */
+  /**
+   * Whether further reports cannot change any verdict: a quorum agrees, and each of its members is confirmed by
+   * another.
+   */
   #isDecided({ reports, awaited }: Round): boolean {
     const { membership } = this.#options;
     const agreed = quorumDigest(reports, membership);
-    // The leader's own report is awaited in any case, because the pause depends on it.
+    // Always wait for the leader's own report, because the length of the pause depends on it.
     return !awaited.has(membership.id) && reports.filter(({ digest }) => digest === agreed).length > 1;
   }
 }

@@ -1,15 +1,19 @@
-/**
- * Discovery, the leader's side: which epoch is new to a quorum, and whether that quorum knows nothing that the leader
- * does not. A quorum that has promised the new epoch will listen to no leader of an older one; and any transaction that
- * was ever committed is known to one of its members, hence to the leader. While the membership changes, it is a quorum of
- * both: two leaders that each asked one of them could take the same epoch. Apache asks that in force alone.
- *
- * @see fact sheet "quorum-protocol", section 6; Leader.getEpochToPropose, waitForEpochAck
- */
 import type { History } from "./foreign-history.ts";
 import type { Membership } from "./membership.ts";
 import type { Rules } from "./rules.ts";
 
+/**
+ * The leader's side of ZAB's discovery phase. It chooses an epoch above every epoch that a quorum has accepted, and
+ * checks that no member of that quorum has a more recent history than the leader.
+ *
+ * A quorum that has accepted the new epoch rejects leaders of older epochs. Every committed transaction is known to at
+ * least one member of that quorum, and therefore to the leader.
+ *
+ * During a reconfiguration, discovery needs a quorum of both memberships. Otherwise two leaders could each use one
+ * membership and choose the same epoch. Apache uses only the active membership.
+ *
+ * @see Leader.getEpochToPropose, Leader.waitForEpochAck
+ */
 export class Discovery {
   readonly #id: number;
   readonly #own: History;
@@ -30,14 +34,15 @@ export class Discovery {
     this.#highestAccepted = own.acceptedEpoch;
   }
 
-  /** The new epoch, once a quorum has told what it accepted before. */
+  /** The new epoch, or null until a quorum has reported its accepted epochs. */
   get epoch(): number | null {
     return this.#epoch;
   }
 
   /**
-   * A learner tells the epoch it accepted last; those of observers raise the new one, but do not count. One that observes
-   * now and is to vote by the next membership counts there, or a change found in the log could not be completed.
+   * Records the acceptedEpoch from a learner's FOLLOWERINFO or OBSERVERINFO. An observer raises the new epoch but does
+   * not count towards the quorum. An observer that votes in the proposed membership does count there. Otherwise a
+   * reconfiguration found in the log could not be completed.
    */
   tell(id: number, acceptedEpoch: number): void {
     if (this.#epoch !== null) return;
@@ -46,7 +51,10 @@ export class Discovery {
     this.decide();
   }
 
-  /** Settles the epoch if a quorum has told; alone for an ensemble of one, or by leave of the oracle. */
+  /**
+   * Chooses the epoch if a quorum has reported. The leader alone is a quorum in an ensemble of one, or if the oracle
+   * permits it.
+   */
   decide(): void {
     if (this.#epoch !== null || !this.#isQuorum(this.#told)) return;
     const next = this.#highestAccepted + 1;
@@ -55,14 +63,17 @@ export class Discovery {
     this.#epoch = isAlone && oracle !== null ? oracle.epochAlone(next, voters, this.#id) : next;
   }
 
-  /** A learner accepted the epoch. @returns false if it knows more than we do: then it must not be counted. */
+  /**
+   * Records a learner's ACKEPOCH.
+   * @returns false if the learner's history is more recent than the leader's, in which case it is not counted
+   */
   ack(id: number, history: History): boolean {
     if (this.isLonger(history) && this.#rules.leaderHasLongestHistory) return false;
     if (history.lastZxid !== -1) this.#acked.add(id);
     return true;
   }
 
-  /** Whether it would win an election from the history that we began with. */
+  /** Whether this history would win an election against the leader's initial history. */
   isLonger({ currentEpoch, lastZxid }: History): boolean {
     const own = this.#own;
     return currentEpoch > own.currentEpoch || (currentEpoch === own.currentEpoch && lastZxid > own.lastZxid);

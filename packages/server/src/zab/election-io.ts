@@ -1,9 +1,9 @@
-/** What goes into the election and what comes out of it, as data. Times are monotonic milliseconds. */
+/** Inputs and outputs of the leader election state machine. Times are monotonic milliseconds. */
 import type { Notification, ServerState } from "@vivarium/core/protocol";
 import type { Membership } from "./membership.ts";
 import type { Rules } from "./rules.ts";
 
-/** Whom a server votes for, and by what it compares. */
+/** A vote: the proposed leader, and the values by which votes are ordered. */
 export interface Vote {
   readonly leader: number;
   readonly zxid: number;
@@ -13,52 +13,54 @@ export interface Vote {
 
 export interface ElectionOptions {
   readonly id: number;
-  /** False for observers. One that is to vote by the next membership stands nevertheless. */
+  /** False for observers. An observer that is a voter in the proposed membership still votes. */
   readonly participant: boolean;
-  /** Its text is sent along with every notification. */
+  /** Every notification carries the text of this membership. */
   readonly membership: Membership;
-  /** How long a vote with a quorum waits for a better one; default 200. */
+  /** How long to wait for a better vote once a quorum agrees. Default 200. */
   readonly finalizeWaitMs?: number;
   /**
-   * Whether there is a connection to this server, or may be one in a moment. Who is not reachable will hardly send a better vote, so that it is
-   * not waited for. Default: everyone may be.
+   * Whether a connection to this server is open or being opened. The election does not wait for a better vote from an
+   * unreachable server. Default: every server is reachable.
    */
   readonly isReachable?: (server: number) => boolean;
-  /** First pause before notifications are sent again, doubling; default 200. */
+  /** The initial interval for resending notifications. It doubles after each resend. Default 200. */
   readonly minNotificationIntervalMs?: number;
-  /** Longest such pause; default 60,000. */
+  /** The maximum resend interval. Default 60,000. */
   readonly maxNotificationIntervalMs?: number;
   readonly rules?: Rules;
 }
 
 export type ElectionInput =
   /**
-   * Begins a round. `zxid` is the last on this server's disk and `peerEpoch` its currentEpoch. With `abstains`, the server
-   * casts no vote and only looks for a leader that the other voters have chosen.
+   * Starts an election round. `zxid` is this server's last logged zxid and `peerEpoch` is its currentEpoch. With
+   * `abstains`, the server casts no vote and only looks for a leader that the other voters have elected.
    */
   | { readonly type: "look"; readonly zxid: number; readonly peerEpoch: number; readonly abstains?: boolean }
   | {
       readonly type: "notification";
       readonly from: number;
       readonly notification: Notification;
-      /** The leader that it names may be foreign: follow it only if a quorum does without this server's vote. */
+      /**
+       * The proposed leader may have a foreign history. Follow it only if it has a quorum without this server's vote.
+       */
       readonly isSuspect?: boolean;
     }
-  /** A server is reachable no longer: there may be nobody left to wait for. */
+  /** A server has become unreachable, so the election may no longer need to wait. */
   | { readonly type: "disconnected" }
-  /** The oracle has changed its mind. */
+  /** The oracle's answer has changed. */
   | { readonly type: "oracle" }
-  /** `deadlineMs` has come. */
+  /** `deadlineMs` has been reached. */
   | { readonly type: "tick" }
-  /** A change of the membership names who leads now, without an election; the rest as with "look". */
+  /** A reconfiguration designates the leader without an election. The other fields are as in `look`. */
   | { readonly type: "appointed"; readonly leader: number; readonly zxid: number; readonly peerEpoch: number }
-  /** The leader is established under a new epoch: votes told to latecomers bear it from now on. */
+  /** The leader has established a new epoch. Later responses to LOOKING servers carry this epoch. */
   | { readonly type: "established"; readonly epoch: number };
 
 export type ElectionOutput =
-  /** Replaces whatever still waits to be sent to that server. Never to ourselves. */
+  /** Send a notification, replacing any unsent notification for that server. `to` is never this server. */
   | { readonly type: "notify"; readonly to: number; readonly notification: Notification }
-  /** Nobody answers: dial every voter to whom there is no connection. */
+  /** No response arrived in time: connect to every voter that is not connected. */
   | { readonly type: "reconnect" }
   | {
       readonly type: "elected";

@@ -1,4 +1,7 @@
-/** Ensembles of the machines under a random scheduler: safe with all rules, and not without. */
+/**
+ * Runs the ZAB state machines under a random scheduler. They must be safe with all rules enabled, and fail when a rule
+ * is disabled.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Rules } from "./rules.ts";
@@ -15,7 +18,7 @@ for (const { voters, observers, observerMasters } of [
   { voters: 3, observers: 2, observerMasters: true },
 ]) {
   const which = `${observers} observers${observerMasters ? " of followers" : ""}`;
-  test(`${voters} voters and ${which} agree, whatever happens, and recover: ${SEEDS} seeds`, () => {
+  test(`${voters} voters and ${which} stay consistent under faults, and recover: ${SEEDS} seeds`, () => {
     for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
       try {
         new Ensemble({ seed, voters, observers, observerMasters: observerMasters ?? false }).run();
@@ -32,7 +35,7 @@ for (const { voters, observers, observerMasters } of [
   { voters: 3, observers: 3, observerMasters: true },
 ]) {
   const which = `${observers} observers${observerMasters ? " of followers" : ""}`;
-  test(`${voters} voters and ${which} agree while members come, go and change roles: ${SEEDS} seeds`, () => {
+  test(`${voters} voters and ${which} stay consistent during reconfigurations: ${SEEDS} seeds`, () => {
     for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
       try {
         new Ensemble({ seed, voters, observers, observerMasters, changes: true }).run();
@@ -45,7 +48,9 @@ for (const { voters, observers, observerMasters } of [
 
 const MUTANT_SEEDS = 500;
 
-/** Rules whose absence shows within so few seeds of three voters; the others have their transcripts. */
+/**
+ * Rules whose absence causes a failure within `MUTANT_SEEDS` runs with three voters. Transcripts cover the other rules.
+ */
 const mutants: readonly { off: readonly (keyof Rules)[]; changes?: boolean }[] = [
   { off: ["newLeaderCompletesChange"], changes: true },
   { off: ["epochAfterData"] },
@@ -56,12 +61,12 @@ const mutants: readonly { off: readonly (keyof Rules)[]; changes?: boolean }[] =
   { off: ["keepUncommittedAtNewLeader"] },
   { off: ["syncJoinsCommittedLog"] },
   { off: ["discardUnstoredSnapshot"] },
-  // Either alone saves the day: the learner notices what it was not told.
+  // Either rule alone is enough: with `continuity`, the learner detects the missing proposals.
   { off: ["forwardFromDecision", "continuity"] },
 ];
 
 for (const { off, changes = false } of mutants) {
-  test(`without ${off.join(" and ")} something goes wrong within ${MUTANT_SEEDS} seeds`, () => {
+  test(`disabling ${off.join(" and ")} causes a failure within ${MUTANT_SEEDS} seeds`, () => {
     const rules = Object.fromEntries(off.map((rule) => [rule, false]));
     for (let seed = 1; seed <= MUTANT_SEEDS; seed++) {
       try {
@@ -70,6 +75,6 @@ for (const { off, changes = false } of mutants) {
         return;
       }
     }
-    assert.fail("nothing went wrong");
+    assert.fail("no seed failed");
   });
 }

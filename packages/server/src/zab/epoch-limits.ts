@@ -1,6 +1,6 @@
 /**
- * Which epochs are plausible. Epochs only grow, and none follows MAX_EPOCH, so one wrong value that spreads to a quorum's
- * disks can use them all up. A server therefore accepts only a limited jump from a peer.
+ * Limits on the epochs that a server accepts from its peers. Epochs only grow and end at MAX_EPOCH, so one corrupt
+ * value that reaches the disks of a quorum could exhaust them. A server therefore accepts only a limited jump.
  */
 import { MAX_EPOCH } from "@vivarium/core/protocol";
 import type { History } from "./foreign-history.ts";
@@ -8,17 +8,22 @@ import type { History } from "./foreign-history.ts";
 /** The default of the setting `maxEpochJump`. */
 export const MAX_EPOCH_JUMP = 10_000;
 
-/** A server that has never had a leader or data has nothing to compare with, and only keeps half of all epochs in reserve. */
+/**
+ * An empty server has no epoch to compare with. It accepts the lower half of all epochs and keeps the rest in reserve.
+ */
 const EMPTY_SERVER_EPOCH = MAX_EPOCH >> 1;
 
-/** The highest acceptedEpoch that a leader takes into account. It leaves room for the epoch that follows it. */
+/**
+ * The highest acceptedEpoch that a leader accepts from a learner. It is below MAX_EPOCH, so that a new epoch can
+ * follow.
+ */
 export function maxLearnerEpoch(leaderEpoch: number, maxJump: number): number {
   return Math.min(leaderEpoch + maxJump, MAX_EPOCH - 1);
 }
 
 /**
- * The highest epoch that a server accepts in a vote or from a leader. It allows two jumps, so that a leader that has just
- * taken the largest one from a learner can still be followed by the others.
+ * The highest epoch that a server accepts in a vote or in LEADERINFO. It allows two jumps, so that servers can still
+ * follow a leader that has just accepted the maximum jump from a learner.
  */
 export function maxLeaderEpoch(own: History & { epoch: number }, maxJump: number): number {
   const isEmpty = own.lastZxid <= 0 && own.currentEpoch === 0;
@@ -26,7 +31,7 @@ export function maxLeaderEpoch(own: History & { epoch: number }, maxJump: number
   return Math.min(epoch + 2 * maxJump, MAX_EPOCH);
 }
 
-/** Whether other servers could follow this one in the epoch after its acceptedEpoch. */
+/** Whether other servers would accept this server as leader of epoch `acceptedEpoch + 1`. */
 export function canProposeEpoch(
   { acceptedEpoch, currentEpoch, lastZxid }: History & { acceptedEpoch: number },
   maxJump: number,

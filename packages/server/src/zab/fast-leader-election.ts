@@ -1,24 +1,3 @@
-/**
- * FastLeaderElection: every server tells whom it would follow, adopts better votes, and is done when a quorum agrees.
- *
- *   look ─► tell my vote ─► better one? adopt and tell ─► quorum agrees ─► wait a moment for a better one ─► elected
- *              ▲                                        └ a quorum has a leader already ────────────────────► elected
- *              └── nobody answers: tell again, after ever longer pauses
- *
- * Nobody is waited for who agrees already, or to whom there is no connection: with a leader that was killed, the others
- * are done as soon as they have heard each other. Only before its first leader a server waits for those too of whom it
- * has not heard: they may be starting, as it is.
- *
- * Rounds are numbered (electionEpoch, each server's own count): votes of older rounds do not count, a newer round makes
- * us begin anew. Votes of servers that have a leader are kept apart, because they may be of any round. When the
- * election is over, this machine goes on telling latecomers who leads.
- *
- * A member that is being repaired, or is joining, abstains: it only asks who leads. Its notifications name no candidate and
- * never say FOLLOWING, so no server counts them, Apache's included.
- *
- * Nothing of it is needed for safety, which discovery sees to; a wrong winner only costs time.
- * @see fact sheet "quorum-protocol", section 4; FastLeaderElection
- */
 import { NO_VOTE, NOTIFICATION_VERSION, type Notification, ServerState } from "@vivarium/core/protocol";
 import type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
 import type { History } from "./foreign-history.ts";
@@ -30,41 +9,68 @@ const FINALIZE_WAIT_MS = 200;
 const MIN_NOTIFICATION_INTERVAL_MS = 200;
 const MAX_NOTIFICATION_INTERVAL_MS = 60_000;
 
-/** No server announces the end of an election, so an abstaining member keeps asking, at most this many times more slowly. */
+/**
+ * No server announces the end of an election, so an abstaining member polls. Its resend interval grows by at most this
+ * factor.
+ */
 const MAX_ABSTAINING_BACKOFF = 4;
 
 const never = Number.POSITIVE_INFINITY;
 
+/**
+ * Leader election. Each server broadcasts its vote in a notification, adopts any better vote that it receives, and
+ * finishes when a quorum agrees.
+ *
+ *   look ─► broadcast vote ─► adopt better votes ─► quorum agrees ─► wait finalizeWait ─► elected
+ *             ▲                                   └ a quorum already has a leader ──────► elected
+ *             └── no response: resend with exponential backoff
+ *
+ * A server does not wait for voters that already agree or are unreachable. So after a leader crashes, failover
+ * completes as soon as the remaining voters have exchanged votes. The exception is a server's first election, in which
+ * it also waits for voters that have sent nothing yet, because they may still be starting.
+ *
+ * Each server numbers its rounds (electionEpoch). It ignores votes from older rounds and restarts its count of votes
+ * when it sees a newer round. FOLLOWING and LEADING notifications are tracked separately, because they can be from any
+ * round. After the election, the server keeps answering LOOKING servers with the current leader.
+ *
+ * A member that is joining or under repair abstains: it only queries for the leader. Its notifications name no
+ * candidate and never have the state FOLLOWING, so neither Vivarium nor Apache servers count them.
+ *
+ * Safety does not depend on the election, because the discovery phase verifies the leader. A wrong result only costs
+ * time.
+ *
+ * @see Apache's FastLeaderElection
+ */
 export class FastLeaderElection {
   readonly #options: ElectionOptions;
   readonly #rules: Rules;
   #state: ServerState = ServerState.LOOKING;
   #looking = false;
-  /** The round: "logical clock". */
+  /** The current round (Apache's `logicalclock`). */
   #round = 0;
-  /** What this server's disk had when it began to look. */
+  /** This server's last logged zxid and currentEpoch at the start of the election. */
   #basis = { zxid: NO_VOTE, peerEpoch: NO_VOTE };
   #initial: Vote;
-  /** What we tell: the proposal while looking, the outcome after. */
+  /** The vote that this server sends: its proposal during the election, and the result afterwards. */
   #vote: Vote;
-  /** Votes of this round by server. */
+  /** The votes of this round, by server ID (Apache's `recvset`). */
   #received = new Map<number, ToldVote>();
-  /** Votes of servers that have a leader, of any round. */
+  /** The votes of FOLLOWING and LEADING servers, from any round (Apache's `outofelection`). */
   #settled = new Map<number, ToldVote>();
-  /** Voters who may be starting just now: not heard yet, and we have had no leader. */
+  /** Voters that have sent no notification yet and may still be starting. Empty after this server's first election. */
   readonly #starting: Set<number>;
-  /** What each voter last told of itself when it looked for a leader. */
+  /** The history that each voter reported in its last vote for itself. */
   readonly #histories = new Map<number, History>();
-  /** Who was told our vote once more. */
+  /** The servers to which the current vote has been resent. */
   readonly #repeatedTo = new Set<number>();
   /** When this server may next return to an earlier round of each voter; see `#returnsToRoundOf`. */
   readonly #nextReturnMs = new Map<number, number>();
   #abstains = false;
   /** While abstaining: the leader that each voter has reported since this election began. */
   readonly #reportedLeaders = new Map<number, number>();
-  /** The leader that we will join with our own vote, and when; see `#offerOwnVote`. */
+  /** The leader whose quorum this server will complete with its own vote, and when; see `#offerOwnVote`. */
   #offer: { readonly vote: ToldVote; readonly atMs: number } | null = null;
-  /** The last leader that we joined that way. */
+  /** The last leader that this server joined through `#offer`. */
   #lastOffer: Vote | null = null;
   #intervalMs = 0;
   #resendAtMs = never;
@@ -83,7 +89,7 @@ export class FastLeaderElection {
     return this.#state;
   }
 
-  /** Whom we would follow, or do. */
+  /** The current proposal during an election, otherwise the elected leader. */
   get vote(): Vote {
     return this.#vote;
   }
@@ -93,12 +99,12 @@ export class FastLeaderElection {
     return Math.min(this.#resendAtMs, this.#finalAtMs, this.#offerAtMs);
   }
 
-  /** An election that already has a quorum finishes instead. */
+  /** When to accept `#offer`. An election that already has a quorum finishes normally instead. */
   get #offerAtMs(): number {
     return this.#offer === null || this.#finalAtMs !== never ? never : this.#offer.atMs;
   }
 
-  /** Observers, and servers of another membership, only listen: nobody counts what they say. */
+  /** Whether this server votes. Observers, non-members and abstaining members only listen. */
   get #stands(): boolean {
     const { id, membership } = this.#options;
     return !this.#abstains && membership.isVoter(id);
@@ -194,13 +200,17 @@ export class FastLeaderElection {
     if (this.#abstains) return voter ? this.#hearWhileAbstaining(from, notification, nowMs) : undefined;
     if (this.#needsAnswer(voter, notification)) this.#tell(from);
     if (!this.#looking || !voter || !membership.electorate.includes(notification.leader)) return;
-    // Who tells a worse vote may not have heard ours: it must not keep us from telling it again.
+    // A server that sends a worse vote may have missed this server's vote, so its notification must not postpone the
+    // resend.
     if (!this.#isNewer(this.#vote, notification)) this.#resendAtMs = nowMs + this.#intervalMs;
     if (notification.state === ServerState.LOOKING) this.#hearLooking(from, notification, nowMs);
     else if (notification.state !== ServerState.OBSERVING) this.#hearSettled(from, notification, nowMs);
   }
 
-  /** Accepts only a leader that a quorum of the other voters reports. It never answers and never adopts a vote. */
+  /**
+   * Handles a notification while abstaining. The member accepts only a leader that a quorum of the other voters
+   * reports. It never responds and never adopts a vote.
+   */
   #hearWhileAbstaining(from: number, notification: Notification, nowMs: number): void {
     const { state, leader } = notification;
     const hasLeader = state === ServerState.FOLLOWING || state === ServerState.LEADING;
@@ -221,7 +231,10 @@ export class FastLeaderElection {
     return membership.voters.every((voter) => voter === id || this.#reportedLeaders.get(voter) === leader);
   }
 
-  /** Who was away while the members changed could wait for the votes of servers that are there no longer. */
+  /**
+   * Adopts a newer membership from a notification. Otherwise a server that missed a reconfiguration could wait for the
+   * votes of removed servers.
+   */
   #learn(from: number, { config }: Notification, nowMs: number): void {
     const { membership } = this.#options;
     if (!this.#looking || config === null || !membership.members.has(from)) return;
@@ -229,21 +242,24 @@ export class FastLeaderElection {
     if (membership.learned(config)) this.#look(this.#basis, nowMs);
   }
 
-  /** Each begins with a vote for itself, whoever it votes for then. */
+  /** Records the sender's history. Every voter starts by voting for itself, and that vote carries its history. */
   #remember(from: number, { state, leader, zxid, peerEpoch }: Notification): void {
     if (state !== ServerState.LOOKING || leader !== from) return;
     this.#histories.set(from, { currentEpoch: peerEpoch, lastZxid: zxid });
   }
 
-  /** What a voter had when it last looked for a leader; undefined if it has not told us. */
+  /** The history that a voter reported in its last election, or undefined if it has reported none. */
   historyOf(server: number): History | undefined {
     return this.#histories.get(server);
   }
 
   /**
-   * Whoever looks while we have a leader, or is rounds behind us, needs to hear from us; and so does an observer, unless
-   * it is rounds ahead, when it would not listen. Apache answers observers always and lets them answer too, which goes
-   * back and forth for as long as both look. Who has no vote speaks only to those who do not know how the members changed.
+   * Whether to respond to a notification. A voter responds to a LOOKING sender if the election is finished or the
+   * sender's round is older. It also responds to an observer in the same round; an observer in a later round would
+   * ignore the response. A non-voter responds only to senders with an outdated membership.
+   *
+   * Apache always responds to observers and lets them respond too, so two LOOKING servers exchange notifications
+   * endlessly.
    */
   #needsAnswer(voter: boolean, { state, electionEpoch, config }: Notification): boolean {
     if (state !== ServerState.LOOKING) return false;
@@ -268,10 +284,10 @@ export class FastLeaderElection {
   }
 
   /**
-   * A server without a vote has no round of its own. It returns to a voter's earlier round, because that voter may need
-   * its support: a change found in the voter's log can give it a vote.
+   * A non-voter has no round of its own. It returns to a voter's earlier round because that voter may need its support:
+   * a reconfiguration in the voter's log can make it a voter.
    *
-   * It does so once per voter and interval. Each change of round is announced to all voters and answered by them, so
+   * It does so once per voter and interval. Each change of round is broadcast to all voters and answered by them, so
    * partitioned voters in different rounds would otherwise cause an exponentially growing flood of notifications.
    */
   #returnsToRoundOf(voter: number, nowMs: number): boolean {
@@ -280,7 +296,10 @@ export class FastLeaderElection {
     return true;
   }
 
-  /** Perhaps it had a leader still when it was told our vote. Once, because it may not count what we say, and answer. */
+  /**
+   * Resends the vote to a server that may still have had a leader when the vote first arrived. It is resent only once,
+   * because a server that does not count this vote would respond every time.
+   */
   #repeat(to: number): void {
     if (!this.#stands || this.#repeatedTo.has(to)) return;
     this.#repeatedTo.add(to);
@@ -308,10 +327,12 @@ export class FastLeaderElection {
   }
 
   /**
-   * A server leads, and has a quorum only with our own vote. It may have been elected by a vote of ours from an earlier
-   * round that a network partition delayed. Each would then wait for the other until the leader gives up after initLimit.
+   * Handles a LEADING server that has a quorum only with this server's vote. It may have been elected with a vote from
+   * an earlier round that a network partition delayed. Both servers would then wait for each other until the leader's
+   * initLimit expires.
    *
-   * We join it unless the other voters elect a leader first, and only once: its quorum port may be unreachable.
+   * This server joins that leader unless the other voters elect one first. It tries only once, because the leader's
+   * quorum port may be unreachable.
    */
   #offerOwnVote(vote: ToldVote, nowMs: number): void {
     const last = this.#lastOffer;
@@ -319,7 +340,7 @@ export class FastLeaderElection {
     this.#offer ??= { vote, atMs: nowMs + (this.#options.finalizeWaitMs ?? FINALIZE_WAIT_MS) };
   }
 
-  /** Never for a leader that lacks part of our history, or whose membership gives us no vote. */
+  /** False for a leader that lacks part of this server's history, or in whose membership this server is not a voter. */
   #wouldVoteFor({ peerEpoch, zxid, config }: Notification): boolean {
     const own = this.#initial;
     if (!this.#stands || own.zxid === -1) return false;
@@ -328,8 +349,9 @@ export class FastLeaderElection {
   }
 
   /**
-   * A quorum follows that leader, and it says itself that it leads. Whoever has logged a change of the membership that came
-   * to nothing hears of it from the leader, and must not wait for the votes of those who never became members.
+   * Whether a quorum follows the leader of `vote` and that leader itself reports LEADING. A quorum of either membership
+   * is enough to follow another server. This server may have logged a reconfiguration that was never committed, and
+   * must not wait for the votes of servers that never became members.
    */
   #isSettled(votes: ReadonlyMap<number, ToldVote>, vote: ToldVote, withOwnVote = false): boolean {
     const { id, membership } = this.#options;
@@ -368,7 +390,7 @@ export class FastLeaderElection {
     this.#checkQuorum(nowMs);
   }
 
-  /** Starts, keeps or stops the wait that ends the election. */
+  /** Starts, continues or cancels the finalize wait, depending on whether the current vote has a quorum. */
   #checkQuorum(nowMs: number): void {
     if (!this.#hasQuorum(this.#received, this.#ownVote())) {
       this.#finalAtMs = never;
@@ -379,7 +401,7 @@ export class FastLeaderElection {
     }
   }
 
-  /** Whether someone who could be heard soon has not voted as we do. */
+  /** Whether a reachable or starting voter has not yet agreed with this server's vote. */
   #mayHearBetter(): boolean {
     const { id, membership, isReachable = () => true } = this.#options;
     const own = this.#ownVote();

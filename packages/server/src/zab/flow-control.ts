@@ -1,22 +1,28 @@
 import type { LearnerStatus, Link } from "./link-io.ts";
 
-/** Learners that do not vote earn back this share of the time in which writers do not wait for them. */
+/**
+ * The rate at which non-voting learners regain wait credit, as a fraction of the time in which writers do not wait for
+ * them.
+ */
 const CREDIT_REFILL = 0.1;
 
 export interface FlowControlOptions {
-  /** The most that all learners together may lag behind, in bytes. */
+  /** The maximum total backlog of all learners, in bytes. */
   readonly backlogBytes: number;
   readonly tickTimeMs: number;
   /** In ticks. */
   readonly initLimit: number;
 }
 
-/** A learner's connection at one instant. */
+/** The current state of a learner's connection. */
 export interface LearnerBacklog extends Omit<LearnerStatus, "isFollower"> {
   readonly link: Link;
-  /** Queued for it and already committed. It is 0 for the followers whose acknowledgements made the last commit. */
+  /**
+   * Bytes of committed transactions queued for the learner. It is 0 for the followers whose ACKs completed the last
+   * commit.
+   */
   readonly bytes: number;
-  /** When it last sent something or took queued data. */
+  /** When the learner last sent data or read queued data. */
   readonly progressMs: number;
 }
 
@@ -26,11 +32,12 @@ export interface FlowDecision {
 }
 
 /**
- * Decides what a leader does when its learners lag behind by more than it has memory for. It holds commits, which makes
- * writers wait, for as long as the learner with the largest backlog makes progress. Otherwise it disconnects that learner.
+ * Applies backpressure when the learners' backlog exceeds the leader's memory limit. The leader holds commits, which
+ * makes writers wait, while the learner with the largest backlog makes progress. Otherwise it disconnects (sheds) that
+ * learner.
  *
- * Disconnecting alone would never end under load, because the next sync queues more than the connection before it did.
- * Waiting alone would let one stalled learner stop the ensemble.
+ * Disconnecting alone would repeat forever under load, because the next sync queues more than the previous connection
+ * did. Waiting alone would let one stalled learner stop the ensemble.
  *
  * Invariant: a learner is shed only while a quorum without it has acknowledged a proposal.
  */
@@ -38,8 +45,8 @@ export class FlowControl {
   readonly #options: FlowControlOptions;
   readonly #fullCreditMs: number;
   /**
-   * For how much longer commits may be held for learners that do not vote, from `atMs` on. They share it, because one that
-   * got new credit with each connection could stop all writes by reconnecting.
+   * How much longer commits may be held for non-voting learners, starting at `atMs`. All of them share this credit. If
+   * each connection got new credit, a learner could stop all writes by reconnecting.
    */
   #credit: { readonly leftMs: number; readonly atMs: number };
   #waitsForNonVoter = false;
@@ -73,7 +80,7 @@ export class FlowControl {
     return { holdsCommits: false, shed };
   }
 
-  /** Why the leader does not wait for this learner; null if it does. */
+  /** Returns the reason to shed this learner, or null if the leader should wait for it. */
   #problemOf(learner: LearnerBacklog, nowMs: number): string | null {
     const silentMs = nowMs - learner.progressMs;
     if (silentMs >= this.#options.tickTimeMs && !learner.maySyncSilently) {
@@ -89,7 +96,10 @@ export class FlowControl {
     return nowMs < atMs ? 0 : Math.min(this.#fullCreditMs, leftMs + (nowMs - atMs) * CREDIT_REFILL);
   }
 
-  /** Used-up credit returns all at once: a sync needs one long wait, and would waste many short ones. */
+  /**
+   * Exhausted credit is restored all at once, because a sync needs one long wait and gains nothing from many short
+   * ones.
+   */
   #spendCredit(nowMs: number): void {
     const leftMs = this.#credit.leftMs - (nowMs - this.#credit.atMs);
     const fullMs = this.#fullCreditMs;

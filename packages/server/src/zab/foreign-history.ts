@@ -1,32 +1,32 @@
-/**
- * Which histories a leader can tell to be none of its ensemble's: somebody has emptied the directories of a quorum, has put
- * back old ones, or has brought a member of another ensemble.
- *
- * A transaction is proposed only when a quorum has made its epoch current. The quorum of every later leader shares a
- * member with that one; so this leader had that epoch as current too, or a later one, before it began its own. And
- * who has accepted an epoch follows none before it. What contradicts this was forgotten by a quorum, and whoever still
- * has it would win the next election from those who have forgotten.
- */
 import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 
-/** What a server has, as its vote and ACKEPOCH tell it. */
+/** A server's history, as reported in its vote and in ACKEPOCH. */
 export interface History {
-  /** The epoch that its history belongs to; -1 if it does not say. */
+  /** The server's currentEpoch, or -1 if it did not report one. */
   readonly currentEpoch: number;
   readonly lastZxid: Zxid;
 }
 
 export interface LeadersHistory {
   readonly epoch: number;
-  /** The epoch that was current before this one. */
+  /** The leader's currentEpoch before this term. */
   readonly epochBefore: number;
-  /** The last that was proposed. */
+  /** The last proposed zxid. */
   readonly lastZxid: Zxid;
 }
 
+/**
+ * Whether a server's history cannot belong to this leader's ensemble. This happens when an operator empties the data
+ * directories of a quorum, restores old ones, or adds a member of another ensemble.
+ *
+ * A transaction is proposed only after a quorum has made its epoch current. The quorum of every later leader intersects
+ * that quorum, so this leader's previous currentEpoch was that epoch or a later one. Also, a server that has accepted
+ * an epoch never follows an earlier one. A history that contradicts this has been lost by a quorum, and a server that
+ * still has it would win the next election against that quorum.
+ */
 export function isForeign({ currentEpoch, lastZxid }: History, leader: LeadersHistory): boolean {
   if (currentEpoch > leader.epoch) return true;
-  // (e, 0) is no transaction.
+  // Zxid (e, 0) marks the start of an epoch and is not a transaction.
   if (lastZxid <= 0 || zxidCounter(lastZxid) === 0) return false;
   const epoch = zxidEpoch(lastZxid);
   return epoch === leader.epoch ? lastZxid > leader.lastZxid : epoch > leader.epochBefore;

@@ -14,13 +14,13 @@ import {
   zxidHex,
 } from "@vivarium/core/protocol";
 
-/** A member as its peer knows it. */
+/** What a server knows about a peer's history. */
 export interface MemberIdentity {
   readonly clusterId: ClusterId | null | undefined;
   readonly lastZxid: Zxid;
 }
 
-/** @returns why a member cannot belong to this cluster, as a predicate such as "has cluster ID …"; null if it can */
+/** @returns why a member cannot belong to this cluster, worded to follow "server N"; null if it can */
 export function identityConflict(cluster: ClusterId | null, { clusterId, lastZxid }: MemberIdentity): string | null {
   // An empty member has nothing to lose, and adopts the leader's ID.
   if (cluster === null || lastZxid <= 0) return null;
@@ -33,27 +33,30 @@ export function identityConflict(cluster: ClusterId | null, { clusterId, lastZxi
   return `has transactions up to zxid 0x${zxidHex(lastZxid)}, but the cluster went from zxid 0x${zxidHex(origin.baseZxid)} directly to epoch ${origin.epoch}`;
 }
 
-/** What a learner has to compare with the leader's common point. */
+/** The values that a learner compares with the leader's common point. */
 export interface OwnMarks {
-  /** Its transaction at the common point; null if its log does not have one. */
+  /** The learner's transaction at the common point, or null if its log has none. */
   readonly atCommonPoint: TxnMark | null;
-  /** The last zxid that it knows to be committed; -1 if it knows none. */
+  /** The last zxid that the learner knows to be committed, or -1. */
   readonly committedZxid: Zxid;
 }
 
-/** @returns why a learner's history is a fork of the leader's, as a predicate; null if nothing shows that it is */
+/**
+ * @returns why a learner's history has forked from the leader's, worded to follow "server N"; null if there is no
+ *   evidence of a fork
+ */
 export function forkConflict(point: CommonPoint, { atCommonPoint, committedZxid }: OwnMarks): string | null {
   if (point.checksum !== null && atCommonPoint !== null && atCommonPoint.checksum !== point.checksum) {
     return `has a different transaction than the leader at zxid 0x${zxidHex(point.zxid)}`;
   }
-  // What is beyond the common point and not known to be committed is an ordinary tail, which the sync truncates.
+  // Uncommitted transactions after the common point are normal. The sync removes them with TRUNC.
   if (!point.isLast || committedZxid <= point.zxid) return null;
   return `has committed transactions up to zxid 0x${zxidHex(committedZxid)}, but the leader has them only up to 0x${zxidHex(Math.max(0, point.zxid))}`;
 }
 
 /**
- * Whether the leader provably has everything that a refused member has. Only this lifts a refusal: the member loses nothing
- * by following.
+ * Whether the leader is known to have every transaction of a refused member. Only this lifts a refusal, because the
+ * member then loses nothing by following.
  */
 export function containsHistory(
   leader: { readonly clusterId: ClusterId | null | undefined; readonly commonPoint: CommonPoint | null | undefined },

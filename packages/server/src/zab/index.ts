@@ -1,12 +1,15 @@
 /**
- * Agreement: who leads, what comes next, and who may forget what. Three machines, each `step(input, nowMs)` → outputs;
- * outputs are performed in their order, each before anything that a later input brings.
+ * ZAB (ZooKeeper Atomic Broadcast): leader election, discovery, synchronization and broadcast.
+ *
+ * There are three state machines. Each has `step(input, nowMs)`, which returns outputs. The caller (the driver) must
+ * perform the outputs in order, and before the outputs of any later input.
  *
  *   FastLeaderElection ── elected ──► Leader   ◄── packets ──► Learner (follower, observer)
  *            ▲                          │                         │
  *            └───────── look ◄──────────┴────── stepDown ◄────────┘
  *
- * Disk is not in here: what is durable comes in as an input, and nothing that depends on it goes out before.
+ * This module does no I/O. The driver reports completed disk writes as inputs, and no output that depends on a write is
+ * emitted before that.
  */
 export { COMMIT_LOG_COUNT, CommittedLog, isSuccessor, type LogEntry, MAX_CATCH_UP_BYTES } from "./committed-log.ts";
 export {

@@ -1,9 +1,13 @@
-/** The first packet of a learner: who it is, or why it cannot be led. @see LearnerHandler.run */
 import { ProtocolError } from "@vivarium/core/jute";
 import { QUORUM_PROTOCOL_VERSION, type QuorumPacket, readLearnerInfo } from "@vivarium/core/protocol";
 import type { LinkOptions } from "./link-io.ts";
 
-/** @returns its id. @throws ProtocolError that says what to do */
+/**
+ * Validates a learner's FOLLOWERINFO or OBSERVERINFO.
+ * @returns the learner's server ID
+ * @throws ProtocolError if the leader cannot accept the learner
+ * @see LearnerHandler.run
+ */
 export function introducedServer({ data }: QuorumPacket, { id, membership }: LinkOptions): number {
   if (data === null) throw new ProtocolError("a learner without LearnerInfo: it is older than 3.4");
   const { serverid, protocolVersion, configVersion } = readLearnerInfo(data);

@@ -1,4 +1,6 @@
-/** A mistake in the code around the state machines stops the server. For a peer's mistakes, see the transcripts. */
+/**
+ * A bug in the code that drives the state machines stops the server. The transcripts cover protocol errors of peers.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CommittedLog } from "./committed-log.ts";

@@ -1,4 +1,4 @@
-/** What goes into a leader and what comes out of it, as data. */
+/** Options, inputs and outputs of the Leader state machine. */
 import type { ClusterId, Zxid } from "@vivarium/core/protocol";
 import type { LeaderIdentity } from "./cluster-id-agreement.ts";
 import type { History } from "./foreign-history.ts";
@@ -8,15 +8,15 @@ import type { Rules } from "./rules.ts";
 export interface LeaderOptions extends LinkOptions {
   readonly acceptedEpoch: number;
   readonly currentEpoch: number;
-  /** The last zxid in the log, all of which is on disk and in the tree. */
+  /** The last logged zxid. The whole log must be durable and applied to the tree. */
   readonly lastZxid: Zxid;
-  /** What a voter last said of its own history in an election; undefined if it said nothing. Default: nobody did. */
+  /** The history that a voter last reported in an election, or undefined. Default: no histories are known. */
   readonly historyOf?: (serverId: number) => History | undefined;
   /** Default: this leader proposes no cluster ID. */
   readonly identity?: LeaderIdentity;
   /** The setting `maxEpochJump`. */
   readonly maxEpochJump?: number;
-  /** Counter of the last transaction before the first; only tests set it, to come near the end. Default 0. */
+  /** The zxid counter before the first proposal. Tests set it to reach the counter's limit. Default 0. */
   readonly initialCounter?: number;
   readonly rules?: Rules;
 }
@@ -26,38 +26,44 @@ export type LeaderInput =
   | { readonly type: "start" }
   | { readonly type: "acceptedEpochStored"; readonly epoch: number }
   | { readonly type: "currentEpochStored"; readonly epoch: number }
-  /** A prepared transaction: only after `activate`, with `zxid` = `leader.nextZxid`. */
+  /** Proposes a prepared transaction. Valid only after `activate`, and `zxid` must be `leader.nextZxid`. */
   | {
       readonly type: "propose";
       readonly zxid: Zxid;
       readonly entry: Uint8Array;
-      /** With a change of the membership: who is to lead when it is in force. */
+      /** For a reconfiguration: the server that should lead once it is committed. */
       readonly successor?: number | undefined;
     }
-  /** All that was appended up to `zxid` is on disk. */
+  /** The log is durable up to `zxid`. */
   | { readonly type: "flushed"; readonly zxid: Zxid }
-  /** The tree has applied all up to `zxid`. Before any other input, or snapshots claim too little. */
+  /**
+   * The tree has applied all transactions up to `zxid`. Report this before any other input, or SNAP will carry an
+   * outdated zxid.
+   */
   | { readonly type: "applied"; readonly zxid: Zxid }
-  /** Flow control: while commits are held, none is made, so that writers wait at their servers' limits. */
+  /**
+   * Backpressure: while commits are held, the leader commits nothing, so writers block at their servers' request
+   * limits.
+   */
   | { readonly type: "holdCommits"; readonly isHeld: boolean }
-  /** A sync request: `link` is null for the leader's own clients. `id` comes back with `synced`. */
+  /** A client's sync request. `link` is null for the leader's own clients. `id` is returned in `synced`. */
   | { readonly type: "sync"; readonly link: Link | null; readonly id: number };
 
 export type LeaderOutput =
   | LinkOutput
-  /** Atomically and synced; then `acceptedEpochStored`. A failure ends the process. */
+  /** Write the epoch atomically and durably, then report `acceptedEpochStored`. A failure must stop the process. */
   | { readonly type: "storeAcceptedEpoch"; readonly epoch: number }
   | { readonly type: "storeCurrentEpoch"; readonly epoch: number }
   /** Enough voters have stored the cluster ID: store it as confirmed. */
   | { readonly type: "clusterIdConfirmed"; readonly clusterId: ClusterId }
   | { readonly type: "append"; readonly zxid: Zxid; readonly entry: Uint8Array }
   | { readonly type: "commit"; readonly zxid: Zxid; readonly entry: Uint8Array }
-  /** A quorum follows: serve clients, propose from (epoch, 1) on. */
+  /** A quorum has acknowledged NEWLEADER: serve clients, and propose from zxid (epoch, 1). */
   | { readonly type: "activate"; readonly epoch: number }
-  /** The leader's own sync is done. */
+  /** The sync request of one of the leader's own clients is complete. */
   | { readonly type: "synced"; readonly id: number }
   /**
-   * Leadership is over; nothing follows. Close all links, drain the log, replay its tail into tree and committed log, look
-   * again; or follow `successor` at once, who has been told to lead.
+   * The term has ended, and no more outputs follow. Close all links, flush the log, and replay its tail into the tree
+   * and the committed log. Then start an election, or follow `successor` directly if one was designated.
    */
   | { readonly type: "stepDown"; readonly reason: string; readonly successor?: number };

@@ -1,15 +1,3 @@
-/**
- * The leader: makes an epoch its own, brings every learner to its own history, and then puts transactions in order.
- *
- *   discovery ─► acceptedEpoch stored ─► acks of the epoch ─► currentEpoch stored ─► sync each learner ─► quorum of
- *   NEWLEADER's acks ─► activate ─► propose … acks … commit, in zxid order
- *
- * All history that a leader begins with is committed by the quorum that acknowledges NEWLEADER. A leader that is without
- * a quorum steps down and never comes back; one that a new membership does not let lead waits until its followers have
- * left for another. What is said to each learner, and when, is in LearnerLinks.
- *
- * @see fact sheet "quorum-protocol", sections 6 to 10; Leader
- */
 import { broken, invariant } from "@vivarium/core/base";
 import { encode } from "@vivarium/core/jute";
 import {
@@ -41,13 +29,26 @@ import { Succession } from "./succession.ts";
 const LeaderPhase = { discovery: 0, epochAcks: 1, newLeaderAcks: 2, active: 3, leaving: 4, ended: 5 } as const;
 type LeaderPhase = (typeof LeaderPhase)[keyof typeof LeaderPhase];
 
-/** What each wait of `initLimit` is for, by phase. */
+/** What the leader waits for in each phase, for the message when `initLimit` expires. */
 const waitingFor = [
-  "a quorum to tell the epochs it accepted",
+  "a quorum to send FOLLOWERINFO",
   "a quorum to accept the new epoch",
-  "a quorum to be in step",
+  "a quorum to acknowledge NEWLEADER",
 ];
 
+/**
+ * The ZAB leader. It establishes a new epoch, syncs every learner to its history, and then orders transactions.
+ *
+ *   discovery:        FOLLOWERINFO from a quorum ─► store acceptedEpoch ─► LEADERINFO ─► ACKEPOCH from a quorum
+ *   synchronization:  store currentEpoch ─► sync each learner ─► NEWLEADER ─► ACK from a quorum ─► activate
+ *   broadcast:        PROPOSAL ─► ACK from a quorum ─► COMMIT, in zxid order
+ *
+ * The quorum that acknowledges NEWLEADER commits the leader's entire initial history. A leader that loses its quorum
+ * steps down, and the instance is never reused. A leader that a reconfiguration replaces first waits for its followers
+ * to disconnect. LearnerLinks handles the exchange with each learner.
+ *
+ * @see Apache's Leader
+ */
 export class Leader {
   readonly #options: LeaderOptions;
   readonly #rules: Rules;
@@ -68,7 +69,7 @@ export class Leader {
   #lastChange: Zxid = -1;
   /** Until then, learners whose role has changed may be reconnecting, and their absence does not end the term. */
   #reconnectingUntilMs = 0;
-  /** Who leads after this leader, if it was said; it matters only while this one is leaving. */
+  /** The designated next leader, if any. Used only in the `leaving` phase. */
   #successor: number | undefined;
   #lastProposed: Zxid;
   #phaseDeadlineMs = Number.POSITIVE_INFINITY;
@@ -99,11 +100,11 @@ export class Leader {
     this.#syncs = new PendingSyncs(this.#links.pings);
     this.#succession = new Succession(options, this.#links, this.#proposals);
     committedLog.keepAfter = lastZxid;
-    // Whoever has voted for it is on its way.
+    // The other voter may have elected this leader and be about to connect.
     if (membership.oracle !== null) membership.oracle.isAlone = false;
   }
 
-  /** The epoch of this leader; 0 before discovery found it. */
+  /** The leader's epoch, or 0 until discovery has chosen it. */
   get epoch(): number {
     return this.#epoch;
   }
@@ -117,7 +118,7 @@ export class Leader {
     return this.#phase === LeaderPhase.active;
   }
 
-  /** Another server is to lead, and nothing is decided here any more. */
+  /** Whether the leader is handing over to another server and has stopped committing. */
   get isLeaving(): boolean {
     return this.#phase === LeaderPhase.leaving;
   }
@@ -131,7 +132,7 @@ export class Leader {
     return this.#options.committedLog.last;
   }
 
-  /** Proposed, not committed. */
+  /** The number of proposals that are not committed yet. */
   get outstanding(): number {
     return this.#proposals.length;
   }
@@ -145,7 +146,7 @@ export class Leader {
     return this.#holdsCommits && this.outstanding > 0 && this.#proposals.isAcknowledged(this.#proposals.first);
   }
 
-  /** What flow control needs to know of the learner on a link; undefined if the link is closed. */
+  /** The status of a link's learner for flow control, or undefined if the link is closed. */
   learnerOn(link: Link): LearnerStatus | undefined {
     return this.#links.statusOf(link);
   }
@@ -168,7 +169,7 @@ export class Leader {
     return this.#links.counts;
   }
 
-  /** The links of observers that are in step. */
+  /** The links of the synced observers. */
   get observers(): Link[] {
     return this.#links.observers;
   }
@@ -178,7 +179,7 @@ export class Leader {
     return this.#links.activeWith(capability);
   }
 
-  /** Which server is at the other end of a link; undefined before it has said so. */
+  /** The server ID of a link's learner, or undefined before its FOLLOWERINFO or OBSERVERINFO. */
   serverOf(link: Link): number | undefined {
     return this.#links.serverOf(link);
   }
@@ -280,8 +281,8 @@ export class Leader {
   }
 
   /**
-   * A voter that has accepted a later epoch would be shut out for as long as this leader lasts. Once we have accepted it
-   * too, the next election leads beyond it.
+   * A voter that has accepted a later epoch cannot join during this term. The leader therefore accepts that epoch too
+   * and steps down, so that the next leader chooses a higher one.
    */
   #makeWay(): void {
     const { higherEpoch } = this.#links;
@@ -290,7 +291,7 @@ export class Leader {
     this.#outputs.push({ type: "storeAcceptedEpoch", epoch: higherEpoch });
   }
 
-  /** Goes as far as what is known and stored allows. */
+  /** Advances through the phases as far as the received packets and completed disk writes allow. */
   #advance(): void {
     if (this.#phase === LeaderPhase.active) return this.#commit();
     if (this.#phase === LeaderPhase.discovery && this.#epoch === 0 && this.#discovery.epoch !== null) {
@@ -339,7 +340,7 @@ export class Leader {
   #propose(zxid: Zxid, entry: Uint8Array): void {
     if (this.#phase === LeaderPhase.leaving) return;
     if (this.#phase !== LeaderPhase.active || zxid !== this.nextZxid) {
-      broken(`a leader in service proposes one zxid after the other, not ${zxid} where ${this.nextZxid} is next`);
+      broken(`an active leader proposes consecutive zxids: expected ${this.nextZxid}, got ${zxid}`);
     }
     this.#lastProposed = zxid;
     this.#proposals.push(zxid, entry);
@@ -347,7 +348,7 @@ export class Leader {
     this.#links.feed.propose(zxid, entry);
     const { proposed } = this.#options.membership;
     if (proposed?.version === zxid) this.#links.promoteObservers(proposed.voters);
-    // The next counter would run into the epoch: a new leader begins a new one with 1.
+    // The counter would overflow into the epoch bits. A new leader starts a new epoch with counter 1.
     if (zxidCounter(zxid) === MAX_COUNTER)
       this.#stepDown("the counter of this epoch is used up; a new epoch is needed");
   }
@@ -376,7 +377,10 @@ export class Leader {
     }
   }
 
-  /** From here on a quorum of the new membership is enough, and what is under way may be for another leader to commit. */
+  /**
+   * Commits a reconfiguration. From now on a quorum of the new membership is enough. If the leader changes, its
+   * successor decides the outstanding proposals.
+   */
   #commitMembership({ zxid, entry }: LogEntry): void {
     const { id, membership } = this.#options;
     const successor = this.#succession.choose(zxid, this.#nowMs);
@@ -387,7 +391,10 @@ export class Leader {
     if (successor !== null) this.#leave(successor);
   }
 
-  /** Nothing is decided here any more. The followers go when they have heard of it, and are not cut off before. */
+  /**
+   * Stops committing and starts the handover. Connections stay open so that the followers can receive
+   * COMMITANDACTIVATE.
+   */
   #leave(successor?: number): void {
     this.#phase = LeaderPhase.leaving;
     this.#successor = successor;
@@ -395,7 +402,10 @@ export class Leader {
     this.#hurry();
   }
 
-  /** The successor may need this server for its quorum, so a follower that has not acknowledged the change is not awaited. */
+  /**
+   * Ends the handover early once every follower that acknowledged the reconfiguration has disconnected. The leader does
+   * not wait for the other followers, because the successor may need this server for its quorum.
+   */
   #hurry(): void {
     if (this.#phase !== LeaderPhase.leaving) return;
     const { followers } = this.#links.feed;
@@ -442,13 +452,16 @@ export class Leader {
     }
   }
 
-  /** Another voter is in step. */
+  /** Whether the ensemble has an oracle and another voter is synced. */
   get #hasCompany(): boolean {
     const { id, membership } = this.#options;
     return membership.oracle !== null && membership.voters.some((one) => one !== id && this.#links.isInStep(one));
   }
 
-  /** Who was lost a moment ago may come back at once: a leader is alone from its next half tick on. */
+  /**
+   * Updates whether the leader is alone for the oracle, and advances. A lost follower may reconnect immediately, so the
+   * leader counts as alone only from the next half tick.
+   */
   #goOn({ alone }: { alone: boolean }): void {
     const { oracle } = this.#options.membership;
     if (oracle === null) return;

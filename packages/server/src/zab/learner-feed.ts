@@ -1,10 +1,3 @@
-/**
- * What is fed to the learners in step: followers get every PROPOSAL and COMMIT, observers INFORM.
- *
- * Whoever is added is told first what is proposed and not committed yet, so that nothing is missing between its sync and
- * the next transaction.
- * @see fact sheet "quorum-protocol", section 7; Leader.startForwarding
- */
 import { assertEntryZxid, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/core/protocol";
 import type { LearnerLink } from "./learner-link.ts";
 import type { Link } from "./link-io.ts";
@@ -12,11 +5,19 @@ import type { Outbox } from "./outbox.ts";
 import { commitAndActivate, informAndActivate } from "./packet-content.ts";
 import type { Proposals } from "./proposals.ts";
 
+/**
+ * Broadcasts transactions to learners: PROPOSAL and COMMIT to followers, INFORM to observers.
+ *
+ * A newly added follower first receives the outstanding proposals, so there is no gap between its sync and the next
+ * transaction.
+ *
+ * @see Leader.startForwarding
+ */
 export class LearnerFeed {
   readonly #outbox: Outbox;
   readonly #proposals: Proposals;
   #followers: readonly LearnerLink[] = [];
-  /** Connections are listed anew at each change, because outputs hold the lists. */
+  /** These arrays are replaced instead of modified, because outputs keep references to them. */
   #toFollowers: readonly Link[] = [];
   #toObservers: readonly Link[] = [];
 
@@ -69,7 +70,7 @@ export class LearnerFeed {
     }
   }
 
-  /** The same for a change of the membership, with the server that leads from now on. */
+  /** Like `commit`, for a reconfiguration. `leader` is the designated leader of the new membership. */
   commitMembership(zxid: Zxid, entry: Uint8Array, leader: number): void {
     if (this.#toFollowers.length > 0) this.#outbox.send(this.#toFollowers, commitAndActivate(zxid, leader));
     if (this.#toObservers.length > 0) this.#outbox.send(this.#toObservers, informAndActivate(zxid, leader, entry));

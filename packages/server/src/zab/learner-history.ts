@@ -1,11 +1,3 @@
-/**
- * What a learner was told and has not delivered yet, oldest first:
- *
- *   delivered │ committed │ proposed          the log holds a prefix of it
- *
- * A proposal must be the successor of the last one, a commit must be of the oldest that is not committed. Whatever
- * breaks that order means that something was lost between the leader and here.
- */
 import { broken, Fifo, invariant } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import { entryZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
@@ -13,11 +5,20 @@ import { type CommittedLog, isSuccessor, type LogEntry } from "./committed-log.t
 import type { LearnerOutput } from "./learner-io.ts";
 import type { Rules } from "./rules.ts";
 
+/**
+ * The transactions that a learner has received and not yet delivered to the tree, oldest first. A prefix of them is
+ * logged.
+ *
+ *   delivered │ committed │ proposed
+ *
+ * Each PROPOSAL must directly follow the previous one, and each COMMIT must be for the oldest uncommitted proposal. Any
+ * other order means that a packet from the leader was lost.
+ */
 export class LearnerHistory {
   readonly #log: CommittedLog;
   readonly #rules: Rules;
   #pending = new Fifo<LogEntry>();
-  /** Who leads when a change of the membership is delivered. */
+  /** The designated leader of each committed reconfiguration that is not delivered yet. */
   readonly #leaders = new Map<Zxid, number>();
   #committed = 0;
   #logged = 0;
@@ -36,7 +37,7 @@ export class LearnerHistory {
     return this.#delivered;
   }
 
-  /** The tree and the log were replaced, and stand at `last`. */
+  /** Restarts the history at `last`, after the tree and the log were replaced. */
   reset(last: Zxid): void {
     this.#pending = new Fifo();
     this.#leaders.clear();
@@ -44,7 +45,7 @@ export class LearnerHistory {
     this.#logged = 0;
     this.#last = last;
     this.#delivered = last;
-    // Whoever reloaded the tree from disk may have filled it again already.
+    // Reloading the tree from disk may already have refilled the committed log.
     if (this.#log.last !== last) this.#log.reset(last);
   }
 
@@ -59,7 +60,7 @@ export class LearnerHistory {
     this.#pending.push({ zxid, entry });
   }
 
-  /** @param designatedLeader who leads when it is delivered, if it changes the membership */
+  /** @param designatedLeader the next leader, if the transaction is a reconfiguration */
   commit(zxid: Zxid, designatedLeader?: number): void {
     const next = this.#pending.at(this.#committed);
     if (next?.zxid !== zxid) {
@@ -70,29 +71,32 @@ export class LearnerHistory {
     if (designatedLeader !== undefined) this.#leaders.set(zxid, designatedLeader);
   }
 
-  /** Forgets what is not committed. */
+  /** Discards the uncommitted proposals. */
   dropUncommitted(): void {
     const committed = new Fifo<LogEntry>();
     for (let index = 0; index < this.#committed; index++) committed.push(this.#pending.at(index) as LogEntry);
     this.#pending = committed;
   }
 
-  /** Appends to the log what is not there yet, committed only or all. @returns the last of it; -1 if there is nothing. */
+  /**
+   * Emits `append` for the transactions that are not logged yet: only the committed ones, or all.
+   * @returns the last appended zxid, or -1 if there was none
+   */
   append(which: "committed" | "all", outputs: LearnerOutput[]): Zxid {
     let last = -1;
     const end = which === "committed" ? this.#committed : this.#pending.length;
     for (; this.#logged < end; this.#logged++) {
-      const { zxid, entry } = this.#pending.at(this.#logged) ?? broken("what is logged was proposed");
+      const { zxid, entry } = this.#pending.at(this.#logged) ?? broken("every logged transaction was proposed");
       outputs.push({ type: "append", zxid, entry });
       last = zxid;
     }
     return last;
   }
 
-  /** Gives out what is committed. */
+  /** Emits `commit` for each committed transaction. */
   deliver(outputs: LearnerOutput[], duringSync: boolean): void {
     for (; this.#committed > 0; this.#committed--) {
-      const { zxid, entry } = this.#pending.shift() ?? broken("what is committed was proposed");
+      const { zxid, entry } = this.#pending.shift() ?? broken("every committed transaction was proposed");
       this.#logged = Math.max(0, this.#logged - 1);
       invariant(zxid > this.#delivered, "a learner delivers transactions in zxid order");
       this.#delivered = zxid;

@@ -1,4 +1,4 @@
-/** What goes into a follower or an observer and what comes out of it, as data. */
+/** Options, inputs and outputs of the Learner state machine (a follower or an observer). */
 import type { DetectorChoice } from "@vivarium/core/failure-detector";
 import type { ClusterId, Id, QuorumExtension, QuorumPacket, Refusal, Role, Zxid } from "@vivarium/core/protocol";
 import type { CommittedLog } from "./committed-log.ts";
@@ -10,20 +10,20 @@ export interface LearnerOptions {
   /** Version of the committed membership. */
   readonly configVersion: number;
   readonly tickTimeMs: number;
-  /** In ticks: silence of the leader until NEWLEADER is acknowledged. */
+  /** The timeout for packets from the leader until the learner has acknowledged NEWLEADER, in ticks. */
   readonly initLimit: number;
-  /** In ticks: silence of the leader after that. */
+  /** The timeout for packets from the leader after that, in ticks. */
   readonly syncLimit: number;
-  /** May give up the leader before syncLimit, once clients are served. */
+  /** A failure detector that may suspect the leader before syncLimit expires. Used only while serving clients. */
   readonly leaderDetector?: DetectorChoice | undefined;
   readonly acceptedEpoch: number;
   readonly currentEpoch: number;
-  /** The last zxid in the log, all of which is on disk and in the tree. */
+  /** The last logged zxid. The whole log must be durable and applied to the tree. */
   readonly lastZxid: Zxid;
   readonly committedLog: CommittedLog;
   /** The highest epoch that a leader may propose. Default: any valid one. */
   readonly maxEpoch?: number;
-  /** Whether the driver answers `verifyLeader`. Default: every leader is followed without it. */
+  /** Whether the driver handles `verifyLeader`. Default: the learner follows any leader without verification. */
   readonly verifiesLeader?: boolean;
   readonly rules?: Rules;
 }
@@ -34,13 +34,13 @@ export type LearnerInput =
       readonly type: "start";
       /** Added to FOLLOWERINFO or OBSERVERINFO. */
       readonly fields?: Omit<QuorumExtension, "capabilities">;
-      /** Caps the accepted epoch told there, so that a member that does not vote raises no leader's epoch. */
+      /** Caps the acceptedEpoch in that packet, so that a non-voting member does not raise the leader's epoch. */
       readonly maxToldEpoch?: number;
     }
-  /** Answer to `verifyLeader`: this server may follow. */
+  /** Response to `verifyLeader`: this server may follow the leader. */
   | { readonly type: "leaderVerified" }
   | { readonly type: "packet"; readonly packet: QuorumPacket }
-  /** Part of a packet has arrived, which may be so large that others wait long behind it. */
+  /** Part of a packet has arrived. This counts as a heartbeat, because a large packet can delay the PINGs behind it. */
   | { readonly type: "alive" }
   | { readonly type: "disconnected" }
   | { readonly type: "acceptedEpochStored"; readonly epoch: number }
@@ -49,19 +49,22 @@ export type LearnerInput =
   | { readonly type: "truncated"; readonly zxid: Zxid }
   /** The tree was replaced by the snapshot from the leader, in memory only. */
   | { readonly type: "snapshotReceived" }
-  /** Answer to `storeSnapshot`. */
+  /** Response to `storeSnapshot`. */
   | { readonly type: "snapshotStored"; readonly zxid: Zxid }
-  /** All that was appended up to `zxid` is on disk. */
+  /** The log is durable up to `zxid`. */
   | { readonly type: "flushed"; readonly zxid: Zxid }
-  /** A write of one of our clients: header and record, and who the client is. */
+  /** A client's write to forward to the leader: the request header and record, and the client's identities. */
   | { readonly type: "request"; readonly data: Uint8Array; readonly authinfo: readonly Id[] }
-  /** A sync of one of our clients; `id` comes back with `synced`. */
+  /** A client's sync request. `id` is returned in `synced`. */
   | { readonly type: "sync"; readonly id: number; readonly data: Uint8Array; readonly authinfo: readonly Id[] }
   | { readonly type: "revalidate"; readonly sessionId: bigint; readonly timeOut: number }
-  /** `deadlineMs` has come. */
+  /** `deadlineMs` has been reached. */
   | { readonly type: "tick" };
 
-/** Apply it to the tree. A change of the membership is in force then, and tells who leads from now on. */
+/**
+ * A transaction to apply to the tree. A reconfiguration takes effect at this point, and `designatedLeader` names its
+ * leader.
+ */
 export interface CommittedEntry {
   readonly type: "commit";
   readonly zxid: Zxid;
@@ -70,41 +73,44 @@ export interface CommittedEntry {
 }
 
 export type LearnerOutput =
-  /** Atomically and synced; then `acceptedEpochStored`. A failure ends the process. */
+  /** Write the epoch atomically and durably, then report `acceptedEpochStored`. A failure must stop the process. */
   | { readonly type: "storeAcceptedEpoch"; readonly epoch: number }
   | { readonly type: "storeCurrentEpoch"; readonly epoch: number }
   | { readonly type: "send"; readonly packet: QuorumPacket }
-  /** Cut the log (and snapshots) to what is not after `zxid`, synced; reload the tree; then `truncated`. */
+  /**
+   * Durably remove everything after `zxid` from the log and the snapshots, reload the tree, then report `truncated`.
+   */
   | { readonly type: "truncate"; readonly zxid: Zxid }
-  /** A snapshot follows on the connection: load it in place of the tree; then `snapshotReceived`. */
+  /** A snapshot follows on the connection. Replace the tree with it, then report `snapshotReceived`. */
   | { readonly type: "receiveSnapshot"; readonly zxid: Zxid }
   /**
-   * The tree stands at `zxid` and the log does not belong to it any more. Cut the log (and snapshots) to what is not
-   * after `zxid`, then write the tree as a snapshot, synced and renamed; then `snapshotStored`. There may be a hole
-   * between that log and the snapshot: `readLog` must never hand out anything from before it.
+   * The tree is at `zxid` and no longer matches the log. Remove everything after `zxid` from the log and the snapshots,
+   * write the tree as a snapshot (fsync and rename), then report `snapshotStored`. There may be a gap between the old
+   * log and the snapshot, so `readLog` must never return entries from before the snapshot.
    */
   | { readonly type: "storeSnapshot"; readonly zxid: Zxid }
-  /** Log it. `flushed` follows some time. */
+  /** Append the entry to the log, and report `flushed` once it is durable. */
   | { readonly type: "append"; readonly zxid: Zxid; readonly entry: Uint8Array }
   | CommittedEntry
-  /** The leader's membership: text of NEWLEADER. */
+  /** The leader's membership, as sent in NEWLEADER. */
   | { readonly type: "membership"; readonly text: string }
-  /** Our data is not the ensemble's: somebody must look at it, and soon. `stepDown` follows. */
+  /** This server's data does not belong to the ensemble, and an operator must intervene. `stepDown` follows. */
   | { readonly type: "refused"; readonly currentEpoch: number; readonly lastZxid: Zxid; readonly refusal?: Refusal }
   /** This server does not follow this leader, and should not vote for it again. `stepDown` follows. */
   | { readonly type: "declined"; readonly reason: string }
-  /** Compare `leaderExtension` with this server's history; then `leaderVerified`, or end the term. */
+  /** Compare `leaderExtension` with this server's history, then report `leaderVerified` or end the term. */
   | { readonly type: "verifyLeader" }
   /** The leader has confirmed the cluster ID: store it. */
   | { readonly type: "clusterIdConfirmed"; readonly clusterId: ClusterId }
-  /** In step with an established leader: serve clients. */
+  /** The leader has sent UPTODATE: start serving clients. */
   | { readonly type: "serve"; readonly epoch: number }
   /** Send PING back with this zxid and the sessions touched since the last one. */
   | { readonly type: "answerPing"; readonly zxid: Zxid }
   | { readonly type: "revalidated"; readonly sessionId: bigint; readonly valid: boolean }
   | { readonly type: "synced"; readonly id: number }
   /**
-   * The role is over; nothing follows. Close the connection and all clients, drain the log, replay its tail into the
-   * tree and the committed log, look again. With `reload` the tree is worth nothing: clear it and recover from disk.
+   * The term has ended, and no more outputs follow. Close the leader and client connections, flush the log, replay its
+   * tail into the tree and the committed log, and start an election. With `reload`, the tree is invalid: clear it and
+   * recover from disk.
    */
   | { readonly type: "stepDown"; readonly reason: string; readonly reload: boolean };

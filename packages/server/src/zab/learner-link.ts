@@ -1,32 +1,35 @@
-/** What a leader knows of one learner's connection, and the clock that tells whether the learner keeps up. */
 import type { Vigil } from "@vivarium/core/failure-detector";
 import { Capability, type CommonPoint, hasCapability, type QuorumExtension, type Zxid } from "@vivarium/core/protocol";
 import type { Link } from "./link-io.ts";
 
-/** In the order in which a connection goes through them. */
+/** The phases of a learner connection, in order. */
 export const LinkPhase = {
-  /** FOLLOWERINFO or OBSERVERINFO is awaited. */
+  /** Waiting for FOLLOWERINFO or OBSERVERINFO. */
   connected: 0,
-  /** It told its accepted epoch; LEADERINFO waits for a quorum of these and for our disk. */
+  /**
+   * The learner has reported its acceptedEpoch. The leader sends LEADERINFO once a quorum has done so and the new epoch
+   * is stored.
+   */
   told: 1,
-  /** LEADERINFO is sent, ACKEPOCH awaited. */
+  /** The leader has sent LEADERINFO and waits for ACKEPOCH. */
   invited: 2,
-  /** It accepted the epoch; its sync waits for a quorum of these and for our disk. */
+  /** The learner has sent ACKEPOCH. Its sync starts once a quorum has done so and currentEpoch is stored. */
   accepted: 3,
-  /** Our log on disk is being read for it. */
+  /** The leader is reading its transaction log for the sync. */
   reading: 4,
-  /** NEWLEADER is sent, its ACK awaited. */
+  /** The leader has sent NEWLEADER and waits for the ACK. */
   syncing: 5,
-  /** It acknowledged NEWLEADER; UPTODATE waits for a quorum of these. */
+  /** The learner has acknowledged NEWLEADER. The leader sends UPTODATE once a quorum has done so. */
   synced: 6,
-  /** UPTODATE is sent. */
+  /** The leader has sent UPTODATE. */
   active: 7,
 } as const;
 export type LinkPhase = (typeof LinkPhase)[keyof typeof LinkPhase];
 
-/** How a learner is brought into step: by all there is, or by what it lacks. */
+/** How a learner is synced: with a full snapshot, or with the missing transactions. */
 export type SyncKind = "snap" | "diff";
 
+/** The leader's state for one learner connection, including the timers that detect a slow or failed learner. */
 export class LearnerLink {
   readonly link: Link;
   serverId = -1;
@@ -34,31 +37,34 @@ export class LearnerLink {
   follower = false;
   /** From FOLLOWERINFO or OBSERVERINFO; null for Apache and for older Vivarium servers. */
   extension: QuorumExtension | null = null;
-  /** Where it can compare its history with ours; null if that is unknown. */
+  /** The point at which the learner can compare its history with this server's, or null if unknown. */
   commonPoint: CommonPoint | null = null;
-  /** Whether it has been sent the confirmed cluster ID. */
+  /** Whether the learner has been sent the confirmed cluster ID. */
   hasConfirmedId = false;
   phase: LinkPhase = LinkPhase.connected;
-  /** When it last said anything. */
+  /** When the learner's last packet arrived. */
   heardMs: number;
-  /** The sync that is under way. */
+  /** The sync in progress, if any. */
   sync: SyncKind | null = null;
-  /** The last round of pings that it has answered, all of those before it too; -1 before its first answer in service. */
+  /** The last PING round that the learner has answered, or -1 before its first response after UPTODATE. */
   answeredRound = -1;
-  /** The last round before it was in service, which it does not answer. */
+  /** The last PING round before UPTODATE. The learner does not answer it or earlier rounds. */
   roundBefore = 0;
-  /** Its last logged zxid, by ACKEPOCH. */
+  /** The learner's last logged zxid, from ACKEPOCH. */
   zxid: Zxid = -1;
-  /** Silent until then, it is given up. */
+  /** The connection is closed if no packet arrives by this time. */
   deadlineMs: number;
-  /** May give it up earlier; from UPTODATE on, where a detector is set. */
+  /** Can suspect the learner before `deadlineMs`. Set at UPTODATE if a failure detector is configured. */
   vigil: Vigil | undefined;
-  /** A proposal whose acknowledgement is awaited, and since when; and the newest one, which is watched after it. */
+  /**
+   * The unacknowledged proposal that is being timed, and the newest proposal, which is timed next. See Apache's
+   * SyncLimitCheck.
+   */
   #watched: Zxid = -1;
   #watchedSinceMs = 0;
   #newest: Zxid = -1;
   #newestSinceMs = 0;
-  /** When the first ping since its last packet was sent; Infinity if none was. */
+  /** When the first PING since the learner's last packet was sent, or Infinity. */
   #pingedMs = Number.POSITIVE_INFINITY;
 
   constructor(link: Link, { nowMs, deadlineMs }: { nowMs: number; deadlineMs: number }) {
@@ -67,7 +73,7 @@ export class LearnerLink {
     this.deadlineMs = deadlineMs;
   }
 
-  /** Whether this is a synced observer that acknowledges proposals when it is sent any. */
+  /** Whether this is a synced observer that can acknowledge proposals. */
   get isPromotable(): boolean {
     const isCapable = hasCapability(this.extension, Capability.observerPromotion);
     return isCapable && !this.follower && this.phase === LinkPhase.active;
@@ -79,15 +85,15 @@ export class LearnerLink {
     this.vigil?.answered(nowMs);
   }
 
-  /** A round of pings begins. A learner answers them only after UPTODATE. */
+  /** Records the start of a PING round. A learner answers PING only after UPTODATE. */
   pinged(nowMs: number): void {
     if (this.phase === LinkPhase.active) this.#pingedMs = Math.min(this.#pingedMs, nowMs);
     this.vigil?.asked(nowMs);
   }
 
   /**
-   * Whether it is synced, and has left no ping or proposal unanswered for `limitMs`. Silence counts from a ping, not from
-   * the last packet, so that a stall of the leader is not held against the learner.
+   * Whether the learner is synced and has left no PING or PROPOSAL unanswered for `limitMs`. The time counts from the
+   * PING, not from the learner's last packet, so that a stalled leader does not blame the learner.
    */
   isResponsive(nowMs: number, limitMs: number): boolean {
     return this.phase === LinkPhase.active && nowMs - this.#pingedMs < limitMs && !this.lags(nowMs, limitMs);
@@ -103,7 +109,10 @@ export class LearnerLink {
     }
   }
 
-  /** UPTODATE is sent. It acknowledges no proposal before that, so only from here on does the watch mean anything. */
+  /**
+   * Records that UPTODATE was sent. The learner acknowledges no proposal before that, so the proposal timers restart
+   * here.
+   */
   activated(round: number, nowMs: number): void {
     this.phase = LinkPhase.active;
     this.roundBefore = round;
@@ -118,12 +127,12 @@ export class LearnerLink {
     this.#newest = -1;
   }
 
-  /** It has answered one more ping; those before UPTODATE are not answered. */
+  /** Counts a PING response. PINGs sent before UPTODATE get no response. */
   answered(): void {
     if (this.phase === LinkPhase.active) this.answeredRound = Math.max(this.answeredRound, this.roundBefore) + 1;
   }
 
-  /** Whether a proposal has been waiting for longer than `limitMs`. */
+  /** Whether a proposal has been unacknowledged for longer than `limitMs`. */
   lags(nowMs: number, limitMs: number): boolean {
     return this.#watched !== -1 && nowMs - this.#watchedSinceMs > limitMs;
   }

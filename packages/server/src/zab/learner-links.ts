@@ -1,14 +1,3 @@
-/**
- * The learners of a leader, or of a follower that serves observers: who is there, how far each one is, and whether it still keeps up.
- *
- *   FOLLOWERINFO ► ◄ LEADERINFO   ACKEPOCH ► LearnerSync brings it into step ◄ UPTODATE
- *                                              └─ LearnerFeed: all that follows ─────►
- *
- * An acknowledgement counts as long as the connection it came by: the sync of the next one may take away what was
- * acknowledged.
- *
- * @see fact sheet "quorum-protocol", sections 6, 7 and 10; LearnerHandler
- */
 import { Vigil } from "@vivarium/core/failure-detector";
 import { encode, int, ProtocolError } from "@vivarium/core/jute";
 import {
@@ -48,6 +37,17 @@ import type { Rules } from "./rules.ts";
 
 const never = Number.POSITIVE_INFINITY;
 
+/**
+ * The learner connections of a leader or an observer master. Runs the protocol with each learner and detects timeouts.
+ *
+ *   FOLLOWERINFO ─► LEADERINFO ─► ACKEPOCH ─► sync (LearnerSync) ─► UPTODATE
+ *                                              └─ later transactions (LearnerFeed) ─►
+ *
+ * An ACK counts only while its connection is open, because the sync on the learner's next connection may truncate the
+ * acknowledged proposals.
+ *
+ * @see LearnerHandler
+ */
 export class LearnerLinks {
   readonly #options: LinkOptions;
   readonly #rules: Rules;
@@ -61,7 +61,7 @@ export class LearnerLinks {
   #epoch = 0;
   #higherEpoch = 0;
   #invites = false;
-  /** Null until currentEpoch is on disk: before that nobody may be brought into step. */
+  /** Null until currentEpoch is durable. No learner may be synced before that. */
   #sync: LearnerSync | null = null;
   #isActive = false;
 
@@ -74,14 +74,15 @@ export class LearnerLinks {
     this.pings = new PingRounds(options.id, options.membership, (id) => this.#byServer.get(id));
   }
 
-  /** Where outputs go, and the time, from now on. */
+  /** Sets the output list and the current time for this step. */
   begin(...step: Parameters<Outbox["begin"]>): void {
     this.#outbox.begin(...step);
   }
 
   /**
-   * Whether a follower keeps its leader in office. One that is still syncing may be silent for initLimit and keep its
-   * connection, but it counts here only for syncLimit after its last sign of life, like a synced one.
+   * Whether a follower counts towards the leader's quorum. A follower that is still syncing keeps its connection for
+   * initLimit without sending a packet. Like a synced follower, however, it counts here only for syncLimit after its
+   * last packet.
    */
   isLiveFollower(serverId: number): boolean {
     const link = this.#byServer.get(serverId);
@@ -90,7 +91,7 @@ export class LearnerLinks {
     return link.phase >= LinkPhase.synced || this.#outbox.nowMs < link.deadlineMs - initLimit * tickTimeMs;
   }
 
-  /** Whether a follower is synced, and has left no ping or proposal unanswered for a tick. */
+  /** Whether a follower is synced and has left no PING or PROPOSAL unanswered for a tick. */
   isResponsiveFollower(serverId: number, nowMs: number): boolean {
     const link = this.#byServer.get(serverId);
     return link?.follower === true && link.isResponsive(nowMs, this.#options.tickTimeMs);
@@ -103,8 +104,8 @@ export class LearnerLinks {
   }
 
   /**
-   * A membership with these voters was just proposed. The observers among them are fed as followers from now on, so that
-   * they log the change and acknowledge it: a quorum of the new voters may be impossible without them.
+   * Called when a membership with these voters is proposed. Observers among them are treated as followers from now on,
+   * so that they log and acknowledge the reconfiguration. The new membership may have no quorum without them.
    */
   promoteObservers(voters: readonly number[]): void {
     for (const serverId of voters) {
@@ -116,12 +117,12 @@ export class LearnerLinks {
     }
   }
 
-  /** Whether a server has acknowledged NEWLEADER, whatever it is to the ensemble now. */
+  /** Whether a server has acknowledged NEWLEADER, regardless of its current role. */
   isInStep(serverId: number): boolean {
     return (this.#byServer.get(serverId)?.phase ?? -1) >= LinkPhase.synced;
   }
 
-  /** A later epoch that a voter has accepted, by mishap of a leader that came to nothing; 0 if there is none. */
+  /** A later epoch that a voter accepted from a leader that was never established, or 0 if there is none. */
   get higherEpoch(): number {
     return this.#higherEpoch;
   }
@@ -140,7 +141,7 @@ export class LearnerLinks {
     };
   }
 
-  /** The links of observers that are in step. */
+  /** The links of the synced observers. */
   get observers(): Link[] {
     const inStep = [...this.#links.values()].filter(({ follower, phase }) => !follower && phase >= LinkPhase.synced);
     return inStep.map(({ link }) => link);
@@ -152,7 +153,7 @@ export class LearnerLinks {
     return active.filter(({ extension }) => hasCapability(extension, capability)).map(({ link }) => link);
   }
 
-  /** Who is at the other end; undefined before it has said so. */
+  /** The server ID of a link's learner, or undefined before its FOLLOWERINFO or OBSERVERINFO. */
   serverOf(link: Link): number | undefined {
     const serverId = this.#links.get(link)?.serverId ?? -1;
     return serverId < 0 ? undefined : serverId;
@@ -176,7 +177,7 @@ export class LearnerLinks {
     );
   }
 
-  /** A learner that is not yet in step may take until initLimit, and the syncLimit that counts from there. */
+  /** The timeout for a learner that is not synced yet: initLimit plus syncLimit. */
   #patienceMs(): number {
     const { tickTimeMs, initLimit, syncLimit } = this.#options;
     return (initLimit + syncLimit) * tickTimeMs;
@@ -269,15 +270,16 @@ export class LearnerLinks {
     if (isShutOut && admission.makesWayFor(serverid)) this.#higherEpoch = acceptedEpoch;
   }
 
-  /** Only a voter could do harm, and is worth an alarm. */
+  /** Disconnects a refused learner. Only a voter can do harm, so only a voter raises an alarm. */
   #refuse({ link, serverId }: LearnerLink, reason: string): void {
     this.disconnected(link);
     this.#outbox.push({ type: this.#options.membership.isVoter(serverId) ? "refuse" : "close", link, reason });
   }
 
   /**
-   * A server that was cut off or restarted comes back while its old connection seems to live. But one that has spoken
-   * within a tick does live: somebody else has its id, and must not push it out.
+   * Closes a server's previous connection, which may still look open after a restart or a network partition. If that
+   * connection delivered a packet within the last tick, two servers are using the same ID, and the new connection is
+   * rejected instead.
    */
   #replace(serverId: number): void {
     const older = this.#byServer.get(serverId);
@@ -290,14 +292,14 @@ export class LearnerLinks {
     this.#close(older.link, `server ${serverId} has connected again`);
   }
 
-  /** acceptedEpoch is on disk: whoever waits may hear of it. */
+  /** Sends LEADERINFO to the waiting learners. Call once acceptedEpoch is durable. */
   invite(epoch: number): void {
     this.#epoch = epoch;
     this.#invites = true;
     for (const learner of this.#links.values()) if (learner.phase === LinkPhase.told) this.#invite(learner);
   }
 
-  /** A refusal is sent with epoch 0, which every learner rejects, Apache's included. */
+  /** Sends LEADERINFO. A refusal carries epoch 0, which both Vivarium and Apache learners reject. */
   #invite(learner: LearnerLink, refusal?: Refusal): void {
     const epoch = refusal === undefined ? this.#epoch : 0;
     const { clusterId, isEstablished } = this.#admission;
@@ -327,15 +329,15 @@ export class LearnerLinks {
   }
 
   /**
-   * Zxid (e, 0) normally means that a learner has everything before epoch e. If `restore` or `recover` chose that zxid, it
-   * means so only in a cluster that began there too. Any other must send a snapshot.
+   * Zxid (e, 0) normally means that a learner has everything before epoch e. If `restore` or `recover` chose that zxid,
+   * this holds only in a cluster with the same origin. The leader of any other cluster must send a snapshot.
    */
   #hasOtherOrigin({ extension }: LearnerLink, lastZxid: Zxid): boolean {
     const epoch = extension?.clusterId?.origin?.epoch;
     return epoch !== undefined && lastZxid === makeZxid(epoch, 0) && epoch !== this.#admission.clusterId?.origin?.epoch;
   }
 
-  /** currentEpoch is on disk: whoever waits may be synced. */
+  /** Starts syncing the waiting learners. Call once currentEpoch is durable. */
   syncAll(): void {
     if (this.#sync !== null) return;
     this.#sync = new LearnerSync({
@@ -377,7 +379,7 @@ export class LearnerLinks {
       return;
     }
     if (zxidCounter(zxid) === 0 || !learner.follower) return;
-    // It would otherwise count for proposals that the follower has not seen.
+    // An ACK beyond the last proposal would count for later proposals that the follower has not seen.
     const lastSent = Math.max(this.#proposals.last, this.#options.committedLog.last);
     if (zxid > lastSent) {
       throw new ProtocolError(
@@ -401,7 +403,7 @@ export class LearnerLinks {
     this.send(learner.link, quorumPacket(QuorumPacketType.UPTODATE, -1));
   }
 
-  /** Where the learner on this link can compare its history with ours. */
+  /** Records the point at which this link's learner can compare its history with this server's. */
   commonPoint(link: Link, point: CommonPoint | null): void {
     const learner = this.#links.get(link);
     if (learner !== undefined) learner.commonPoint = point;
@@ -426,7 +428,7 @@ export class LearnerLinks {
     }
   }
 
-  /** Begins a round of pings. */
+  /** Starts a PING round (the leader's heartbeat). */
   ping(lastProposed: Zxid): void {
     this.pings.begin();
     for (const learner of this.#links.values()) learner.pinged(this.#outbox.nowMs);
@@ -434,7 +436,7 @@ export class LearnerLinks {
     if (to.length > 0) this.#outbox.send(to, quorumPacket(QuorumPacketType.PING, lastProposed));
   }
 
-  /** Gives up the learners that are silent, or do not acknowledge what they are sent. */
+  /** Disconnects the learners that have timed out or have not acknowledged a proposal within syncLimit. */
   closeLate(): void {
     const { tickTimeMs, syncLimit } = this.#options;
     for (const learner of [...this.#links.values()]) {

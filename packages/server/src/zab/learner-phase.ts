@@ -1,12 +1,12 @@
-/** How far a learner is with its leader, in order. */
+/** The phases of a learner's term, in order. */
 export const LearnerPhase = {
-  /** LEADERINFO is awaited. */
+  /** Waiting for LEADERINFO. */
   discovery: 0,
-  /** DIFF, TRUNC or SNAP is awaited. */
+  /** Waiting for DIFF, TRUNC or SNAP. */
   accepted: 1,
-  /** The history comes in; NEWLEADER ends it. */
+  /** Receiving the leader's history, which ends with NEWLEADER. */
   syncing: 2,
-  /** NEWLEADER is acknowledged, UPTODATE awaited. */
+  /** The learner has acknowledged NEWLEADER and waits for UPTODATE. */
   inStep: 3,
   serving: 4,
   ended: 5,

@@ -1,12 +1,3 @@
-/**
- * How a learner is brought into step: by what it lacks of the committed log or the log on disk, or by a snapshot.
- *
- *   ◄ DIFF | TRUNC | SNAP, PROPOSAL and COMMIT…, NEWLEADER   ACK ►
- *
- * The sync is decided, and the learner added to the feed, in one step: between the last transaction of the sync and the
- * first live one nothing can be missed.
- * @see fact sheet "quorum-protocol", section 6; LearnerHandler.syncFollower
- */
 import { invariant } from "@vivarium/core/base";
 import { assertEntryZxid, makeZxid, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/core/protocol";
 import type { LogEntry } from "./committed-log.ts";
@@ -26,10 +17,21 @@ export interface LearnerSyncOptions
   readonly rules: Rules;
   readonly outbox: Outbox;
   readonly feed: LearnerFeed;
-  /** Everyone who is connected now. */
+  /** All connected learners. */
   readonly learners: () => Iterable<LearnerLink>;
 }
 
+/**
+ * The leader's side of ZAB's synchronization phase. It sends a learner a snapshot, or the missing transactions from the
+ * committed log or the transaction log.
+ *
+ *   leader:  DIFF | TRUNC | SNAP, then PROPOSAL and COMMIT…, then NEWLEADER      learner:  ACK
+ *
+ * The leader plans the sync and adds the learner to the feed in one step, so the learner misses no transaction in
+ * between.
+ *
+ * @see LearnerHandler.syncFollower
+ */
 export class LearnerSync {
   readonly #options: LearnerSyncOptions;
   readonly #newLeader: Zxid;
@@ -39,7 +41,10 @@ export class LearnerSync {
     this.#newLeader = makeZxid(options.epoch, 0);
   }
 
-  /** @returns why the learner must go; null if it may stay */
+  /**
+   * Starts a learner's sync.
+   * @returns the reason to disconnect the learner, or null on success
+   */
   begin(learner: LearnerLink): string | null {
     const { committedLog, syncFromDisk, outbox } = this.#options;
     const plan = planSync(this.#question(learner));
@@ -53,7 +58,10 @@ export class LearnerSync {
     return null;
   }
 
-  /** The log on disk was read for it, or cannot serve it. @returns why the learner must go; null if it may stay */
+  /**
+   * Continues a sync after the transaction log was read. `entries` is null if the log cannot serve the learner.
+   * @returns the reason to disconnect the learner, or null on success
+   */
   logRead(learner: LearnerLink, entries: readonly LogEntry[] | null): string | null {
     return this.#carryOut(learner, planSyncFromDisk(this.#question(learner), entries ?? []));
   }
@@ -63,7 +71,10 @@ export class LearnerSync {
     return { learner: zxid, epoch, log, rules };
   }
 
-  /** Observers must not take what followers need: those count, but only observers are sent away, to come again. */
+  /**
+   * Enforces the limit on concurrent syncs. Followers count towards it, but only observers are rejected and must retry,
+   * so that observers cannot starve followers.
+   */
   #enter(learner: LearnerLink, kind: SyncKind): string | null {
     const { learners, concurrentSyncs } = this.#options;
     const limit = (concurrentSyncs ?? CONCURRENT_SYNCS)[kind];
@@ -76,7 +87,7 @@ export class LearnerSync {
     return null;
   }
 
-  /** Sends the sync, what is under way, and NEWLEADER; from here on the learner hears everything. */
+  /** Sends the sync, the outstanding proposals and NEWLEADER. From here on the learner receives every transaction. */
   #carryOut(learner: LearnerLink, plan: SyncPlan): string | null {
     const refusal = this.#enter(learner, plan.mode === "diff" || plan.mode === "trunc" ? "diff" : "snap");
     if (refusal !== null) return refusal;
@@ -96,7 +107,10 @@ export class LearnerSync {
     return null;
   }
 
-  /** Sends what the learner starts from. @returns what it lacks from there on */
+  /**
+   * Sends DIFF, TRUNC or SNAP.
+   * @returns the committed transactions that must follow it
+   */
   #sendStart(learner: LearnerLink, plan: SyncPlan): readonly LogEntry[] {
     const { committedLog, outbox } = this.#options;
     const { link } = learner;
@@ -117,13 +131,16 @@ export class LearnerSync {
     return committedLog.after(zxid);
   }
 
-  /** A learner that is being synced acknowledges something. @returns whether it is in step now */
+  /**
+   * Handles an ACK from a learner that is syncing.
+   * @returns whether the learner is now synced
+   */
   acked(learner: LearnerLink, zxid: Zxid): boolean {
-    // Only the acknowledgement of this very NEWLEADER tells that the learner is in step.
+    // Only the ACK of this epoch's NEWLEADER completes the sync.
     if (zxid !== this.#newLeader) return false;
     learner.phase = LinkPhase.synced;
     learner.sync = null;
-    // It has nothing to say before UPTODATE, which waits for others.
+    // The learner sends nothing until UPTODATE, which may be waiting for other learners.
     learner.deadlineMs = Number.POSITIVE_INFINITY;
     if (!this.#options.rules.forwardFromDecision) this.#options.feed.add(learner);
     return true;

@@ -1,15 +1,3 @@
-/**
- * A learner: takes over the leader's history, and then what the leader adds to it.
- *
- *   FOLLOWERINFO ─► LEADERINFO ─► acceptedEpoch stored ─► ACKEPOCH ─► DIFF | TRUNC | SNAP ─► PROPOSAL, COMMIT …
- *   ─► NEWLEADER ─► history stored ─► currentEpoch stored ─► ACK ─► UPTODATE ─► serve ─► PROPOSAL … ACK … COMMIT
- *
- * What is committed of the sync is on disk before currentEpoch, that before the ACK of NEWLEADER; nothing is acknowledged
- * before that, and no proposal before it is on disk. After SNAP the disk stays as it was until NEWLEADER, when one
- * snapshot replaces all of it. While the disk works on the sync, packets wait.
- *
- * @see fact sheet "quorum-protocol", sections 6, 8 and 15; Learner.syncWithLeader
- */
 
 import { broken, Fifo, invariant } from "@vivarium/core/base";
 import { Vigil } from "@vivarium/core/failure-detector";
@@ -48,6 +36,21 @@ import { allRules, type Rules } from "./rules.ts";
 
 const never = Number.POSITIVE_INFINITY;
 
+/**
+ * A ZAB follower or observer. It syncs with the leader's history and then receives the leader's new transactions.
+ *
+ *   FOLLOWERINFO ─► LEADERINFO ─► acceptedEpoch stored ─► ACKEPOCH ─► DIFF | TRUNC | SNAP ─► PROPOSAL, COMMIT …
+ *   ─► NEWLEADER ─► history stored ─► currentEpoch stored ─► ACK ─► UPTODATE ─► serve ─► PROPOSAL … ACK … COMMIT
+ *
+ * Invariants:
+ * - The learner makes the sync's committed transactions durable, then stores currentEpoch, then acknowledges NEWLEADER.
+ * - It acknowledges no proposal before NEWLEADER, and none before the proposal is durable.
+ * - After SNAP, the disk is unchanged until NEWLEADER, when one snapshot replaces the old state.
+ *
+ * Packets are queued while a disk operation of the sync is in progress.
+ *
+ * @see Learner.syncWithLeader
+ */
 export class Learner {
   readonly #options: LearnerOptions;
   readonly #rules: Rules;
@@ -55,12 +58,12 @@ export class Learner {
   #phase: LearnerPhase = LearnerPhase.discovery;
   #epoch = 0;
   #leaderExtension: QuorumExtension | null = null;
-  /** The input that packets wait for. */
+  /** The input that must arrive before queued packets are processed. */
   #busy: LearnerInput["type"] | null = null;
   readonly #waiting = new Fifo<QuorumPacket>();
-  /** What TRUNC or SNAP names. */
+  /** The zxid of the TRUNC or SNAP packet. */
   #target: Zxid = -1;
-  /** From SNAP until the snapshot is stored memory and disk are of different histories. */
+  /** True from SNAP until the snapshot is stored. Memory and disk hold different histories during that time. */
   #memoryOnly = false;
   /** The last transaction of the sync: its flush makes the history durable. */
   #syncEnd: Zxid = -1;
@@ -85,7 +88,7 @@ export class Learner {
     committedLog.keepAfter = never;
   }
 
-  /** The leader's epoch; 0 before it was told. */
+  /** The leader's epoch, or 0 before LEADERINFO. */
   get epoch(): number {
     return this.#epoch;
   }
@@ -99,17 +102,20 @@ export class Learner {
     return this.#phase === LearnerPhase.serving;
   }
 
-  /** Whether packets are piling up while the disk works on the sync. */
+  /** Whether packets are queued behind a disk operation of the sync. */
   get hasWaitingPackets(): boolean {
     return this.#waiting.length > 0;
   }
 
-  /** The last zxid given out as `commit`, or that the tree began with. */
+  /** The last zxid emitted as `commit`, or the tree's initial zxid. */
   get lastCommitted(): Zxid {
     return this.#history.delivered;
   }
 
-  /** When the next `tick` is due. Our own disk may take its time, and who loads a snapshot watches over the stream. */
+  /**
+   * When the next `tick` is due. There is no deadline during disk operations. While a snapshot loads, the driver
+   * enforces the read timeout.
+   */
   get deadlineMs(): number {
     return this.#busy === null ? this.#deadlineMs : never;
   }
@@ -180,7 +186,7 @@ export class Learner {
     this.#outputs.push({ type: "send", packet: { type: QuorumPacketType.REQUEST, zxid: -1, data, authinfo } });
   }
 
-  /** The leader has spoken, or we were not listening: it has this long to speak again. */
+  /** Restarts the leader timeout, after data from the leader or after a period in which the learner was not reading. */
   #patience(): void {
     const { tickTimeMs, initLimit, syncLimit } = this.#options;
     this.#deadlineMs = this.#nowMs + tickTimeMs * (this.#phase < LearnerPhase.inStep ? initLimit : syncLimit);
@@ -235,7 +241,8 @@ export class Learner {
     const { acceptedEpoch } = this.#options;
     const epoch = this.#epoch;
     this.#phase = LearnerPhase.accepted;
-    // To have accepted it before is no vote for it now, but no reason not to follow either.
+    // The learner had already accepted this epoch. It may follow, but sends -1 so that the leader does not count its
+    // ACKEPOCH.
     if (epoch === acceptedEpoch) return this.#ackEpoch(-1);
     this.#outputs.push({ type: "storeAcceptedEpoch", epoch });
     if (this.#rules.acceptedEpochFirst) this.#busy = "acceptedEpochStored";
@@ -267,7 +274,8 @@ export class Learner {
 
   #truncated(zxid: Zxid): void {
     this.#history.reset(zxid);
-    // We did not have it: what we keep need not be the leader's history. From here the leader can decide better.
+    // The log did not contain the TRUNC zxid, so the remaining history may differ from the leader's. Reconnect, so that
+    // the leader plans the sync from the new last zxid.
     if (zxid !== this.#target) {
       this.#stepDown(
         `the leader cuts to ${zxidHex(this.#target)}, but this server's log then ends at ${zxidHex(zxid)}`,
@@ -293,7 +301,7 @@ export class Learner {
       case QuorumPacketType.UPTODATE:
         if (this.#phase === LearnerPhase.inStep) return this.#upToDate();
         break;
-      // A sign of life that wants no answer yet.
+      // The learner does not answer PING before UPTODATE.
       case QuorumPacketType.PING:
         return;
     }
@@ -361,7 +369,8 @@ export class Learner {
     const { type, zxid } = packet;
     switch (type) {
       case QuorumPacketType.PROPOSAL:
-        // Such a leader sends an observer proposals only while a change that promotes it is pending.
+        // A leader with this capability sends PROPOSAL to an observer only while a reconfiguration that promotes it is
+        // pending.
         this.#acknowledges ||= hasCapability(this.#leaderExtension, Capability.observerPromotion);
         if (!this.#acknowledges) return;
         this.#history.propose(zxid, entryOf(packet));
@@ -404,7 +413,7 @@ export class Learner {
     this.#outputs.push({ type: "synced", id });
   }
 
-  /** To the log; to be acknowledged from there. */
+  /** Appends transactions to the log. Each is acknowledged once it is durable. */
   #log(which: "committed" | "all"): void {
     const from = this.#outputs.length;
     this.#history.append(which, this.#outputs);
@@ -412,7 +421,7 @@ export class Learner {
     if (!this.#acknowledges) return;
     for (let i = from; i < to; i++) {
       const output = this.#outputs[i];
-      const { zxid } = output?.type === "append" ? output : broken("what is logged is given out as append");
+      const { zxid } = output?.type === "append" ? output : broken("LearnerHistory.append emits only append outputs");
       if (this.#rules.ackAfterFlush) this.#unacked.push(zxid);
       else this.#send(QuorumPacketType.ACK, zxid);
     }

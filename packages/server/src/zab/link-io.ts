@@ -1,10 +1,10 @@
-/** What goes in and out, as data, where a server has learners: a leader, or a follower that serves observers. */
+/** Options, inputs and outputs shared by the servers that have learners: the leader and observer masters. */
 import type { DetectorChoice } from "@vivarium/core/failure-detector";
 import type { CommonPoint, QuorumPacket, Zxid } from "@vivarium/core/protocol";
 import type { CommittedLog, LogEntry } from "./committed-log.ts";
 import type { Membership } from "./membership.ts";
 
-/** A connection of a learner: the driver's number, never used twice. */
+/** Identifies a learner's connection. The driver assigns the number and never reuses it. */
 export type Link = number;
 
 export interface LinkOptions {
@@ -13,41 +13,41 @@ export interface LinkOptions {
   readonly id: number;
   readonly membership: Membership;
   readonly tickTimeMs: number;
-  /** In ticks: for discovery, for the epoch's acknowledgement and for NEWLEADER's, each. */
+  /** The timeout, in ticks, for each of these waits: FOLLOWERINFO, ACKEPOCH, and the ACK of NEWLEADER. */
   readonly initLimit: number;
-  /** In ticks: silence of a learner, and a proposal without answer. */
+  /** The timeout, in ticks, for a learner's next packet and for the ACK of a proposal. */
   readonly syncLimit: number;
-  /** May give up a silent learner before syncLimit, once clients are served. */
+  /** A failure detector that may suspect a learner before syncLimit expires. Used only after UPTODATE. */
   readonly learnerDetector?: DetectorChoice | undefined;
-  /** Shared by all roles of one server, in turn; its last zxid is the last in the log when a role begins. */
+  /** Shared by the successive roles of one server. When a role starts, it ends at the last logged zxid. */
   readonly committedLog: CommittedLog;
-  /** Whether learners too old for the committed log may be served from the log on disk. */
+  /** Whether learners that are too far behind for the committed log may be synced from the transaction log. */
   readonly syncFromDisk?: boolean;
-  /** How many learners at a time may be sent a snapshot or a difference before observers are sent away; default 10 and 100. */
+  /** The number of concurrent SNAP and DIFF syncs at which observers are rejected. Defaults: 10 and 100. */
   readonly concurrentSyncs?: { readonly snap: number; readonly diff: number };
 }
 
 /** How many learners a server has. */
 export interface LearnerCounts {
-  /** Connections, however far they are. */
+  /** Learner connections in any phase. */
   readonly learners: number;
-  /** Told every proposal; those that do not vote included. */
+  /** Learners that receive every PROPOSAL, including non-voting followers. */
   readonly syncedFollowers: number;
   readonly syncedNonVotingFollowers: number;
   readonly syncedObservers: number;
-  /** Learners that are being brought into step: by a whole snapshot, and by what they lack. */
+  /** The number of SNAP syncs and DIFF syncs in progress. */
   readonly snapshotsUnderWay: number;
   readonly differencesUnderWay: number;
 }
 
 /** The state of one learner, for flow control. */
 export interface LearnerStatus {
-  /** It is sent proposals before they are committed. */
+  /** Whether the learner receives proposals before they are committed. */
   readonly isFollower: boolean;
   readonly isVoter: boolean;
   /**
-   * It stores a sync and cannot report progress meanwhile, because it is an Apache or older Vivarium server.
-   * It reads nothing during that time.
+   * Whether the learner is an Apache or older Vivarium server that is syncing. Such a server neither reads nor reports
+   * progress while it stores the sync.
    */
   readonly maySyncSilently: boolean;
 }
@@ -55,38 +55,46 @@ export interface LearnerStatus {
 export type LinkInput =
   | { readonly type: "connected"; readonly link: Link }
   | { readonly type: "packet"; readonly link: Link; readonly packet: QuorumPacket }
-  /** Comes before FOLLOWERINFO or OBSERVERINFO, if the learner says there where its history ends. */
+  /** Precedes FOLLOWERINFO or OBSERVERINFO if that packet reports where the learner's history ends. */
   | { readonly type: "commonPoint"; readonly link: Link; readonly point: CommonPoint | null }
   | { readonly type: "disconnected"; readonly link: Link }
-  /** Answer to `readLog`. Null: the log does not go back that far, or is too long to be worth it. */
+  /**
+   * Response to `readLog`. `entries` is null if the log does not go back far enough, or if a snapshot would be cheaper.
+   */
   | { readonly type: "logRead"; readonly link: Link; readonly entries: readonly LogEntry[] | null }
-  /** The stream that `sendSnapshot` asked for is sent. */
+  /** The snapshot requested by `sendSnapshot` has been sent. */
   | { readonly type: "snapshotSent"; readonly link: Link }
-  /** Answer to `revalidate`. */
+  /** Response to `revalidate`. */
   | {
       readonly type: "revalidated";
       readonly link: Link;
       readonly sessionId: bigint;
       readonly valid: boolean;
     }
-  /** This server is in the middle of a step that takes long: learners are to hear of it, and nobody is judged. */
+  /** This server is in a long operation. It sends PING to its learners without checking their timeouts. */
   | { readonly type: "busy" }
-  /** `deadlineMs` has come. */
+  /** `deadlineMs` has been reached. */
   | { readonly type: "tick" };
 
 export type LinkOutput =
   /** Everything sent to a link is one ordered stream, snapshots included. */
   | { readonly type: "send"; readonly to: readonly Link[]; readonly packet: QuorumPacket }
-  /** Stream the tree, which stands at `zxid` (or is read while it goes on from there); SNAP went before. */
+  /**
+   * Stream a snapshot of the tree at `zxid`, after the SNAP packet. The snapshot may be fuzzy and include later
+   * transactions.
+   */
   | { readonly type: "sendSnapshot"; readonly to: Link; readonly zxid: Zxid }
-  /** Read the log on disk from the last entry that is not after `from`, up to and including `through`. */
+  /** Read the transaction log from the last entry at or before `from`, up to and including `through`. */
   | { readonly type: "readLog"; readonly link: Link; readonly from: Zxid; readonly through: Zxid }
   | { readonly type: "close"; readonly link: Link; readonly reason: string }
-  /** The same with a line at level error: somebody must look at the data of that server, and soon. */
+  /** Like `close`, and log an error: an operator must inspect that server's data. */
   | { readonly type: "refuse"; readonly link: Link; readonly reason: string }
-  /** A learner's client asks something: prepare and propose it, or `sync` it; or pass it on to the leader. */
+  /**
+   * A client request forwarded by a learner. The leader proposes it or handles it as `sync`. An observer master
+   * forwards it.
+   */
   | { readonly type: "request"; readonly link: Link; readonly serverId: number; readonly packet: QuorumPacket }
-  /** Sessions that showed signs of life: `readSessionTouches`. */
+  /** The sessions that were active on a learner. Decode `data` with `readSessionTouches`. */
   | { readonly type: "touch"; readonly link: Link; readonly serverId: number; readonly data: Uint8Array | null }
   | {
       readonly type: "revalidate";

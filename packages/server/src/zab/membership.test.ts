@@ -1,4 +1,4 @@
-/** Which membership decides while a change of it may or may not have been committed. */
+/** Tests which quorums are required while the outcome of a reconfiguration is unknown. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseMembership, type VersionedMembership } from "@vivarium/core/protocol";
@@ -23,7 +23,7 @@ const decides = (membership: Membership, ...ids: number[]): boolean => membershi
 /** A leader's epoch, in which nothing is committed yet. */
 const start = { epoch: 1, delivered: 0 };
 
-test("what was proposed and what is in force decide together, until one of them is known to be committed", () => {
+test("a quorum of both the active and the proposed membership is required until one is known to be committed", () => {
   const both = make(membership(2, [3, 4, 5]));
   assert.deepEqual([decides(both, 1, 2), decides(both, 4, 5), decides(both, 2, 3, 4)], [false, false, true]);
   assert.deepEqual([both.version, both.text], [1, textOf(1, [1, 2, 3])]);
@@ -33,10 +33,10 @@ test("what was proposed and what is in force decide together, until one of them 
   assert.equal(both.newLeaderText, textOf(2, [3, 4, 5]));
   both.established(start);
   assert.deepEqual([decides(both, 4, 5), both.version, both.text], [true, 2, textOf(2, [3, 4, 5])]);
-  assert.deepEqual([...both.members.keys()], [3, 4, 5, 1], "this server stays known to itself");
+  assert.deepEqual([...both.members.keys()], [3, 4, 5, 1], "this server stays in its own member map");
 });
 
-test("a joiner is where a proposal says, and where it was when that comes to nothing", () => {
+test("a joining server uses its proposed address, and reverts if the proposal is discarded", () => {
   const [joiner] = membership(0, [4]).members;
   const four = new Membership({ id: 4, inForce: membership(1, [1, 2, 3]), joiner, mayChange: true });
   four.propose(textOf(2, [1, 2, 4]).replace("s4:2888:3888", "s4:2999:3999"));
@@ -46,29 +46,29 @@ test("a joiner is where a proposal says, and where it was when that comes to not
   assert.deepEqual(four.self, joiner);
 });
 
-test("an older one that was proposed does not matter", () => {
+test("a proposed membership older than the active one is ignored", () => {
   assert.equal(decides(make(membership(0, [3, 4, 5])), 1, 2), true);
 });
 
-test("a leader who does not know of the proposal makes it void", () => {
+test("a proposed membership that the leader does not know is discarded", () => {
   const both = make(membership(2, [3, 4, 5]));
   both.beginTerm({ leads: false });
   both.established(start);
-  assert.equal(decides(both, 1, 2), false, "a leader of old does not say what it goes by");
+  assert.equal(decides(both, 1, 2), false, "an old leader does not send its membership");
   both.seen(textOf(1, [1, 2, 3]));
   assert.equal(decides(both, 1, 2), false, "not before it is established");
   both.established(start);
   assert.deepEqual([decides(both, 1, 2), both.version], [true, 1]);
 });
 
-test("what this term's leader has seen last takes the place of what was proposed beside it", () => {
+test("the leader's last seen membership replaces a conflicting proposal", () => {
   const both = make(membership(7, [3, 4, 5]));
   both.beginTerm({ leads: false });
   both.seen(textOf(5, [1, 6]));
   assert.deepEqual([decides(both, 1, 2), decides(both, 1, 2, 6)], [false, true]);
 });
 
-test("a change is in force when its transaction is committed, and not when an Apache leader tells a newcomer of it", () => {
+test("a reconfiguration takes effect at its commit, not when an Apache leader sends it in NEWLEADER", () => {
   const change = 0x100000004;
   const one = make();
   one.beginTerm({ leads: false });
@@ -82,7 +82,7 @@ test("a change is in force when its transaction is committed, and not when an Ap
   assert.deepEqual([one.version, decides(one, 1, 4), one.proposed], [change, true, null]);
 });
 
-test("what another server has in force counts if it is later", () => {
+test("another server's active membership is adopted if it is newer", () => {
   const one = make();
   assert.equal(one.learned(textOf(1, [1])), false);
   assert.equal(one.learned("server.1=nonsense"), false);
@@ -111,7 +111,7 @@ test("the first leader gives the membership a version", () => {
   assert.equal(one.version, 0x100000000);
 });
 
-test("a server that moves is looked for at both addresses, and listens at the one in force", () => {
+test("a server that changes address is contacted at both addresses, and listens on the active one", () => {
   const one = make();
   const moved = textOf(2, [1, 2, 3]).replaceAll(":2888:", ":2999:");
   one.propose(moved);
@@ -121,7 +121,7 @@ test("a server that moves is looked for at both addresses, and listens at the on
   assert.deepEqual([ports(1), ports(2), one.keepsLeader(1)], [[2999], [2999], true]);
 });
 
-test("who is not listed any more follows without a vote", () => {
+test("a removed server follows without voting", () => {
   const one = make();
   one.learned(`${textOf(2, [2, 3]).replace("version", "server.1=s1:2888:3888:observer\nversion")}`);
   assert.equal(one.role, "observer");
@@ -129,7 +129,7 @@ test("who is not listed any more follows without a vote", () => {
   assert.deepEqual([one.role, one.isVoter(1), one.self.id], ["participant", false, 1]);
 });
 
-test("with reconfigEnabled=false nothing counts but the configuration", () => {
+test("with reconfigEnabled=false only the configured membership is used", () => {
   const one = make(membership(2, [3, 4, 5]), false);
   one.beginTerm({ leads: false });
   one.seen(textOf(3, [1]));

@@ -1,15 +1,3 @@
-/**
- * The membership of an ensemble, as one of its members knows it: who belongs to it, where they are reached, which sets of
- * them decide, and its text. It can change while the server runs. So there is one in force, and perhaps a next one that a
- * reconfiguration has proposed, of which this server does not know whether it was committed.
- *
- *   dynamicConfigFile ─────────────────────────► in force ◄──┐ its transaction is committed; a quorum of both has a
- *   zoo.cfg.dynamic.next, PROPOSAL, NEWLEADER ─► next ───────┘ leader; or another server has it in force already
- *
- * As long as there are two, every decision needs a quorum of both, so that neither decides without the other. With
- * `reconfigEnabled=false` the one of the configuration stays, whatever others say.
- * @see fact sheet "quorum-protocol", section 12; QuorumPeer.processReconfig, known bugs ZOOKEEPER-3829 and 2819
- */
 import { broken, invariant } from "@vivarium/core/base";
 import {
   formatMembership,
@@ -26,37 +14,60 @@ import { isPair, Oracle } from "./oracle.ts";
 import { type QuorumVerifier, quorumVerifier, type ServerSet } from "./quorum-verifier.ts";
 
 export interface MembershipOptions {
-  /** This server's own id. */
+  /** This server's ID. */
   readonly id: number;
   readonly inForce: VersionedMembership;
-  /** This server itself, if that does not list it. */
+  /** This server's entry, if the active membership does not list it. */
   readonly joiner?: Member | undefined;
-  /** From the file of what is proposed; undefined when there is none. */
+  /** The proposed membership from `zoo.cfg.dynamic.next`, if that file exists. */
   readonly next?: VersionedMembership | undefined;
   /** `reconfigEnabled` */
   readonly mayChange: boolean;
-  /** `oraclePath`: somebody knows which of two voters may go on alone. Default false. */
+  /** Whether `oraclePath` is set: an external oracle decides which of two voters may continue alone. Default false. */
   readonly hasOracle?: boolean;
 }
 
+/**
+ * One server's view of the ensemble's membership: the members, their addresses and their quorums.
+ *
+ * There is one active membership. During a dynamic reconfiguration there is also a proposed membership, which this
+ * server does not yet know to be committed.
+ *
+ *   dynamicConfigFile ─────────────────────────► active
+ *   zoo.cfg.dynamic.next, PROPOSAL, NEWLEADER ─► proposed
+ *
+ * The proposed membership becomes active when its transaction is committed, when a quorum of both memberships
+ * establishes a leader, or when another server reports it as active. Until then every decision needs a quorum of both.
+ * With `reconfigEnabled=false`, the configured membership never changes.
+ *
+ * @see QuorumPeer.processReconfig, ZOOKEEPER-3829, ZOOKEEPER-2819
+ */
 export class Membership {
-  /** This server's own. */
+  /** This server's ID. */
   readonly id: number;
   readonly mayChange: boolean;
   readonly oracle: Oracle | null;
-  /** Of both, by id, with the addresses of both; the same map for good. This server stays in it when the others drop it. */
+  /**
+   * The members of both memberships by ID, with the addresses from both. The map is updated in place. It always
+   * contains this server, even after its removal.
+   */
   readonly members = new Map<number, Member>();
-  /** Told of each change, at once. */
+  /** Called synchronously after each change. */
   onChange: () => void = () => {};
   #inForce: VersionedMembership;
   #committed: QuorumVerifier;
-  /** This server's line in the last one in force that had it, or the one that it was started with. */
+  /** This server's entry in the last active membership that listed it, or its entry at startup. */
   #own: Member | undefined;
   #next: VersionedMembership | null = null;
   #proposed: QuorumVerifier | null = null;
-  /** What another member has seen proposed. It decides nothing, but who is voted for may be of it. */
+  /**
+   * A proposed membership that another member reported in a notification. It is not used for quorums, but its voters
+   * can be candidates.
+   */
   #rumour: VersionedMembership | null = null;
-  /** What the leader of this term goes by; null until it has said so, which those of old do not. */
+  /**
+   * The membership of this term's leader, from NEWLEADER. Null until then, and with old leaders that do not send it.
+   */
   #ofLeader: VersionedMembership | null = null;
 
   constructor({ id, inForce, joiner, next, mayChange, hasOracle = false }: MembershipOptions) {
@@ -71,32 +82,34 @@ export class Membership {
     if (next !== undefined && mayChange && next.version > inForce.version) this.#expect(next);
   }
 
-  /** This server, as the others know it. */
+  /** This server's entry, with the addresses that its peers use. */
   get self(): Member {
-    return this.members.get(this.id) ?? broken("a server stays known to itself");
+    return this.members.get(this.id) ?? broken("the member map always contains this server");
   }
 
-  /** What this server is in its ensemble. One that is not listed, or not any more, follows and does not vote. */
+  /** This server's role. A server that is not listed follows without voting. */
   get role(): Role {
     return this.#inForce.members.find(({ id }) => id === this.id)?.role ?? Role.participant;
   }
 
-  /** The quorums of the one in force alone. */
+  /** The quorum verifier of the active membership. */
   get committed(): QuorumVerifier {
     return this.#committed;
   }
 
-  /** The quorums of the next one alone; null while there is none. */
+  /** The quorum verifier of the proposed membership, or null if there is none. */
   get proposed(): QuorumVerifier | null {
     return this.#proposed;
   }
 
-  /** Everyone who may vote: in an election, for and in both memberships. */
+  /** The voters of the active and the proposed membership. */
   get voters(): number[] {
     return [...new Set([...this.#committed.voters, ...(this.#proposed?.voters ?? [])])];
   }
 
-  /** Whose votes matter to us, and to whom ours may matter. */
+  /**
+   * The servers with which this server exchanges votes: `voters`, plus the voters of a proposal that a peer reported.
+   */
   get electorate(): number[] {
     return [...new Set([...this.voters, ...votersOf(this.#rumour)])];
   }
@@ -123,7 +136,7 @@ export class Membership {
     return Math.max(this.#committed.weight(id), this.#proposed?.weight(id) ?? 0, isRumoured ? 1 : 0);
   }
 
-  /** A quorum of every membership that matters now. */
+  /** Whether `set` is a quorum of the active membership and of the proposed one, if any. */
   hasQuorum(set: ServerSet): boolean {
     return this.#decides(this.#committed, set) && (this.#proposed === null || this.#decides(this.#proposed, set));
   }
@@ -132,7 +145,10 @@ export class Membership {
     return hasQuorum(set) || (set(this.id) && (this.oracle?.letsDecide(voters, this.id) ?? false));
   }
 
-  /** A quorum of one of them: enough to believe that somebody leads, which is no decision. Where one of two may, one is. */
+  /**
+   * Whether `set` is a quorum of at least one membership. That is enough to find an existing leader, but not to decide
+   * anything. With an oracle, one of two voters is enough.
+   */
   hasOneQuorum(set: ServerSet): boolean {
     return [this.#committed, this.#proposed].some((verifier) => {
       if (verifier === null) return false;
@@ -144,17 +160,23 @@ export class Membership {
     return this.#inForce;
   }
 
-  /** The zxid of the change that made the one in force; 0 for one that was only ever configured. */
+  /**
+   * The zxid of the reconfiguration that created the active membership, or 0 if it comes from the initial
+   * configuration.
+   */
   get version(): Zxid {
     return this.#inForce.version;
   }
 
-  /** As in /zookeeper/config. */
+  /** The active membership in the format of /zookeeper/config. */
   get text(): string {
     return formatMembership(this.#inForce);
   }
 
-  /** As in notifications: what is proposed stands in front of it, as comments, which Apache's servers pass over. */
+  /**
+   * The membership as sent in notifications. The proposed membership comes first, as comment lines that Apache servers
+   * ignore.
+   */
   get rumouredText(): string {
     if (this.#next === null) return this.text;
     return `${formatMembership(this.#next).replace(/^/gm, RUMOUR)}\n${this.text}`;
@@ -164,21 +186,22 @@ export class Membership {
     return this.#next ?? this.#inForce;
   }
 
-  // A change
+  // Reconfiguration
 
-  /** A reconfiguration is proposed: from now on its quorums are needed as well. */
+  /** Records a proposed reconfiguration. From now on, decisions also need a quorum of the new membership. */
   propose(text: string): void {
     const membership = this.#read(text);
     if (membership !== null && membership.version > this.lastSeen.version) this.#expect(membership);
   }
 
-  /** The transaction of this zxid is committed, and the membership that it proposes is in force. */
+  /** Activates the proposed membership if `zxid` is its transaction. */
   commit(zxid: Zxid): void {
     if (this.#next?.version === zxid) this.#activate(this.#next);
   }
 
   /**
-   * Whether that server can lead on when the last one seen is in force: it votes, and is reached where it is now.
+   * Whether a server can remain leader under the last seen membership: it is still a voter and keeps its quorum
+   * address.
    * @see Leader.getDesignatedLeader
    */
   keepsLeader(id: number): boolean {
@@ -188,16 +211,17 @@ export class Membership {
     return quorumDoors(next) === quorumDoors(now);
   }
 
-  // A term
+  // Leader terms
 
-  /** A term begins, led by this server or by another. */
+  /** Starts a term. `leads` is true if this server is the leader. */
   beginTerm({ leads }: { leads: boolean }): void {
     this.#ofLeader = leads ? this.lastSeen : null;
   }
 
   /**
-   * A membership that was only ever configured gets a version with its first leader, so that it counts more than what the
-   * files of a newcomer say. @see ZOOKEEPER-1783
+   * The first leader assigns a version to an unversioned membership, so that it takes precedence over the configuration
+   * files of a joining server.
+   * @see ZOOKEEPER-1783
    */
   beginEpoch(zxid: Zxid): void {
     if (!this.mayChange || this.lastSeen.version > 0) return;
@@ -205,23 +229,24 @@ export class Membership {
     this.#ofLeader = this.lastSeen;
   }
 
-  /** As NEWLEADER carries it: what this server goes by as a leader. Whoever accepts it has seen it too. */
+  /** The membership that this server sends in NEWLEADER. A learner that acknowledges NEWLEADER has seen it too. */
   get newLeaderText(): string {
     return formatMembership(this.#ofLeader ?? this.#inForce);
   }
 
-  /** This term's leader makes known what it goes by; it may have been committed. */
+  /** Records the membership from the leader's NEWLEADER. It may or may not be committed. */
   seen(text: string): void {
     const membership = this.#read(text);
     this.#ofLeader = membership;
-    // What was proposed beside it is unknown to a quorum, or the leader would know it.
+    // A conflicting proposal cannot have reached a quorum, or the leader would know it.
     const isNext = membership !== null && membership.version > this.version;
     if (isNext && membership.version !== this.lastSeen.version) this.#expect(membership);
   }
 
   /**
-   * A quorum follows this term's leader, so that what it began with is committed. An Apache leader in service also tells
-   * newcomers what is proposed just now: that is not in force before its transaction.
+   * Called when a quorum follows this term's leader, which commits the leader's initial membership. An active Apache
+   * leader also sends a pending reconfiguration in NEWLEADER. That membership does not become active before its
+   * transaction is committed.
    * @param delivered the last transaction that this server knows to be committed
    */
   established({ epoch, delivered }: { epoch: number; delivered: Zxid }): void {
@@ -233,8 +258,9 @@ export class Membership {
   }
 
   /**
-   * A change of the members may be in the log of some, and unknown to others, when its leader goes. If one of those who come
-   * by it has the longest log, it must be voted for by all, and be found.
+   * Records a proposed membership from a peer's notification. When a leader fails, only some servers may have logged
+   * its reconfiguration. If a server added by it has the longest log, all voters must be able to reach and elect that
+   * server.
    */
   heard(text: string): void {
     const lines = text.split("\n").filter((line) => line.startsWith(RUMOUR));
@@ -245,19 +271,22 @@ export class Membership {
     this.#list();
   }
 
-  /** Whether who says this goes by an older one. */
+  /** Whether the active membership is newer than the one in `text`. */
   isLaterThan(text: string | null): boolean {
     const membership = text === null ? null : this.#read(text);
     return membership !== null && membership.version < this.version;
   }
 
-  /** A server that looks for a leader hears which one another server has in force. Returns whether it goes by that now. */
+  /**
+   * Adopts another server's active membership from a notification, if it is newer.
+   * @returns whether it was adopted
+   */
   learned(text: string): boolean {
     const membership = text === this.text ? null : this.#read(text);
     if (membership === null || membership.version <= this.version) return false;
     const later = this.#next !== null && this.#next.version > membership.version ? this.#next : null;
     this.#activate(membership);
-    // It may be committed too, and this server one of those who made it so.
+    // The later proposal may also be committed, possibly with this server's ACK.
     if (later !== null) this.#expect(later);
     return true;
   }
@@ -274,7 +303,7 @@ export class Membership {
     this.onChange();
   }
 
-  /** It is known to be committed: it is in force alone, and what was seen beside it is void. An older one changes nothing. */
+  /** Activates a committed membership and discards any proposed one. An older membership is ignored. */
   #activate(membership: VersionedMembership): void {
     if (!this.mayChange || membership.version < this.version) return;
     const isNews = membership.version > this.version;
@@ -292,7 +321,7 @@ export class Membership {
     for (const member of this.#inForce.members) this.members.set(member.id, member);
     this.#own = this.members.get(this.id) ?? this.#own;
     if (this.#own !== undefined && !this.members.has(this.id)) {
-      // The others know a joiner by the proposal alone, and may elect it: it must be where that says.
+      // Peers know a joining server only from the proposal and may elect it, so it must use the proposed addresses.
       const { addresses } = this.#next?.members.find(({ id }) => id === this.id) ?? this.#own;
       this.members.set(this.id, { ...this.#own, addresses });
     }
@@ -312,7 +341,7 @@ function votersOf(membership: VersionedMembership | null): number[] {
 
 const doorOf = ({ host, quorumPort, electionPort }: MemberAddress): string => `${host} ${quorumPort} ${electionPort}`;
 
-/** It may have moved already, or not yet: whoever looks for it tries all. */
+/** The member may or may not have moved yet, so peers try both its current and its proposed addresses. */
 function ofBoth(now: Member, next: Member): MemberAddress[] {
   const known = new Set(now.addresses.map(doorOf));
   return [...now.addresses, ...next.addresses.filter((address) => !known.has(doorOf(address)))];

@@ -1,14 +1,3 @@
-/**
- * What a follower does for observers, so that the leader need not: it brings them into step from its own history, feeds
- * them what is committed, and passes on what they ask.
- *
- *   leader ─ PROPOSAL, COMMIT ─► Learner ─ committed ─► ObserverMaster ─ INFORM ─► observers
- *          ◄─ REQUEST, REVALIDATE, signs of life of their sessions ──────────────────┘
- *
- * It decides nothing: no observer has a vote, and what it feeds, a quorum has. It lasts as long as the follower follows;
- * then the observers look for another one.
- * @see fact sheet "quorum-protocol", section 11; ObserverMaster
- */
 import { invariant } from "@vivarium/core/base";
 import { encode, ProtocolError } from "@vivarium/core/jute";
 import {
@@ -30,21 +19,21 @@ import { Proposals } from "./proposals.ts";
 import { allRules, type Rules } from "./rules.ts";
 
 export interface ObserverMasterOptions extends LinkOptions {
-  /** The leader's epoch, which is this server's current one. */
+  /** The leader's epoch, which is this server's currentEpoch. */
   readonly epoch: number;
-  /** This server's, which may be confirmed during the term. Default: it has none. */
+  /** Returns this server's cluster ID, which may be confirmed during the term. Default: no ID. */
   readonly clusterId?: () => ClusterId | null;
   readonly rules?: Rules;
 }
 
 export type ObserverMasterInput =
   | LinkInput
-  /** The tree has applied it, and the committed log ends with it. */
+  /** The tree has applied this transaction, and it is the last entry of the committed log. */
   | (Omit<CommittedEntry, "type"> & { readonly type: "committed" })
-  /** The leader has answered a sync that came by this link. */
+  /** The leader has answered a sync request that arrived on this link. */
   | { readonly type: "synced"; readonly link: Link };
 
-/** Admits every observer that is not known to be of another cluster. An observer compares the histories itself. */
+/** Admits every observer that is not known to belong to another cluster. The observer compares the histories itself. */
 function observersOnly(clusterId: () => ClusterId | null): Admission {
   return {
     isEstablished: true,
@@ -65,10 +54,25 @@ function observersOnly(clusterId: () => ClusterId | null): Admission {
   };
 }
 
+/**
+ * Lets a follower serve observers, to take load off the leader. It syncs them from the follower's history, sends them
+ * committed transactions, and forwards their requests.
+ *
+ *   leader ─ PROPOSAL, COMMIT ─► Learner ─ committed ─► ObserverMaster ─ INFORM ─► observers
+ *          ◄─ REQUEST, REVALIDATE, session heartbeats ────────────────────────────────┘
+ *
+ * It takes no part in quorums: observers do not vote, and it sends only committed transactions. When the follower's
+ * term ends, the observers connect to another observer master.
+ *
+ * @see Apache's ObserverMaster
+ */
 export class ObserverMaster {
   readonly #options: ObserverMasterOptions;
   readonly #links: LearnerLinks;
-  /** Observers that are ahead of this follower: another one has told them what we are about to hear. */
+  /**
+   * Deferred ACKEPOCH packets of observers that are ahead of this follower. They are processed once the follower has
+   * caught up.
+   */
   #early: { readonly link: Link; readonly packet: QuorumPacket }[] = [];
   #nextHalfTickMs = Number.NEGATIVE_INFINITY;
 
@@ -86,7 +90,7 @@ export class ObserverMaster {
     return this.#links.counts;
   }
 
-  /** The links of those that are in step. */
+  /** The links of the synced observers. */
   get observers(): Link[] {
     return this.#links.observers;
   }
@@ -151,14 +155,14 @@ export class ObserverMaster {
     this.#early.push({ link, packet: copyOfPacket(packet) });
   }
 
-  /** It would have to forget what it is told again in a moment. */
+  /** Syncing an observer that is ahead would truncate committed transactions that this follower is about to receive. */
   #isAhead(zxid: Zxid): boolean {
     return zxid > Math.max(this.#last, makeZxid(this.#options.epoch, 0)) && zxidCounter(zxid) > 0;
   }
 
   #committed({ zxid, entry, designatedLeader }: Omit<CommittedEntry, "type">): void {
     const { committedLog } = this.#options;
-    invariant(zxid === committedLog.last, "observers are fed from where their sync has ended");
+    invariant(zxid === committedLog.last, "a committed transaction is added to the committed log before it is sent to observers");
     committedLog.keepAfter = zxid;
     const { feed } = this.#links;
     if (designatedLeader === undefined) feed.commit(zxid, entry);

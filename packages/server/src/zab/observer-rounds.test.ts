@@ -1,4 +1,4 @@
-/** The election machine of an observer that hears voters in different rounds, as in a network partition. */
+/** Tests leader election on an observer that receives votes from different rounds, as in a network partition. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NOTIFICATION_VERSION, ServerState } from "@vivarium/core/protocol";
@@ -8,7 +8,7 @@ import { membershipOf } from "./testing/membership-of.ts";
 test("an observer returns to a voter's earlier round once per interval, so notifications do not multiply", () => {
   const machine = new FastLeaderElection({ id: 4, participant: false, membership: membershipOf([1, 2, 3]) });
   machine.step({ type: "look", zxid: 5, peerEpoch: 1 }, 0);
-  /** The rounds that the observer announces when it hears this voter. */
+  /** Delivers a voter's notification, and returns the rounds that the observer broadcasts in response. */
   const hear = (from: number, electionEpoch: number, nowMs: number): number[] => {
     const vote = { leader: from, zxid: 9, electionEpoch, peerEpoch: 1 };
     const notification = { ...vote, state: ServerState.LOOKING, version: NOTIFICATION_VERSION, config: null };

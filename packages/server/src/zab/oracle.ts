@@ -1,26 +1,27 @@
 /**
- * Of two voters neither decides without the other, for each may be the one that was cut off. An oracle, which watches them from
- * outside, can know better: it lets one go on alone, and is answerable for the other not doing the same.
+ * The quorum oracle for an ensemble with two voters. Normally both must agree, because neither can distinguish a failed
+ * peer from a network partition. An external oracle can permit one of them to continue alone, and must guarantee that
+ * it does not permit the other.
  *
- *   isAlone, the oracle permits it ─► one of two is a quorum          in an election, of a leader, and for its epoch
- *   another voter is in step       ─► both have to agree, as ever     or what is acknowledged could be lost with one of them
+ * A voter that is alone and has the permission is a quorum for elections, discovery and commits. While the other voter
+ * is synced, both must agree. Otherwise an acknowledged write could be lost with one server.
  *
- * @see fact sheet "zookeeper-features", oracle quorums; QuorumOracleMaj
+ * @see QuorumOracleMaj
  */
 export class Oracle {
-  /** What it says of this server now. */
+  /** Whether the oracle currently permits this server to continue alone. */
   permits = false;
-  /** No other voter is in step with this leader. Who looks for one is alone as well. */
+  /** True if this server is LOOKING, or is a leader without another synced voter. */
   isAlone = true;
 
-  /** @param voters of a membership */
+  /** Whether server `id` is a quorum of `voters` on its own. */
   letsDecide(voters: readonly number[], id: number): boolean {
     return this.permits && this.isAlone && isPair(voters) && voters.includes(id);
   }
 
   /**
-   * The first epoch from `epoch` on that a server may take without the other: each has every second one. Two histories
-   * that began apart could not be told from each other, were their epochs the same.
+   * The first epoch at or after `epoch` that a server may choose alone. One voter uses even epochs and the other odd
+   * ones, because two diverged histories with the same epoch could not be distinguished.
    */
   epochAlone(epoch: number, voters: readonly number[], id: number): number {
     return isPair(voters) && epoch % 2 !== voters.indexOf(id) ? epoch + 1 : epoch;

@@ -1,12 +1,12 @@
-/** What one step of a server with learners gives out, in order, and when that step is: shared by all who add to it. */
 import type { QuorumPacket } from "@vivarium/core/protocol";
 import type { Link, LinkOutput } from "./link-io.ts";
 
-/** Others may go into the same list. */
+/** The output list, which may also hold other kinds of output. */
 interface Outputs {
   push(output: LinkOutput): unknown;
 }
 
+/** Collects the outputs of one step of a leader or an observer master, in order, and holds the time of that step. */
 export class Outbox {
   #outputs: Outputs = [];
   #nowMs = 0;
@@ -15,7 +15,7 @@ export class Outbox {
     return this.#nowMs;
   }
 
-  /** Where outputs go, and the time, from now on. */
+  /** Sets the output list and the current time for this step. */
   begin(outputs: Outputs, nowMs: number): void {
     this.#outputs = outputs;
     this.#nowMs = nowMs;
@@ -25,7 +25,7 @@ export class Outbox {
     this.#outputs.push(output);
   }
 
-  /** @param to held by the output: never changed afterwards */
+  /** @param to the output keeps a reference to this array, so the caller must not modify it afterwards */
   send(to: readonly Link[], packet: QuorumPacket): void {
     this.#outputs.push({ type: "send", to, packet });
   }

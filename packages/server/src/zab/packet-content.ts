@@ -1,4 +1,4 @@
-/** What the packets of a leader carry beside a zxid. */
+/** Encodes, decodes and validates the contents of the packets that a leader sends. */
 import { encode, number, ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   type QuorumPacket,
@@ -39,7 +39,7 @@ export function entryOf({ type, data }: QuorumPacket): Uint8Array {
   return type === QuorumPacketType.INFORMANDACTIVATE ? data.subarray(LEADER_BYTES) : data;
 }
 
-/** Who leads when this change of the membership is in force; undefined for any other transaction. */
+/** The designated leader in COMMITANDACTIVATE or INFORMANDACTIVATE, or undefined for other packets. */
 export function designatedLeader({ type, data }: QuorumPacket): number | undefined {
   if (type !== QuorumPacketType.COMMITANDACTIVATE && type !== QuorumPacketType.INFORMANDACTIVATE) return undefined;
   if (data === null) throw new ProtocolError(`${quorumPacketName(type)} without data`);

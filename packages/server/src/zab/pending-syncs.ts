@@ -1,15 +1,3 @@
-/**
- * Syncs that a leader has been asked for, in the order they came. One is answered when
- *
- *   - all that was proposed before it is committed, and
- *   - a quorum has answered a ping that was sent after it came: so nobody else had a quorum then, and whatever anybody
- *     had been told is committed here.
- *
- * While a round of pings that was begun for a sync is under way, the syncs that come wait for the next one: however many there are, one ping per
- * round trip is enough. Apache's leader does not ask, and answers from the past until it notices that it was deposed.
- *
- * @see fact sheet "known-protocol-bugs", section E
- */
 import { Fifo } from "@vivarium/core/base";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Link } from "./link-io.ts";
@@ -17,17 +5,27 @@ import type { PingRounds } from "./ping-rounds.ts";
 
 export interface PendingSync {
   readonly zxid: Zxid;
-  /** The ping that must be answered; 0 for none. */
+  /** The PING round that a quorum must answer, or 0 for none. */
   readonly round: number;
-  /** Whose learner's, or null for the leader's own clients. */
+  /** The learner that forwarded the request, or null for the leader's own clients. */
   readonly link: Link | null;
   readonly id: number;
 }
 
+/**
+ * The clients' sync requests that wait at the leader, in arrival order. The leader answers a request when:
+ *
+ * - every earlier proposal is committed, and
+ * - a quorum has answered a PING sent after the request arrived. This shows that no other leader had a quorum at that
+ *   time, so every write acknowledged to any client is committed here.
+ *
+ * Requests that arrive while such a PING round is in flight share the next round, so one PING per round trip is enough.
+ * Apache's leader skips the quorum check and can serve stale data until it notices that it was deposed.
+ */
 export class PendingSyncs {
   readonly #waiting = new Fifo<PendingSync>();
   readonly #pings: PingRounds;
-  /** The last round that was begun for a sync. */
+  /** The last PING round started for a sync request. */
   #asked = 0;
 
   constructor(pings: PingRounds) {
@@ -38,14 +36,17 @@ export class PendingSyncs {
     this.#waiting.push(sync);
   }
 
-  /** Takes the first out if it may be answered. @param outstanding the first zxid that is not committed */
+  /**
+   * Removes and returns the oldest request if it can be answered.
+   * @param outstanding the first uncommitted zxid
+   */
   next(outstanding: Zxid): PendingSync | undefined {
     const first = this.#waiting.at(0);
     if (first === undefined || first.zxid >= outstanding) return undefined;
     return first.round === 0 || this.#pings.isAnswered(first.round) ? this.#waiting.shift() : undefined;
   }
 
-  /** Whether a round of pings is to begin now, for those who wait for one that nobody has begun. */
+  /** Whether the leader must start a PING round now, because a request waits for a round that has not started. */
   needsRound(): boolean {
     const { round } = this.#pings;
     if ((this.#waiting.last()?.round ?? 0) <= round || !this.#pings.isAnswered(this.#asked)) return false;

@@ -1,10 +1,10 @@
-/**
- * Pings in rounds, and which of them a quorum has answered. Each round goes to all learners in service at once, and each
- * learner answers them in order; so counting its answers tells which round it has answered.
- */
 import type { LearnerLink } from "./learner-link.ts";
 import type { Membership } from "./membership.ts";
 
+/**
+ * Tracks which PING rounds a quorum has answered. The leader sends each round to all active learners at once, and each
+ * learner responds in order. So the number of its responses identifies the last round that it has answered.
+ */
 export class PingRounds {
   readonly #own: number;
   readonly #membership: Membership;
@@ -12,14 +12,14 @@ export class PingRounds {
   #round = 0;
   #answered = 0;
 
-  /** @param linkOf the connection of a server that has one */
+  /** @param linkOf returns a server's connection, if it has one */
   constructor(own: number, membership: Membership, linkOf: (serverId: number) => LearnerLink | undefined) {
     this.#own = own;
     this.#membership = membership;
     this.#linkOf = linkOf;
   }
 
-  /** The last one that was sent. */
+  /** The last round sent. */
   get round(): number {
     return this.#round;
   }

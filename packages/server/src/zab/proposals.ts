@@ -1,12 +1,12 @@
-/**
- * Transactions between proposal and commit: in zxid order in, in zxid order out, each when a quorum has it on disk.
- * Servers acknowledge in order, so what a server has is one number.
- */
 import { Fifo, invariant } from "@vivarium/core/base";
 import { assertEntryZxid, type Zxid } from "@vivarium/core/protocol";
 import { ENTRY_BYTES, type LogEntry } from "./committed-log.ts";
 import type { Membership } from "./membership.ts";
 
+/**
+ * The leader's outstanding proposals. They are added in zxid order and committed in zxid order, each once a quorum has
+ * logged it. Servers acknowledge in order, so one zxid per server records all of its ACKs.
+ */
 export class Proposals {
   readonly #membership: Membership;
   readonly #outstanding = new Fifo<LogEntry>();
@@ -23,17 +23,17 @@ export class Proposals {
     return this.#outstanding.length;
   }
 
-  /** The memory that they take. It is no less than their size in a follower's send queue. */
+  /** The memory used by the proposals. It is at least their size in a follower's send queue. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** The zxid of the first that is not committed; infinity if all are. */
+  /** The first uncommitted zxid, or Infinity if there is none. */
   get first(): Zxid {
     return this.#outstanding.at(0)?.zxid ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The zxid of the last that is not committed; -1 if all are. */
+  /** The last uncommitted zxid, or -1 if there is none. */
   get last(): Zxid {
     return this.#outstanding.last()?.zxid ?? -1;
   }
@@ -45,17 +45,17 @@ export class Proposals {
     this.#bytes += entry.length + ENTRY_BYTES;
   }
 
-  /** The server has all up to `zxid` on disk. */
+  /** Records that a server has durably logged all proposals up to `zxid`. */
   ack(id: number, zxid: Zxid): void {
     if (zxid > (this.#acked.get(id) ?? -1)) this.#acked.set(id, zxid);
   }
 
-  /** The last that the server has on disk, of what was proposed in this term; -1 if it has nothing. */
+  /** The last zxid that a server has acknowledged in this term, or -1. */
   ackedBy(id: number): Zxid {
     return this.#acked.get(id) ?? -1;
   }
 
-  /** What that server has acknowledged is worth nothing any more. */
+  /** Discards a server's ACKs. */
   forget(id: number): void {
     this.#acked.delete(id);
   }
@@ -66,7 +66,7 @@ export class Proposals {
     return this.#membership.hasQuorum(this.#hasCandidate);
   }
 
-  /** Takes the first out if it is committed. */
+  /** Removes and returns the oldest proposal if a quorum has acknowledged it. */
   nextCommitted(): LogEntry | undefined {
     const first = this.#outstanding.at(0);
     if (first === undefined || !this.isAcknowledged(first.zxid)) return undefined;

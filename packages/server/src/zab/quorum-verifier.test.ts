@@ -16,7 +16,7 @@ for (const { voters, acked, quorum } of [
   { voters: [1, 2, 3, 4], acked: [1, 2], quorum: false },
   { voters: [1, 2, 3, 4, 5], acked: [1, 4, 5], quorum: true },
 ]) {
-  test(`${acked} of ${voters} ${quorum ? "are" : "are no"} quorum`, () => {
+  test(`${acked} of ${voters} ${quorum ? "are a" : "are not a"} quorum`, () => {
     assert.equal(majority(voters).hasQuorum(set(...acked)), quorum);
   });
 }
@@ -31,10 +31,10 @@ for (const { acked, weights, quorum } of [
   { acked: [1, 2, 4, 5], weights: {}, quorum: true },
   { acked: [1, 2, 3, 4, 7], weights: {}, quorum: false },
   { acked: [1, 4], weights: { 2: 0, 3: 0, 5: 0, 6: 0 }, quorum: true },
-  // A group that weighs nothing does not count, so both others are needed.
+  // A group of weight 0 does not count, so both other groups are needed.
   { acked: [1, 2], weights: { 7: 0, 8: 0, 9: 0 }, quorum: false },
 ]) {
-  test(`groups: ${acked} with weights ${JSON.stringify(weights)} ${quorum ? "are" : "are no"} quorum`, () => {
+  test(`groups: ${acked} with weights ${JSON.stringify(weights)} ${quorum ? "are a" : "are not a"} quorum`, () => {
     const byId = new Map(Object.entries(weights).map(([id, weight]) => [Number(id), weight]));
     assert.equal(hierarchical(nine, groups, byId).hasQuorum(set(...acked)), quorum);
   });

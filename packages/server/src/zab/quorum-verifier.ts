@@ -1,17 +1,18 @@
-/**
- * Which sets of servers can decide: a majority of the voters, or with groups more than half of the groups, each by more
- * than half of its weight. Any two quorums of one membership share a server, on which all of Zab rests.
- *
- * While a new membership is agreed on, decisions need a quorum of both: see Membership.
- * @see fact sheet "quorum-protocol", section 13; QuorumMaj, QuorumHierarchical
- */
 import { Role, type VersionedMembership } from "@vivarium/core/protocol";
 
-/** A set of servers, as a question; bound once by whoever asks often. */
+/** A set of servers, as a predicate on the server ID. Hot paths create the function once. */
 export type ServerSet = (id: number) => boolean;
 
+/**
+ * Decides which sets of servers are a quorum: a majority of the voters or, with groups, more than half of the weight in
+ * more than half of the groups. ZAB's safety relies on any two quorums of one membership intersecting.
+ *
+ * During a reconfiguration, decisions need a quorum of both memberships; see Membership.
+ *
+ * @see QuorumMaj, QuorumHierarchical
+ */
 export interface QuorumVerifier {
-  /** The zxid that made this membership; 0 when it came from a file. */
+  /** The zxid that created this membership, or 0 if it comes from the initial configuration. */
   readonly version: number;
   readonly voters: readonly number[];
   /** A server of weight 0 never leads. */
@@ -47,7 +48,7 @@ export function hierarchical(
 ): QuorumVerifier {
   const weight = (id: number): number => (voters.includes(id) ? (weights.get(id) ?? 1) : 0);
   const sum = (ids: readonly number[]): number => ids.reduce((total, id) => total + weight(id), 0);
-  // A group of observers, or of servers that weigh nothing, decides nothing.
+  // Groups with a total weight of 0, such as groups of observers, do not count.
   const deciding = [...groups.values()].map((ids) => ({ ids, total: sum(ids) })).filter(({ total }) => total > 0);
   return {
     version,

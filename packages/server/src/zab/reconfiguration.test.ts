@@ -1,4 +1,4 @@
-/** What a reconfig leads to, and with which code it is refused. */
+/** Tests the membership that a reconfig request produces, and the error codes of invalid requests. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -67,7 +67,7 @@ test("servers leave and join", () => {
   }
 });
 
-test("a line that no server could read again, or at which nobody could be found, is refused", () => {
+test("a server line that cannot be parsed again or has an unreachable address is rejected", () => {
   for (const rest of [
     "s\n4:2888:3888;2181",
     "s\r4:2888:3888;2181",
@@ -91,14 +91,14 @@ test("a line that no server could read again, or at which nobody could be found,
   }
 });
 
-test("a server that stands twice in a list counts once, as its last line says", () => {
+test("if a server is listed twice, its last line is used", () => {
   assert.equal(
     answer({ newMembers: `${line(1)},${line(2)},server.1=new:1:2` }),
     text("server.1=new:1:2:participant", participant(2)),
   );
 });
 
-test("refusals have Apache's codes, and its order", () => {
+test("invalid requests get Apache's error codes, in Apache's order of checks", () => {
   const none = { hasQuorumInStep: () => false };
   for (const [request, context, expected] of [
     [{ curConfigId: 5 }, { isUnderWay: true }, "RECONFIGINPROGRESS"],

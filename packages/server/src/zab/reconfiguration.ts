@@ -1,12 +1,12 @@
 /**
- * What a reconfig request asks for: the membership that it leads to, or the error code with which it is refused. The
- * order of the checks and the codes are Apache's, where an exception that nobody expected becomes MARSHALLINGERROR.
+ * Validates a reconfig request and computes the new membership. The error codes and the order of the checks match
+ * Apache's, which reports any unexpected exception as MARSHALLINGERROR.
  *
- *   incremental: leaving "1,2", then joining "server.3=host:2888:3888;2181,..."     majority quorums only
- *   bulk:        newMembers, the whole text of a dynamic file, in lines or with commas
- *   hand-over:   joining "leader=3", alone or beside servers: who leads next. Ours only; Apache's refuse it
+ *   incremental: leaving "1,2", then joining "server.3=host:2888:3888;2181,..."; majority quorums only
+ *   bulk:        newMembers, the full text of a dynamic configuration file, separated by newlines or commas
+ *   handover:    joining "leader=3", alone or with servers, names the next leader; Apache rejects this extension
  *
- * @see PrepRequestProcessor, case reconfig; QuorumPeerConfig.parseDynamicConfig
+ * @see PrepRequestProcessor (OpCode.reconfig), QuorumPeerConfig.parseDynamicConfig
  */
 import {
   ErrorCode,
@@ -23,24 +23,24 @@ import { quorumVerifier } from "./quorum-verifier.ts";
 
 export interface ReconfigurationContext {
   readonly lastSeen: VersionedMembership;
-  /** Another change is proposed and not committed. */
+  /** Whether another reconfiguration is proposed and not yet committed. */
   readonly isUnderWay: boolean;
-  /** Of the transaction; it becomes the version. */
+  /** The zxid of the reconfig transaction, which becomes the membership's version. */
   readonly zxid: Zxid;
-  /** `standaloneEnabled`: an ensemble keeps two voters, for one would be none. */
+  /** `standaloneEnabled`: if true, an ensemble must keep at least two voters. */
   readonly standaloneEnabled: boolean;
   /** `multiAddress.enabled` */
   readonly severalAddresses: boolean;
-  /** Whether a quorum of that membership is connected and in step, and who is to lead it. */
+  /** Whether a quorum of this membership, and the leader that it names, are connected and synced. */
   hasQuorumInStep(membership: AskedMembership): boolean;
 }
 
 export interface AskedMembership extends VersionedMembership {
-  /** Who is to lead as soon as it is in force; undefined when nobody was named. */
+  /** The server that should lead once this membership is active, if the request named one. */
   readonly leader?: number | undefined;
 }
 
-/** Refuses by throwing an error code, which stays in this file. */
+/** Carries the error code of an invalid request. It is always caught in this file. */
 class Refusal extends Error {
   readonly code: number;
 
@@ -51,16 +51,17 @@ class Refusal extends Error {
 }
 
 const badArguments = (): Refusal => new Refusal(ErrorCode.BADARGUMENTS);
-/** A number that is none, or nothing where something must be. */
+/** The error for an unparsable number or a missing value. */
 const nonsense = (): Refusal => new Refusal(ErrorCode.MARSHALLINGERROR);
 
-/** @returns the membership, or an ErrorCode */
+/** @returns the new membership, or an ErrorCode if the request is rejected */
 export function reconfigured(request: ReconfigRequest, context: ReconfigurationContext): AskedMembership | number {
   const { lastSeen, isUnderWay, zxid, standaloneEnabled } = context;
   const { curConfigId, newMembers } = request;
   if (isUnderWay) return ErrorCode.RECONFIGINPROGRESS;
   if (curConfigId !== -1 && curConfigId !== lastSeen.version) return ErrorCode.BADVERSION;
-  // Its data directory was emptied and the files of its membership stayed: nobody would take the new one for newer.
+  // This happens if the data directory was emptied but the dynamic configuration files were kept. No server would
+  // accept the new version as newer.
   if (zxid <= lastSeen.version) return ErrorCode.BADVERSION;
   try {
     const asked: AskedMembership =
@@ -107,7 +108,7 @@ function changed(request: ReconfigRequest, context: ReconfigurationContext): Ask
     const [name, line, ...more] = joining.split("=").filter((part) => part.trim() !== "");
     if (name === undefined || line === undefined || more.length > 0) throw badArguments();
     const member = memberOf(idOf(name.slice(name.lastIndexOf(".") + 1).trim()), line, context);
-    // Its clients' port can stand in its own zoo.cfg, but others have to know it.
+    // A server can set its client port in its own zoo.cfg, but the other servers need to know it too.
     if (member.client === undefined) throw badArguments();
     members.set(member.id, member);
     checkDoors([...members.values()]);
@@ -159,8 +160,8 @@ function memberOf(id: number, line: string, { severalAddresses }: Reconfiguratio
 const HOST = /^[\p{L}\p{N}._:%-]{1,255}$/u;
 
 /**
- * Every member writes the line into its files and dials what stands in it. Apache's take any text for a host, also one that no
- * server can read again at its next start, and ports at which nobody can be found.
+ * Whether a member's hosts and ports are usable. Every server stores the line in its configuration and connects to
+ * these addresses. Apache accepts unreachable ports and any text as a host, even text that prevents the next startup.
  */
 function canBeReached({ addresses, client }: Member): boolean {
   const hosts = [...addresses, ...(client === undefined ? [] : [client])].map(({ host }) => host);
@@ -172,7 +173,7 @@ function canBeReached({ addresses, client }: Member): boolean {
   });
 }
 
-/** Observers need somebody to observe. That there are too few voters otherwise is told later, and by another code. */
+/** Observers require voters. Other cases of too few voters are checked later and have a different error code. */
 function checkRoles(membership: VersionedMembership, { standaloneEnabled }: ReconfigurationContext): void {
   const voters = votersOf(membership).length;
   const observers = membership.members.length - voters;
@@ -180,7 +181,7 @@ function checkRoles(membership: VersionedMembership, { standaloneEnabled }: Reco
   if (voters === 1 && observers > 0 && standaloneEnabled) throw nonsense();
 }
 
-/** With groups, every voter is in exactly one. */
+/** With hierarchical quorums, every voter must be in exactly one group. */
 function checkGroups(membership: VersionedMembership): void {
   const { groups, weights } = membership;
   const grouped = [...groups.values()].flat();
@@ -189,7 +190,10 @@ function checkGroups(membership: VersionedMembership): void {
   if (isHierarchical && votersOf(membership).some(({ id }) => !grouped.includes(id))) throw badArguments();
 }
 
-/** Two servers cannot listen at one address. Of those that mean another machine to each reader nothing can be said. */
+/**
+ * Rejects two servers with the same address. Loopback and wildcard addresses are skipped, because they can refer to
+ * different machines.
+ */
 function checkDoors(members: readonly Member[]): void {
   const owners = new Map<string, number>();
   for (const { id, addresses, client } of members) {

@@ -1,11 +1,11 @@
-/** A learner's reaction to a LEADERINFO whose epoch it cannot accept. */
 import { ProtocolError } from "@vivarium/core/jute";
 import { MAX_EPOCH, type Refusal } from "@vivarium/core/protocol";
 import type { LearnerOptions, LearnerOutput } from "./learner-io.ts";
 
 /**
- * A leader refuses a learner with epoch 0, which Apache learners reject too. An Apache leader never refuses, but a learner
- * whose currentEpoch is ahead of the leader's is in the same position.
+ * Checks the epoch in LEADERINFO. A leader refuses a learner by sending epoch 0, which Apache learners reject too. An
+ * Apache leader never refuses, but a learner whose currentEpoch is ahead of the leader's epoch treats that as a
+ * refusal.
  *
  * @param refusal the leader's explanation, if it sent one
  * @throws ProtocolError if the learner must not follow

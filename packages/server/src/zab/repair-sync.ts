@@ -46,10 +46,10 @@ export class RepairSync {
   }
 
   /**
-   * Takes a PING from the leader.
+   * Handles a PING from the leader.
    * @param lastProposed the zxid in the PING
    * @param lastCommitted the last transaction that this member has received as committed
-   * @returns true if the member may vote again once what it has received is durable
+   * @returns true if the member may vote again once the received transactions are durable
    */
   pinged(lastProposed: Zxid, lastCommitted: Zxid, nowMs: number): boolean {
     this.#target ??= lastProposed;

@@ -1,60 +1,83 @@
 /**
- * The rules that each prevent a known way to lose data or to stand still. All of them hold; a test may switch one off to
- * show that its scenario then fails, which proves that the scenario tests the rule.
+ * Protocol rules, each of which prevents a known data loss or stall. All are enabled in production. A test can disable
+ * one to verify that its scenario fails without the rule.
  *
- * Numbers are of Apache's issues; the stories are in docs or in the tests that bear the rule's name.
+ * Each rule has a transcript in `testdata/` that shows the scenario.
  */
 export interface Rules {
-  /** Transactions of a sync are on disk before currentEpoch says so (4643, 4785). */
+  /**
+   * A learner makes the transactions of a sync durable before it stores currentEpoch (ZOOKEEPER-4643, ZOOKEEPER-4785).
+   */
   readonly epochAfterData: boolean;
-  /** NEWLEADER is acknowledged after those transactions and the epoch are on disk (3911, 3023, 4646). */
+  /**
+   * A learner acknowledges NEWLEADER only after the sync and currentEpoch are durable (ZOOKEEPER-3911, ZOOKEEPER-3023,
+   * ZOOKEEPER-4646).
+   */
   readonly newLeaderAckAfterFlush: boolean;
-  /** A PROPOSAL is acknowledged after it is on disk. */
+  /** A follower acknowledges a PROPOSAL only after it is durable. */
   readonly ackAfterFlush: boolean;
-  /** ACKEPOCH is sent after acceptedEpoch is on disk (335, 1081). */
+  /** A learner sends ACKEPOCH only after acceptedEpoch is durable (ZOOKEEPER-335, ZOOKEEPER-1081). */
   readonly acceptedEpochFirst: boolean;
-  /** No proposal is logged or acknowledged between a sync's start and UPTODATE but what is committed (4685). */
+  /**
+   * A learner neither logs nor acknowledges uncommitted proposals between the start of a sync and UPTODATE
+   * (ZOOKEEPER-4685).
+   */
   readonly noAckBeforeNewLeader: boolean;
-  /** Proposals that are not committed at NEWLEADER stay queued: their COMMIT may come before UPTODATE (4394). */
+  /**
+   * A learner keeps proposals that are uncommitted at NEWLEADER, because their COMMIT may arrive before UPTODATE
+   * (ZOOKEEPER-4394).
+   */
   readonly keepUncommittedAtNewLeader: boolean;
-  /** Transactions of a sync join the committed log like all others (4925). */
+  /** A learner adds the transactions of a sync to its committed log (ZOOKEEPER-4925). */
   readonly syncJoinsCommittedLog: boolean;
-  /** A proposal that does not follow its predecessor ends the connection (4925, design rule 5). */
+  /** A learner disconnects if a PROPOSAL does not directly follow the previous one (ZOOKEEPER-4925). */
   readonly continuity: boolean;
-  /** Only voters of the committed membership make up the quorums of discovery (2959). */
+  /** The leader counts only voters in the quorums of discovery (ZOOKEEPER-2959). */
   readonly countOnlyVoters: boolean;
-  /** While the membership changes, discovery needs a quorum of both: two leaders could take the same epoch. */
+  /**
+   * During a reconfiguration, discovery needs a quorum of both memberships. Otherwise two leaders could choose the same
+   * epoch.
+   */
   readonly discoverByBothMemberships: boolean;
-  /** NEWLEADER names the membership that the leader has seen last, so that a change found in the log is completed (1324). */
+  /**
+   * NEWLEADER carries the leader's last seen membership, which completes a reconfiguration found in the log
+   * (ZOOKEEPER-1324).
+   */
   readonly newLeaderCompletesChange: boolean;
-  /** A change of the membership that is committed during a sync is heeded when the learner is in step (2172). */
+  /** A learner applies a reconfiguration that was committed during its sync (ZOOKEEPER-2172). */
   readonly changeDuringSync: boolean;
-  /** The new epoch is above every accepted epoch that was told in time (1343). */
+  /** The leader chooses an epoch above every acceptedEpoch reported during discovery (ZOOKEEPER-1343). */
   readonly epochAboveAllAccepted: boolean;
-  /** A voter that has accepted a later epoch can never follow this leader, which therefore makes way for a later one. */
+  /** The leader steps down for a voter that has accepted a later epoch, because that voter could never follow it. */
   readonly makeWayForHigherEpoch: boolean;
   /**
-   * A server whose history a quorum can only have forgotten stays out, and no way is made for it: it would win the next
-   * election, and the others would forget what they have acknowledged since.
+   * The leader refuses a server with a foreign history and does not step down for it. That server would win the next
+   * election, and the other servers would lose the writes that they have acknowledged since.
    */
   readonly foreignHistoryStaysOut: boolean;
-  /** A learner that knows a longer history than the leader is refused, and not counted. */
+  /** The leader refuses, and does not count, a learner with a more recent history than its own. */
   readonly leaderHasLongestHistory: boolean;
-  /** A learner is told every proposal from the moment its sync was decided (882, 962; issue 1 of the Zab paper). */
+  /**
+   * The leader forwards every proposal to a learner from the moment it plans the sync (ZOOKEEPER-882, ZOOKEEPER-962).
+   */
   readonly forwardFromDecision: boolean;
-  /** TRUNC stays within one epoch: elsewhere the learner may lack what it would be truncated to. */
+  /** The leader sends TRUNC only within one epoch. Across epochs, the learner may lack the target zxid. */
   readonly truncWithinEpoch: boolean;
-  /** An acknowledgement is worth as much as the connection it came by: what a TRUNC takes away counts no more. */
+  /** The leader discards a follower's ACKs when it disconnects, because a later TRUNC may remove those proposals. */
   readonly acksEndWithLink: boolean;
-  /** A leader asks its quorum before it answers a sync: it may have been deposed and not know it. */
+  /**
+   * The leader checks its quorum before it answers a sync request, because it may have been deposed without knowing it.
+   */
   readonly syncAsksQuorum: boolean;
-  /** A snapshot that did not reach the disk leaves nothing in memory (3642). */
+  /** A learner discards a received snapshot from memory if it was not stored (ZOOKEEPER-3642). */
   readonly discardUnstoredSnapshot: boolean;
-  /** Votes of those who have a leader are compared by leader and epoch only (1732, 1805, 1818). */
+  /**
+   * FOLLOWING and LEADING votes are compared by leader and epoch only (ZOOKEEPER-1732, ZOOKEEPER-1805, ZOOKEEPER-1818).
+   */
   readonly settledVotesByLeaderAndEpoch: boolean;
-  /** A leader is followed only when it says itself that it leads (3537). */
+  /** A server joins an existing leader only if that leader itself reports LEADING (ZOOKEEPER-3537). */
   readonly leaderMustLead: boolean;
-  /** A vote waits a moment for a better one before it is final. */
+  /** A server waits briefly for a better vote before it ends the election. */
   readonly finalizeWait: boolean;
 }
 

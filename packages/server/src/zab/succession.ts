@@ -35,7 +35,7 @@ export class Succession {
     return this.#deadlineMs;
   }
 
-  /** The change that is being proposed names this server as the next leader. */
+  /** Records the next leader named by the reconfiguration that is being proposed. */
   name(serverId: number): void {
     this.#named = serverId;
   }
@@ -61,9 +61,10 @@ export class Succession {
   }
 
   /**
-   * Call when the change is committed, before it takes effect.
+   * Chooses the next leader. Call when the reconfiguration is committed, before it takes effect.
    *
-   * @returns null if the leader stays; its own id if it must restart at another address and there is no candidate
+   * @returns the successor's ID; null if the leader stays; the leader's own ID if it must restart at another address
+   *   and there is no candidate
    */
   choose(zxid: Zxid, nowMs: number): number | null {
     const { id, membership } = this.#options;

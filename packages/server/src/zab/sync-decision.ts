@@ -1,33 +1,35 @@
-/**
- * What a learner must be sent to have the leader's history: nothing, the difference, a cut and the difference, or all.
- *
- * Two histories that share a zxid are equal up to it, and a server that has a zxid of an epoch has all before it of that
- * epoch and of the history that the epoch began with. So:
- *
- *   the learner's last zxid is in our history        DIFF from there
- *   ours has an earlier one of the same epoch        TRUNC to it, then DIFF: the learner's tail was never committed
- *   its last zxid is of this very leader's epoch     the same: it has all that the leader began with
- *   anything else                                    SNAP: what the learner has before its last epoch is anybody's guess
- *
- * Apache truncates across epochs too when the learner is ahead of everything committed; its learner may then lack what
- * it keeps. @see fact sheet "quorum-protocol", section 7; known-protocol-bugs, section B
- */
 import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 import { type CommittedLog, isSuccessor, type LogEntry } from "./committed-log.ts";
 import type { Rules } from "./rules.ts";
 
+/**
+ * How the leader syncs a learner: DIFF, TRUNC followed by a diff, or SNAP.
+ *
+ * Two histories that share a zxid are identical up to it. A server that has a zxid also has the earlier transactions of
+ * that epoch, and the history with which the epoch began. The learner's last zxid therefore determines the plan:
+ *
+ *   it is in the leader's history                 DIFF from there
+ *   the leader has an earlier zxid of its epoch   TRUNC to that zxid, then a diff; the tail was never committed
+ *   it is from the leader's current epoch         the same; the learner has the leader's initial history
+ *   otherwise                                     SNAP; the learner's earlier history is unknown
+ *
+ * Apache also truncates across epochs if the learner is ahead of the last commit, although the learner may lack the
+ * target zxid.
+ *
+ * @see LearnerHandler.syncFollower
+ */
 export type SyncPlan =
   | { readonly mode: "diff"; readonly entries: readonly LogEntry[] }
   | { readonly mode: "trunc"; readonly zxid: Zxid; readonly entries: readonly LogEntry[] }
   | { readonly mode: "snap" }
-  /** The committed log does not go back that far; the log on disk may. */
+  /** The committed log does not go back far enough, but the transaction log may. */
   | { readonly mode: "readLog" };
 
-/** Who is to be synced, and by whom. */
+/** The state of the learner and the leader from which a sync is planned. */
 export interface SyncQuestion {
   /** The learner's last logged zxid. */
   readonly learner: Zxid;
-  /** The leader's epoch: transactions of it are the leader's own. */
+  /** The leader's epoch. */
   readonly epoch: number;
   readonly log: CommittedLog;
   readonly rules: Rules;
@@ -42,7 +44,10 @@ export function planSync(question: SyncQuestion): SyncPlan {
   return floor === undefined ? { mode: "readLog" } : plan(question, floor, log.after(floor));
 }
 
-/** The same with what was read from disk, which must reach back to the learner and join the committed log. */
+/**
+ * Like `planSync`, using entries from the transaction log. They must span the gap between the learner's last zxid and
+ * the committed log.
+ */
 export function planSyncFromDisk(question: SyncQuestion, disk: readonly LogEntry[]): SyncPlan {
   const { learner, log } = question;
   const first = disk[0];
@@ -57,10 +62,11 @@ export function planSyncFromDisk(question: SyncQuestion, disk: readonly LogEntry
   return plan(question, (entries[index - 1] as LogEntry).zxid, entries.slice(index));
 }
 
-/** @param floor our last zxid that is not after the learner's; `entries` follow it. */
+/** @param floor the leader's highest zxid that is at most the learner's; `entries` follow it */
 function plan({ learner, epoch, rules }: SyncQuestion, floor: Zxid, entries: readonly LogEntry[]): SyncPlan {
   if (floor === learner) return { mode: "diff", entries };
-  // (e, 0) is no transaction: the server led or copied the beginning of an epoch, all of which we have if we go beyond.
+  // Zxid (e, 0) is not a transaction: the learner has the initial history of epoch e. A leader with later transactions
+  // has that history too.
   if (zxidCounter(learner) === 0) return learner > 0 && entries.length > 0 ? { mode: "diff", entries } : snap;
   const hasFloor = zxidEpoch(learner) === zxidEpoch(floor) || zxidEpoch(learner) === epoch;
   return (hasFloor && zxidCounter(floor) > 0) || !rules.truncWithinEpoch

@@ -1,6 +1,6 @@
 /**
- * The transcripts of testdata: what each machine answers to each input. ZAB_REWRITE=1 writes them anew; review the diff.
- * One that names a rule must come out otherwise when that rule is switched off, or it does not test it.
+ * Runs the transcripts in testdata, which record each state machine's outputs for each input. ZAB_REWRITE=1 regenerates
+ * them; review the diff. A transcript that names a rule must produce different outputs when that rule is disabled.
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,7 +1,3 @@
-/**
- * Keeps the votes of foreign and implausible servers out of an election. A rejected notification becomes one without a
- * history: it counts for nothing, but is still answered, so that its sender finds the leader and learns why it is refused.
- */
 import {
   type ClusterId,
   MAX_EPOCH,
@@ -12,27 +8,34 @@ import {
 } from "@vivarium/core/protocol";
 import { identityConflict } from "./history-conflict.ts";
 
-/** Leaves room to count further rounds exactly. */
+/** Low enough that later rounds are still exact integers. */
 const MAX_ROUND = 2 ** 52;
 
-/** What this server compares a vote with. */
+/** The local state against which a vote is checked. */
 export interface Voter {
-  /** Null if it has none, or has no data. */
+  /** Null if this server has no cluster ID or no data. */
   readonly clusterId: ClusterId | null;
   readonly lastZxid: Zxid;
   readonly maxEpoch: number;
 }
 
 export interface ScreenedVote {
-  /** What the election is given. */
+  /** The notification to pass to the election. */
   readonly notification: Notification;
   readonly isSuspect: boolean;
-  /** What the operator should know; null if nothing is wrong. */
+  /** A problem to report to the operator, or null. */
   readonly problem: string | null;
 }
 
+/**
+ * Filters the votes of foreign servers, and votes with implausible epochs, out of an election. A rejected notification
+ * is stripped of its history. It is not counted but still gets a response, so that its sender finds the leader and
+ * learns why it is refused.
+ */
 export class VoteScreen {
-  /** From each server's last notification. A vote for a foreign server may be relayed by a server without an ID. */
+  /**
+   * The cluster ID in each server's last notification. A server without an ID may relay a vote for a foreign server.
+   */
   readonly #clusterIds = new Map<number, ClusterId>();
   readonly #declined = new Map<number, { readonly zxid: Zxid; readonly untilMs: number }>();
 
@@ -56,7 +59,7 @@ export class VoteScreen {
     const isTooFar = epoch > own.maxEpoch;
     const isSuspect = problem !== null || isDeclined || isTooFar;
     if (!isSuspect) return { notification, isSuspect, problem };
-    // A quorum that already has a leader is believed. That leader then admits or refuses this server.
+    // Pass on the votes of servers that already have a leader. That leader then admits or refuses this server.
     if (state !== ServerState.LOOKING) {
       return { notification: problem === null ? notification : { ...notification, config: null }, isSuspect, problem };
     }

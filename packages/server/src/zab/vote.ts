@@ -1,8 +1,8 @@
-/** How votes are compared. @see fact sheet "quorum-protocol", section 4 */
+/** Compares votes in leader election. */
 import { type Notification, ServerState } from "@vivarium/core/protocol";
 import type { Vote } from "./election-io.ts";
 
-/** A vote as another server told it. */
+/** A vote received in a notification. */
 export interface ToldVote extends Vote {
   readonly state: ServerState;
   readonly version: number;
@@ -12,7 +12,10 @@ export function toldVote({ leader, zxid, electionEpoch, peerEpoch, state, versio
   return { leader, zxid, electionEpoch, peerEpoch, state, version };
 }
 
-/** Who knows more: the later epoch, then the longer log, then the larger id. */
+/**
+ * Whether `vote` beats `current`: by higher epoch, then higher zxid, then higher server ID.
+ * @see FastLeaderElection.totalOrderPredicate
+ */
 export function isNewer(vote: Omit<Vote, "electionEpoch">, current: Omit<Vote, "electionEpoch">): boolean {
   if (vote.peerEpoch !== current.peerEpoch) return vote.peerEpoch > current.peerEpoch;
   if (vote.zxid !== current.zxid) return vote.zxid > current.zxid;
@@ -26,8 +29,9 @@ export function sameVote(a: Vote, b: Vote): boolean {
 }
 
 /**
- * Whether two votes support each other. Servers that have a leader keep the zxid and the round of the day they joined it,
- * so theirs are compared by leader and epoch; by leader alone with a server too old to keep the epoch up to date.
+ * Whether two votes agree. FOLLOWING and LEADING servers keep the zxid and round from when they joined the leader, so
+ * their votes are compared by leader and epoch only. If one server is too old to update the epoch, only the leader is
+ * compared.
  */
 export function supports(a: ToldVote, b: ToldVote, byLeaderAndEpoch: boolean): boolean {
   if (a.state === ServerState.LOOKING || b.state === ServerState.LOOKING || !byLeaderAndEpoch) return sameVote(a, b);

@@ -1,4 +1,4 @@
-/** What real Apache ZooKeeper 3.9.5 servers said to each other: packages/core/src/protocol/testdata, see the README there. */
+/** Traffic captured between Apache ZooKeeper 3.9.5 servers. See the README in packages/core/src/protocol/testdata. */
 import { readFileSync } from "node:fs";
 
 export interface CapturedMessage {
@@ -22,7 +22,7 @@ const captured = JSON.parse(readFileSync(file, "utf8")) as CapturedConnection[];
 export const capturedElections = captured.filter(({ port }) => port === "election");
 export const capturedQuorums = captured.filter(({ port }) => port === "quorum");
 
-/** What one side said, message by message. */
+/** The messages that server `from` sent on a connection. */
 export function said({ messages }: CapturedConnection, from: number): (CapturedMessage & { bytes: Uint8Array })[] {
   return messages.flatMap((message) => {
     if (message.from !== from || message.hex === undefined) return [];
@@ -30,7 +30,7 @@ export function said({ messages }: CapturedConnection, from: number): (CapturedM
   });
 }
 
-/** `bytes` in pieces of at most `size`. */
+/** Splits `bytes` into chunks of at most `size` bytes. */
 export function pieces(bytes: Uint8Array, size: number): Uint8Array[] {
   const parts: Uint8Array[] = [];
   for (let at = 0; at < bytes.length; at += size) parts.push(bytes.slice(at, at + size));

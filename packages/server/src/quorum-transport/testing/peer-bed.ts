@@ -1,4 +1,3 @@
-/** Servers on a network in memory, on virtual time: what tests of the transport between servers stand on. */
 import { type Member, Role } from "@vivarium/core/protocol";
 import {
   type CollectedLogs,
@@ -21,7 +20,7 @@ export function member(id: number, host: string = hostOf(id)): Member {
   return { id, role: Role.participant, addresses, client: undefined };
 }
 
-/** One end of a connection without any protocol: what arrives is kept. */
+/** A raw connection endpoint that records the bytes it receives. */
 export class RawEnd {
   readonly connection: Connection;
   readonly chunks: Uint8Array[] = [];
@@ -51,6 +50,7 @@ export class RawEnd {
   }
 }
 
+/** The fixture for quorum transport tests: an in-memory network with a virtual clock. */
 export class PeerBed {
   readonly clock = new VirtualClock();
   readonly network = new MemoryNetwork({ clock: this.clock });
@@ -74,14 +74,14 @@ export class PeerBed {
     return new RawEnd(this.network.host(from).connect({ host: hostOf(id), port, timeoutMs: 1000 }));
   }
 
-  /** A port where a foreign server answers. */
+  /** Listens as a fake peer, and returns the list to which accepted connections are added. */
   async foreign(id: number, port: number): Promise<RawEnd[]> {
     const ends: RawEnd[] = [];
     await this.network.host(hostOf(id)).listen({ port }, (connection) => ends.push(new RawEnd(connection)));
     return ends;
   }
 
-  /** A stream of ours on server 1 and the raw other end of its connection on server 2. */
+  /** Opens a connection with a PacketStream on server 1 and a raw endpoint on server 2. */
   async stream(limits: PacketStreamLimits = {}): Promise<{ stream: PacketStream; raw: RawEnd }> {
     const streams: PacketStream[] = [];
     const { clock, network, logs } = this;

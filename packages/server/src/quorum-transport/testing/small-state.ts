@@ -1,4 +1,3 @@
-/** A state that keeps what it is told, and gives it back in the same order: so a stream can be compared byte by byte. */
 import type { Writer } from "@vivarium/core/jute";
 import {
   type ACL,
@@ -16,6 +15,9 @@ export interface SmallNode {
   readonly stat: StatPersisted;
 }
 
+/**
+ * A snapshot sink and source that preserves the order of its records, so that streams can be compared byte for byte.
+ */
 export class SmallState implements SnapshotSink {
   readonly sessions: [bigint, number][] = [];
   readonly acls: [number, ACL[]][] = [];

@@ -1,22 +1,22 @@
-/** What must hold whatever happens: the safety properties of Zab, checked on everything that servers serve. */
 import { strict as assert } from "node:assert";
 import type { LogEntry } from "../committed-log.ts";
 
+/** Checks ZAB's safety properties on every transaction that a server exposes to clients. */
 export class Checker {
-  /** The one history: whatever anybody served, in order. */
+  /** The global history: every transaction that any server has served, in order. */
   readonly committed: LogEntry[] = [];
   readonly #leaders = new Map<number, number>();
 
-  /** Leadership: one leader per epoch; and it has all that was ever served. */
+  /** Checks that an epoch has only one leader, and that this leader has every transaction served so far. */
   activated(id: number, epoch: number, tree: readonly LogEntry[]): void {
     const other = this.#leaders.get(epoch);
     assert.ok(other === undefined, `epoch ${epoch} has leaders ${other} and ${id}`);
     this.#leaders.set(epoch, id);
-    assert.ok(tree.length >= this.committed.length, `leader ${id} lacks what was committed`);
+    assert.ok(tree.length >= this.committed.length, `leader ${id} lacks committed transactions`);
     this.serves(id, tree);
   }
 
-  /** Agreement: all that is served is one history. */
+  /** Checks that a server's tree agrees with the global history. */
   serves(id: number, tree: readonly LogEntry[]): void {
     for (let index = 0; index < tree.length; index++) this.delivered(id, tree, index);
   }
@@ -26,8 +26,8 @@ export class Checker {
     const known = this.committed[index];
     if (known === undefined) this.committed.push(entry);
     else {
-      assert.equal(entry.zxid, known.zxid, `server ${id} has another history at ${index}`);
-      assert.deepEqual(entry.entry, known.entry, `server ${id} has another transaction ${entry.zxid}`);
+      assert.equal(entry.zxid, known.zxid, `server ${id} diverges from the global history at index ${index}`);
+      assert.deepEqual(entry.entry, known.entry, `server ${id} has different bytes for transaction ${entry.zxid}`);
     }
   }
 }

@@ -1,7 +1,7 @@
 import type { VersionedMembership, Zxid } from "@vivarium/core/protocol";
 import type { LogEntry } from "../committed-log.ts";
 
-/** What survives a crash. */
+/** The state of a test server that survives a crash. */
 export class TestDisk {
   log: LogEntry[] = [];
   snapshot: LogEntry[] = [];
@@ -21,7 +21,7 @@ export class TestDisk {
 
   cut(last: Zxid): void {
     this.log = this.log.filter(({ zxid }) => zxid <= last);
-    // A real disk would have an older snapshot; this one keeps one only, and makes the older one of it.
+    // A real disk would fall back to an older snapshot. This one keeps a single snapshot and truncates it instead.
     if (this.snapshotZxid > last) {
       this.snapshot = this.snapshot.filter(({ zxid }) => zxid <= last);
       this.snapshotZxid = this.snapshot.at(-1)?.zxid ?? 0;

@@ -1,8 +1,3 @@
-/**
- * An ensemble under a scheduler that picks, from a seed, what happens next: a message arrives, a disk finishes something,
- * a client writes, a server crashes. First chaos, in which nothing wrong may be seen; then everything is repaired, and
- * all servers must come to serve one history.
- */
 import { strict as assert } from "node:assert";
 import type { Notification, QuorumPacket, Role } from "@vivarium/core/protocol";
 import type { Link } from "../link-io.ts";
@@ -16,11 +11,11 @@ export interface EnsembleOptions {
   readonly seed: number;
   readonly voters?: number;
   readonly observers?: number;
-  /** Followers serve observers. Default: the leader does. */
+  /** Whether followers serve the observers. Default: the leader serves them. */
   readonly observerMasters?: boolean;
-  /** How many things happen in the chaos. */
+  /** The number of events in the fault phase. */
   readonly steps?: number;
-  /** Members come, go, and change their roles. Default: no. */
+  /** Whether to run random reconfigurations. Default false. */
   readonly changes?: boolean;
   readonly rules?: Partial<Rules>;
   readonly trace?: (line: string) => void;
@@ -37,6 +32,11 @@ interface Connection {
 const STEPS = 1500;
 const REPAIR_STEPS = 20_000;
 
+/**
+ * A test ensemble with a seeded scheduler that picks each event: a message delivery, a disk operation, a client write
+ * or a crash. The first phase injects faults and checks safety. The second restarts all servers, which must converge on
+ * one history.
+ */
 export class Ensemble implements World {
   nowMs = 0;
   readonly checker = new Checker();
@@ -44,7 +44,7 @@ export class Ensemble implements World {
   readonly #random: Seeded;
   readonly #options: EnsembleOptions;
   readonly #connections = new Map<Link, Connection>();
-  /** Closed ends that their other side has not noticed. */
+  /** Pending disconnect events that a server has not received yet. */
   #closing: (() => void)[] = [];
   readonly #notes = new Map<string, Notification[]>();
   #nextLink = 1;
@@ -98,7 +98,7 @@ export class Ensemble implements World {
     }
   }
 
-  /** Both ends hear of it in their own time; what was under way is lost. */
+  /** Closes a link and drops its messages in flight. Each end is notified in a separate later event. */
   closeLink(link: Link): void {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
@@ -182,7 +182,7 @@ export class Ensemble implements World {
     }
   }
 
-  /** Everything that can happen now without time passing. */
+  /** The events that can run without advancing the clock. */
   #choices(): (() => void)[] {
     const choices: (() => void)[] = [];
     for (const { link, leader, learner, up, down } of this.#connections.values()) {

@@ -1,4 +1,4 @@
-/** Memberships by the ids of their voters. */
+/** Builds test memberships from lists of server IDs. */
 import { formatMembership, Role, type VersionedMembership, type Zxid } from "@vivarium/core/protocol";
 import { Membership } from "../membership.ts";
 
@@ -21,7 +21,7 @@ export function textOf(voters: readonly number[], version: Zxid, observers: read
   return formatMembership(versioned(voters, version, observers));
 }
 
-/** @param next what is proposed; without it nobody changes this membership */
+/** @param next the proposed membership; without it, reconfiguration is disabled */
 export function membershipOf(voters: readonly number[], next?: VersionedMembership, hasOracle = false): Membership {
   const [id = 1] = voters;
   return new Membership({ id, inForce: versioned(voters, 0), next, mayChange: next !== undefined, hasOracle });

@@ -1,8 +1,3 @@
-/**
- * One server of a test ensemble: the three machines, a disk that loses what was not synced, and a tree that is the list
- * of all transactions. What the machines ask for is done here, in their order; what takes time waits in `diskWork` until
- * the scheduler picks it.
- */
 import { strict as assert } from "node:assert";
 import {
   formatMembership,
@@ -32,12 +27,12 @@ import { testEntry, textOfEntry } from "./test-entry.ts";
 
 export type Message = { readonly packet: QuorumPacket } | { readonly snapshot: readonly LogEntry[] };
 
-/** What a server can do to the world around it. */
+/** The clock and network that a test server uses. */
 export interface World {
   readonly nowMs: number;
   readonly checker: Checker;
   notify(from: number, output: ElectionOutput & { type: "notify" }): void;
-  /** @returns false if learners of that role are not served there. */
+  /** @returns false if server `to` does not accept learners of that role */
   connect(from: number, to: number, role: Role): boolean;
   toLearner(leader: number, link: Link, message: Message): void;
   toLeader(learner: number, packet: QuorumPacket): void;
@@ -49,7 +44,7 @@ export interface World {
 
 export interface ServerOptions {
   readonly id: number;
-  /** As in its configuration. */
+  /** The initially configured membership. */
   readonly membership: VersionedMembership;
   readonly mayChange: boolean;
   readonly rules: Rules;
@@ -64,29 +59,34 @@ const DIALS = 10;
 const DIAL_PAUSE_MS = 50;
 const timing = { tickTimeMs: 100, initLimit: 10, syncLimit: 5 };
 
+/**
+ * One server of a test ensemble. It has the ZAB state machines, a disk that loses unflushed writes in a crash, and a
+ * list of transactions as its tree. It performs the machines' outputs in order. Slow operations wait in `diskWork`
+ * until the scheduler picks them.
+ */
 export class TestServer {
   readonly id: number;
   readonly #options: ServerOptions;
   readonly #world: World;
   readonly disk: TestDisk;
   membership: Membership;
-  /** Appended, not synced. */
+  /** Entries that are appended but not yet flushed. */
   #unsynced: LogEntry[] = [];
   #flushQueued = false;
-  /** Any of these may be done next; the machines must not care. */
+  /** Pending disk operations. The scheduler may complete them in any order. */
   diskWork: (() => void)[] = [];
   tree: LogEntry[] = [];
-  /** Committed by a leader, not applied to its tree yet. */
+  /** Transactions that the leader has committed but not yet applied to its tree. */
   #toApply: LogEntry[] = [];
   readonly #committedLog: CommittedLog;
   election: FastLeaderElection;
   leader: Leader | null = null;
   learner: Learner | null = null;
-  /** A follower that has observers. */
+  /** Set while this follower serves observers. */
   #master: ObserverMaster | null = null;
   isUp = true;
   #expectsSnapshot = false;
-  /** Whom it follows, and as what: another object for each term. */
+  /** The current leader and this server's role. Each term gets a new object. */
   term = { leader: -1, role: Role.participant as Role };
   #dial: { leader: number; left: number; atMs: number } | null = null;
 
@@ -119,7 +119,7 @@ export class TestServer {
     const { next } = this.disk;
     const membership = new Membership({ id, inForce: withObserver(this.disk.inForce, id), next, mayChange });
     membership.onChange = () => {
-      // What is proposed is on disk before its transaction is; what became of it is written some time.
+      // A proposed membership is stored before its transaction is logged. The outcome is stored asynchronously.
       if (membership.proposed !== null) this.#storeMembership();
       else this.diskWork.push(() => this.#storeMembership());
     };
@@ -150,7 +150,7 @@ export class TestServer {
     this.look();
   }
 
-  /** All that was not synced is gone. */
+  /** Stops the server and discards all unflushed writes. */
   crash(): void {
     this.isUp = false;
     this.#unsynced = [];
@@ -227,7 +227,7 @@ export class TestServer {
     }
   }
 
-  /** An observer goes to each follower in turn, if those serve it. */
+  /** Picks the server to connect to. With observer masters, an observer picks a follower based on the current time. */
   #masterFor(leader: number, role: Role): number {
     const { id, membership } = this;
     const masters = membership.voters.filter((voter) => voter !== leader);
@@ -235,7 +235,7 @@ export class TestServer {
     return masters[this.#world.nowMs % masters.length] ?? leader;
   }
 
-  /** Somebody wants to learn here. */
+  /** Accepts or rejects a learner's connection. */
   accept(link: Link, role: Role): boolean {
     if (!this.isUp || (this.leader === null && !this.#mayServe(role))) return false;
     this.learnersStep({ type: "connected", link });
@@ -266,7 +266,7 @@ export class TestServer {
     for (const output of this.#master?.step(input, this.#world.nowMs) ?? []) this.#linkDo(output);
   }
 
-  /** The leader may need a moment to know that it leads. */
+  /** Connects with retries, because the leader may not have finished its election yet. */
   #tryDial(): void {
     const dial = this.#dial;
     if (dial === null) return;
@@ -303,7 +303,7 @@ export class TestServer {
     this.leaderStep({ type: "propose", zxid: leader.nextZxid, entry, successor });
   }
 
-  /** Asks for another membership, which only a leader can give. */
+  /** Proposes a reconfiguration if this server is the active leader. */
   reconfigure(voters: readonly number[], observers: readonly number[], successor?: number): void {
     const { leader, membership } = this;
     if (!leader?.isActive || membership.proposed !== null) return;
@@ -314,7 +314,7 @@ export class TestServer {
     this.propose(formatMembership(next), successor);
   }
 
-  /** Applies what was committed. */
+  /** Applies the next committed transaction to the tree. */
   apply(): void {
     const next = this.#toApply.shift();
     if (next === undefined) return;
@@ -326,7 +326,7 @@ export class TestServer {
     return this.#toApply.length;
   }
 
-  /** As servers do from time to time: what is served, if it is on disk. */
+  /** Takes a snapshot if the server is serving and its tree is fully logged. */
   snapshot(): void {
     const last = this.tree.at(-1);
     if (last === undefined || !(this.leader?.isActive || this.learner?.isServing)) return;
@@ -337,11 +337,11 @@ export class TestServer {
 
   receive(message: Message): void {
     if ("packet" in message) {
-      assert.ok(!this.#expectsSnapshot, "a packet where the snapshot should be");
+      assert.ok(!this.#expectsSnapshot, "expected a snapshot, got a packet");
       this.learnerStep({ type: "packet", packet: message.packet });
       return;
     }
-    assert.ok(this.#expectsSnapshot, "a snapshot that nobody announced");
+    assert.ok(this.#expectsSnapshot, "got a snapshot without a preceding SNAP");
     this.#expectsSnapshot = false;
     this.tree = [...message.snapshot];
     this.learnerStep({ type: "snapshotReceived" });
@@ -398,7 +398,7 @@ export class TestServer {
       case "readLog":
         return this.#readLog(output);
       case "refuse":
-        assert.fail(`server ${id} refuses ${output.link}, though nobody has tampered with any disk: ${output.reason}`);
+        assert.fail(`server ${id} refused link ${output.link}, although no disk was tampered with: ${output.reason}`);
         break;
       case "close":
         world.trace(id, `closes ${output.link}: ${output.reason}`);
@@ -417,7 +417,7 @@ export class TestServer {
 
   learnerStep(input: LearnerInput): void {
     const { learner } = this;
-    // A term that has ended does nothing more.
+    // Skip the remaining outputs once the term has ended.
     for (const output of learner?.step(input, this.#world.nowMs) ?? [])
       if (this.learner === learner) this.#learnerDo(output);
   }
@@ -529,7 +529,7 @@ export class TestServer {
     this.learnerStep({ type: "flushed", zxid: last.zxid });
   }
 
-  /** Back to looking: the log is drained, and tree and disk agree again. */
+  /** Ends the term: flushes the log, makes the tree match the disk, and starts an election. */
   #stepDown({ reason, reload, successor }: { reason: string; reload: boolean; successor?: number }): void {
     this.#world.trace(this.id, `steps down: ${reason}`);
     this.#endTerm();
@@ -537,7 +537,7 @@ export class TestServer {
     this.diskWork = [];
     this.#storeMembership();
     this.tree.push(...this.#toApply.splice(0));
-    // What a term had committed when it ended, and not given out, is in the log alone.
+    // Transactions that were not delivered before the term ended exist only in the log.
     const applied = this.tree.at(-1)?.zxid ?? 0;
     if (!reload && applied === this.#committedLog.last)
       this.#replay(this.disk.log.filter(({ zxid }) => zxid > applied));
@@ -547,7 +547,7 @@ export class TestServer {
   }
 }
 
-/** A server that was removed starts again only when somebody has written it into its own file once more. */
+/** Adds a removed server to its own membership as an observer, as an operator must do before restarting it. */
 function withObserver(membership: VersionedMembership, id: number): VersionedMembership {
   if (membership.members.some((member) => member.id === id)) return membership;
   return { ...membership, members: [...membership.members, ...versioned([], 0, [id]).members] };

@@ -1,22 +1,3 @@
-/**
- * Machines by text: one input a line, what comes out below it, compared as a whole.
- *
- *   learner id=1 last=1.2 accepted=1 current=1        a new machine; also leader, election, observerMaster
- *   leader … told=3:4:4.7                             server 3 voted for itself with currentEpoch 4 and zxid 4.7
- *   leader … next=1.3:3,4,5                           a change to these voters may or may not have been committed
- *   reconfig 2.3 2,3,4                                proposes a membership of these voters
- *   reconfig 2.3 2,3,4 3                              the same, and names server 3 as the next leader
- *   packet PROPOSAL 1.3                               for a leader, or an observerMaster: packet <link> …
- *   packet PROPOSAL 1.3 1.4                           the header of its entry says 1.4
- *   committed 1.3 2                                   for an observerMaster; changes the membership, and 2 leads then
- *   tick 500                                          sets the time
- *   committedLog                                      shows it
- *   leader … voters=1,2 oracle=no                     of two voters; the oracle does not let this one go on alone
- *   oracle yes                                        now it does
- *   disconnected 3                                    for an election: server 3 is not reachable any more
- *
- * A zxid is written epoch.counter.
- */
 import { encode, int, number, Reader, utf8Read } from "@vivarium/core/jute";
 import {
   LearnerInfo,
@@ -66,7 +47,7 @@ function zxidText(zxid: Zxid): string {
 
 function parsePacket([name = "", zxid, value = ""]: string[]): QuorumPacket {
   const type = QuorumPacketType[name as keyof typeof QuorumPacketType];
-  if (type === undefined) throw new Error(`no packet is called ${name}`);
+  if (type === undefined) throw new Error(`unknown packet type ${name}`);
   return quorumPacket(type, zxid === undefined ? -1 : parseZxid(zxid), packetBytes(type, parseZxid(zxid), value));
 }
 
@@ -109,7 +90,7 @@ function newLog(values: Values): CommittedLog {
 
 interface World {
   readonly committedLog: CommittedLog;
-  /** Servers to which there is no connection. */
+  /** The unreachable servers. */
   readonly lost: Set<number>;
   readonly membership: Membership;
   readonly off: string | null;
@@ -226,7 +207,7 @@ function parseInput(kind: string, words: readonly string[]): Input {
     case "snapshotReceived":
       return { type } as LearnerInput;
     default:
-      throw new Error(`no input is called ${type}`);
+      throw new Error(`unknown input type ${type}`);
   }
 }
 
@@ -253,7 +234,7 @@ function outputText(output: Record<string, unknown> & { type: string }): string 
   return words.join(" ");
 }
 
-/** The version that a leader goes by, or who leads from now on. */
+/** Describes the membership version in NEWLEADER, or the designated leader of a reconfiguration. */
 function membershipWords({ type, data }: QuorumPacket): string[] {
   if (data === null) return [];
   if (type === QuorumPacketType.COMMITANDACTIVATE || type === QuorumPacketType.INFORMANDACTIVATE) {
@@ -263,7 +244,26 @@ function membershipWords({ type, data }: QuorumPacket): string[] {
   return version === "0" ? [] : [`membership ${zxidText(Number.parseInt(version ?? "", 16))}`];
 }
 
-/** Runs the inputs of a transcript; with `off`, all machines in it have that rule switched off. */
+/**
+ * Runs a text transcript against the ZAB state machines. Each line is an input, and its outputs are indented below it.
+ * With `off`, that rule is disabled in every machine.
+ *
+ *   learner id=1 last=1.2 accepted=1 current=1   creates a machine; also leader, election, observerMaster
+ *   leader … told=3:4:4.7                        server 3 voted for itself with currentEpoch 4 and zxid 4.7
+ *   leader … next=1.3:3,4,5                      a reconfiguration to these voters may have been committed
+ *   reconfig 2.3 2,3,4                           proposes a membership with these voters
+ *   reconfig 2.3 2,3,4 3                         the same, and names server 3 as the next leader
+ *   packet PROPOSAL 1.3                          for a leader or an observerMaster: packet <link> …
+ *   packet PROPOSAL 1.3 1.4                      the entry's header has zxid 1.4
+ *   committed 1.3 2                              for an observerMaster: a reconfiguration with leader 2
+ *   tick 500                                     sets the time
+ *   committedLog                                 prints the committed log
+ *   leader … voters=1,2 oracle=no                the oracle does not permit this voter to continue alone
+ *   oracle yes                                   the oracle now permits it
+ *   disconnected 3                               for an election: server 3 becomes unreachable
+ *
+ * A zxid is written as epoch.counter.
+ */
 export function runTranscript(text: string, off: string | null = null): string {
   let machine: Machine | null = null;
   let kind = "";
