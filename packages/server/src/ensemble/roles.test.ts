@@ -216,6 +216,6 @@ test("a member waits for its own name, for clients as for other servers, and the
   await ensemble.serving();
   const said = ensemble.member(1).said("warn");
   assert.equal(said[0], "cannot listen for clients yet; tries again");
-  assert.ok(said.includes("not ready for elections yet, and tries again"));
+  assert.ok(said.includes("cannot listen on the election port yet; retrying"));
   await ensemble.end();
 });

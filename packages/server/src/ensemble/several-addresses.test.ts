@@ -55,7 +55,7 @@ test("a server whose first network is not there yet takes part, and listens ther
     ensemble
       .member(3)
       .said("warn")
-      .some((line) => line.includes("at its other addresses only")),
+      .some((line) => line.includes("peers use the other addresses")),
   );
   for (const listener of taken) await listener.close();
   await clock.run(3000);

@@ -47,5 +47,5 @@ test("a TLS connection to a plaintext port is rejected with advice", async () =>
   const caller = bed.dial(hostOf(2), 1, 1);
   caller.connection.write(Uint8Array.of(0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3));
   await bed.settle();
-  assert.match(problems.join(), /speaks TLS.*portUnification=true/);
+  assert.match(problems.join(), /uses TLS.*portUnification=true/);
 });

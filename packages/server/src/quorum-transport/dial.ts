@@ -72,7 +72,7 @@ export function dial(options: DialOptions): Dial {
     connection.onClose = (error) => {
       dropOthers(address, connection);
       waiting.delete(connection);
-      problems.push(`${formatHostAndPort(address)}: ${error?.message ?? "closed at once"}`);
+      problems.push(`${formatHostAndPort(address)}: ${error?.message ?? "closed during the handshake"}`);
       if (waiting.size > 0) return;
       timer?.cancel();
       options.onFail(problems.join("; "));

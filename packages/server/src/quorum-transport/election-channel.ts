@@ -12,7 +12,7 @@ export interface ElectionChannelOptions {
   /** Called when backpressure ends and the next message can be written. */
   onReady: () => void;
   /** Called when the connection ends, except through `close`. `isMalformed` is true if the peer sent invalid data. */
-  onClose: (end: { problem: string; isNonsense: boolean }) => void;
+  onClose: (end: { problem: string; isMalformed: boolean }) => void;
 }
 
 /**
@@ -77,15 +77,15 @@ export class ElectionChannel {
   #nextFrame(): boolean {
     const size = this.#frames.peekInt();
     if (size !== undefined && (size < 1 || size > this.#maxMessageBytes)) {
-      throw new ProtocolError(`a message of ${size} bytes; 1 to ${this.#maxMessageBytes} are accepted`);
+      throw new ProtocolError(`received a message of ${size} bytes, expected 1 to ${this.#maxMessageBytes}`);
     }
     return this.#frames.next();
   }
 
-  #over(problem: string, isNonsense = false): void {
+  #over(problem: string, isMalformed = false): void {
     if (this.#isClosed) return;
     this.close();
-    this.#options.onClose({ problem, isNonsense });
+    this.#options.onClose({ problem, isMalformed });
   }
 
   /** Closes the connection and discards unsent data. */

@@ -271,7 +271,7 @@ test("a peer with this server's ID is refused, and its address is logged", async
 test("unknown servers are accepted and answered, never dialled, and forgotten when they disconnect", async () => {
   const bed = new Bed();
   const { transport, heard } = await bed.start(2);
-  transport.send(77, payload("nobody"));
+  transport.send(77, payload("dropped"));
   const raw = bed.dial(hostOf(7), 2, ELECTION_PORT);
   raw.connection.write(joined([greeting(77, hostOf(7)), framed("joining")]));
   await bed.settle();
@@ -460,7 +460,7 @@ test("connections over the limit are refused with a warning", async () => {
     ends.map(({ isClosed }) => isClosed),
     [false, false, true],
   );
-  assert.deepEqual(bed.warnings, ["refused an election connection: too many"]);
+  assert.deepEqual(bed.warnings, ["refused an election connection: too many connections"]);
 });
 
 for (const { kind, firstBytes, maxOpen } of [
@@ -536,7 +536,7 @@ test("a server retries without limit while its own host name does not resolve, a
 test("a bind error includes advice", async () => {
   for (const [code, wanted] of [
     ["EADDRNOTAVAIL", /This machine has no such address/],
-    ["EACCES", /Ports below 1024 need a privilege/],
+    ["EACCES", /Ports below 1024 need privileges/],
     ["EMFILE", /Correct this server's own server\.N line/],
   ] as const) {
     const bed = new Bed();

@@ -320,7 +320,7 @@ export class ElectionTransport {
     if (this.#isClosed) return connection.destroy();
     const peer = remoteEnd(connection);
     if (this.#greetings.size + this.#peers.size >= maxConnections && !this.#evictGreetingFor(connection)) {
-      this.#options.log.warn("refused an election connection: too many", { peer, maxConnections });
+      this.#options.log.warn("refused an election connection: too many connections", { peer, maxConnections });
       return connection.destroy();
     }
     const awaited = new AwaitedGreeting({
@@ -405,7 +405,7 @@ export class ElectionTransport {
   #impostor(connection: Connection, { addresses }: ElectionGreeting): void {
     const peer = remoteEnd(connection);
     hangUp(connection);
-    this.#options.log.warn("a server with this server's own id takes part in the election: give each its own myid", {
+    this.#options.log.warn("another server in the election uses this server's own id: give each server a unique myid", {
       serverId: this.#options.id,
       peer,
       itsAddresses: addresses.map(formatHostAndPort).join(" "),
@@ -423,9 +423,9 @@ export class ElectionTransport {
         this.#options.onMessage(peer.id, payload);
       },
       onReady: () => this.#flush(peer),
-      onClose: ({ problem, isNonsense }) => {
+      onClose: ({ problem, isMalformed }) => {
         peer.channel = null;
-        if (isNonsense) this.#refused(`server ${peer.id} at ${channel.remoteEnd}`, problem);
+        if (isMalformed) this.#refused(`server ${peer.id} at ${channel.remoteEnd}`, problem);
         this.#forgetUnknown(peer);
         this.#options.onDisconnected?.(peer.id);
       },

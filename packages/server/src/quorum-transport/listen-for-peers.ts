@@ -56,7 +56,7 @@ const advice: Readonly<Record<string, string>> = {
   EADDRINUSE: "Stop what listens there, or give this server another port in its server.N line, on all servers.",
   EADDRNOTAVAIL:
     "This machine has no such address: correct its server.N line, or write 0.0.0.0 there, on this server only, to listen on every address.",
-  EACCES: "Ports below 1024 need a privilege: choose another in its server.N line, on all servers.",
+  EACCES: "Ports below 1024 need privileges: choose a different port in its server.N line, on all servers.",
 };
 
 type Place = HostAndPort | { readonly port: number };

@@ -47,18 +47,18 @@ function beginning(type: number, ...ints: number[]): Uint8Array {
 }
 
 const nonsense: [what: string, bytes: Uint8Array, problem: RegExp][] = [
-  ["type 0", beginning(0), /^packet type 0 does not exist$/],
-  ["a type after the last", beginning(20), /^packet type 20 does not exist$/],
-  ["a client connect request", Uint8Array.of(0, 0, 0, 45, 0, 0), /^packet type 45 does not exist$/],
-  ["TLS", Uint8Array.of(0x16, 3, 1, 2, 0), /this is how TLS begins/],
-  ["SASL", Uint8Array.of(0x5f, 0x24, 0x35, 0x01), /this is how quorum SASL begins/],
-  ["an HTTP request", Buffer.from("GET / HTTP/1.1"), /^packet type 1195725856 does not exist$/],
-  ["data of a negative length", beginning(5, -2), /the length -2 in it/],
-  ["more data than accepted", beginning(2, LIMIT + 1), /a packet of 4097 bytes; 4096 are accepted/],
+  ["type 0", beginning(0), /^unknown packet type 0$/],
+  ["a type after the last", beginning(20), /^unknown packet type 20$/],
+  ["a client connect request", Uint8Array.of(0, 0, 0, 45, 0, 0), /^unknown packet type 45$/],
+  ["TLS", Uint8Array.of(0x16, 3, 1, 2, 0), /appears to use TLS/],
+  ["SASL", Uint8Array.of(0x5f, 0x24, 0x35, 0x01), /appears to use quorum SASL/],
+  ["an HTTP request", Buffer.from("GET / HTTP/1.1"), /^unknown packet type 1195725856$/],
+  ["data of a negative length", beginning(5, -2), /invalid length field -2/],
+  ["more data than accepted", beginning(2, LIMIT + 1), /a packet of 4097 bytes exceeds the limit of 4096/],
   ["the maximum int as a length", beginning(2, 0x7fff_ffff), /a packet of 2147483647 bytes/],
   ["a negative count of identities", beginning(1, -1, -2), /with -2 identities/],
   ["too many identities", beginning(1, -1, 1001), /with 1001 identities/],
-  ["a scheme of a negative length", beginning(1, -1, 1, -5), /the length -5 in it/],
+  ["a scheme of a negative length", beginning(1, -1, 1, -5), /invalid length field -5/],
   ["identities that together are too long", beginning(1, -1, 2, -1, LIMIT), /a packet of \d+ bytes/],
   ["a zxid beyond the safe integer range", Uint8Array.of(0, 0, 0, 4, 0x40, ...Array(15).fill(0)), /beyond 2\^53/],
 ];

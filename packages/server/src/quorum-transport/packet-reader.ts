@@ -82,19 +82,19 @@ export class PacketReader {
   }
 
   #length(length: number): number {
-    if (length < -1) throw new ProtocolError(`a packet with the length ${length} in it`);
+    if (length < -1) throw new ProtocolError(`a packet has the invalid length field ${length}`);
     if (length > this.maxPacketBytes) throw this.#tooLarge(length);
     return Math.max(length, 0);
   }
 
   #tooLarge(size: number): ProtocolError {
-    return new ProtocolError(`a packet of ${size} bytes; ${this.maxPacketBytes} are accepted (jute.maxbuffer)`);
+    return new ProtocolError(`a packet of ${size} bytes exceeds the limit of ${this.maxPacketBytes} (jute.maxbuffer)`);
   }
 }
 
 function unknownType(type: number): string {
-  const problem = `packet type ${type} does not exist`;
-  if (type === SASL_MAGIC_HIGH) return `${problem}: this is how quorum SASL begins, which is not enabled here`;
-  if (type >>> 24 === TLS_HANDSHAKE) return `${problem}: this is how TLS begins, which is not enabled here`;
+  const problem = `unknown packet type ${type}`;
+  if (type === SASL_MAGIC_HIGH) return `${problem}: the peer appears to use quorum SASL, which is not enabled on this server`;
+  if (type >>> 24 === TLS_HANDSHAKE) return `${problem}: the peer appears to use TLS, which is not enabled on this server`;
   return problem;
 }

@@ -111,7 +111,7 @@ test("packets sent during a snapshot follow it, and little is buffered for a slo
   stream.send(packet("NEWLEADER", 8));
   await bed.settle(1000);
   assert.equal(isSent, false);
-  assert.ok(stream.queuedBytes < 200_000, `${stream.queuedBytes} bytes wait`);
+  assert.ok(stream.queuedBytes < 200_000, `${stream.queuedBytes} bytes are queued`);
   raw.connection.resume();
   await bed.settle();
   await sent;
@@ -141,7 +141,7 @@ test("a snapshot to a slow learner continues, and one to a stalled learner times
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
   const state = SmallState.filled(200, 10_000);
-  const sent = assert.rejects(stream.sendSnapshot(state.source(), 1000), /took nothing of a snapshot for 1000 ms/);
+  const sent = assert.rejects(stream.sendSnapshot(state.source(), 1000), /read no snapshot data for 1000 ms/);
   for (let i = 0; i < 10; i++) {
     raw.connection.pause();
     await bed.settle(900);
@@ -176,11 +176,11 @@ test("a malformed packet closes the connection with one warning, and only earlie
   raw.connection.write(joined([bytesOf(packet("ACK", 1)), Uint8Array.of(0, 0, 1, 0), bytesOf(packet("ACK", 2))]));
   raw.connection.write(bytesOf(packet("ACK", 3)));
   await bed.settle();
-  assert.deepEqual(told, ["ACK 1", "closed: packet type 256 does not exist"]);
+  assert.deepEqual(told, ["ACK 1", "closed: unknown packet type 256"]);
   const warnings = bed.logs.records.filter(({ level }) => level === "warn");
   assert.deepEqual(
     warnings.map(({ fields }) => fields),
-    [{ peer: "server 2 at 10.0.0.2:40112", problem: "packet type 256 does not exist" }],
+    [{ peer: "server 2 at 10.0.0.2:40112", problem: "unknown packet type 256" }],
   );
   assert.equal(raw.isClosed, true);
 });
@@ -233,7 +233,7 @@ test("a peer that does not read is disconnected when the send queue is full", as
     stream.send(packet("PROPOSAL", zxid, new Uint8Array(10_000)));
     await bed.settle();
   }
-  assert.match(stream.closeReason ?? "", /^the peer does not take what is sent to it: 5\d{5} bytes wait$/);
+  assert.match(stream.closeReason ?? "", /^the peer is not reading: 5\d{5} bytes are queued$/);
   assert.deepEqual(told, []);
   await bed.settle(1000);
   assert.equal(told.length, 1);

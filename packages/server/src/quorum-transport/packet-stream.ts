@@ -150,7 +150,7 @@ export class PacketStream {
   send(packet: QuorumPacket): void {
     if (this.#closeReason !== null) return;
     if (this.queuedBytes > this.#maxQueuedBytes) {
-      return this.#fail(`the peer does not take what is sent to it: ${this.queuedBytes} bytes wait`);
+      return this.#fail(`the peer is not reading: ${this.queuedBytes} bytes are queued`);
     }
     this.#packetsSent++;
     this.#output.send(packet);
@@ -169,7 +169,7 @@ export class PacketStream {
     const sent = this.#output.sendSnapshot(source);
     const watch = (slices: number): Timer =>
       this.#clock.setTimer(patienceMs, () => {
-        if (this.#output.slices === slices) return this.#fail(`it took nothing of a snapshot for ${patienceMs} ms`);
+        if (this.#output.slices === slices) return this.#fail(`the peer read no snapshot data for ${patienceMs} ms`);
         timer = watch(this.#output.slices);
       });
     let timer = watch(this.#output.slices);

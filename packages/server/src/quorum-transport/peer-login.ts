@@ -93,7 +93,7 @@ export class PeerLogin implements Handshake {
   }
 
   #begin(token: Uint8Array): SaslServer {
-    if (this.#door === null) throw new SaslError("this server is not ready for logins yet");
+    if (this.#door === null) throw new SaslError("this server is not ready for SASL authentication yet");
     return this.#door.begin(token);
   }
 
@@ -187,7 +187,7 @@ class AcceptedLogin extends LoginTalk {
   }
 }
 
-const NO_LOGIN = "it did not log in, and quorum.auth.serverRequireSasl is true";
+const NO_LOGIN = "the peer did not authenticate, and quorum.auth.serverRequireSasl is true";
 
 class DialledLogin extends LoginTalk {
   readonly #login: SaslClient;
@@ -222,15 +222,15 @@ class DialledLogin extends LoginTalk {
 
   async #goOn({ status, token }: QuorumAuthPacket): Promise<void> {
     const login = this.#login;
-    if (status === QuorumAuthStatus.error) throw this.#refused("it refuses this server's login");
+    if (status === QuorumAuthStatus.error) throw this.#refused("the peer refuses this server's SASL authentication");
     const answer = login.isComplete ? null : await login.respond(token ?? NOTHING);
     if (answer === null && login.isComplete) return this.handOver();
-    if (answer === null || status === QuorumAuthStatus.success) throw new SaslError("it ended the login too early");
+    if (answer === null || status === QuorumAuthStatus.success) throw new SaslError("the peer ended the SASL exchange before it was complete");
     this.connection.write(encodeQuorumAuth({ status: QuorumAuthStatus.inProgress, token: answer }));
   }
 
   protected ended(): void {
-    this.fail(this.#refused("it closed the connection in the middle of this server's login"));
+    this.fail(this.#refused("the peer closed the connection during SASL authentication"));
   }
 
   /** A refusal before the first challenge cannot be about the password. */

@@ -9,12 +9,12 @@ import type { LinkOptions } from "./link-io.ts";
  * @see LearnerHandler.run
  */
 export function introducedServer({ data }: QuorumPacket, { id, membership }: LinkOptions): number {
-  if (data === null) throw new ProtocolError("a learner without LearnerInfo: it is older than 3.4");
+  if (data === null) throw new ProtocolError("the learner sent no LearnerInfo: versions before ZooKeeper 3.4 are not supported");
   const { serverid, protocolVersion, configVersion } = readLearnerInfo(data);
   if (protocolVersion < QUORUM_PROTOCOL_VERSION) {
-    throw new ProtocolError(`server ${serverid} speaks protocol ${protocolVersion}: it is older than 3.4`);
+    throw new ProtocolError(`server ${serverid} uses protocol ${protocolVersion}: versions before ZooKeeper 3.4 are not supported`);
   }
-  if (serverid === id) throw new ProtocolError(`another server has my id ${id}: give it its own in its myid file`);
+  if (serverid === id) throw new ProtocolError(`another server uses this server's ID ${id}: give each server a unique myid`);
   if (configVersion > membership.version) {
     throw new ProtocolError(`server ${serverid} knows a later membership than this leader`);
   }

@@ -221,7 +221,7 @@ export class Leader {
         return this.#hurry();
       case "acceptedEpochStored":
         if (input.epoch > this.#epoch) {
-          return this.#stepDown(`a voter has accepted epoch ${input.epoch}: a leader of a later one is needed`);
+          return this.#stepDown(`a voter has accepted epoch ${input.epoch}, so a leader with a later epoch must be elected`);
         }
         this.#acceptedStored = true;
         return this.#advance();
@@ -350,7 +350,7 @@ export class Leader {
     if (proposed?.version === zxid) this.#links.promoteObservers(proposed.voters);
     // The counter would overflow into the epoch bits. A new leader starts a new epoch with counter 1.
     if (zxidCounter(zxid) === MAX_COUNTER)
-      this.#stepDown("the counter of this epoch is used up; a new epoch is needed");
+      this.#stepDown("the zxid counter of this epoch is exhausted; a new epoch is needed");
   }
 
   #commit(): void {
@@ -431,10 +431,10 @@ export class Leader {
 
   #tick(): void {
     if (this.#phase === LeaderPhase.leaving && this.#nowMs >= this.#phaseDeadlineMs) {
-      return this.#stepDown("the membership has changed, and another server is to lead", this.#successor);
+      return this.#stepDown("a reconfiguration transfers leadership to another server", this.#successor);
     }
     if (this.#nowMs >= this.#phaseDeadlineMs) {
-      return this.#stepDown(`${this.#options.initLimit} ticks were not enough for ${waitingFor[this.#phase]}`);
+      return this.#stepDown(`timed out after initLimit (${this.#options.initLimit} ticks) waiting for ${waitingFor[this.#phase]}`);
     }
     if (this.#nowMs >= this.#succession.deadlineMs) this.#commit();
     if (this.#nowMs < this.#nextHalfTickMs) return;

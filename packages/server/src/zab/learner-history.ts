@@ -64,8 +64,8 @@ export class LearnerHistory {
   commit(zxid: Zxid, designatedLeader?: number): void {
     const next = this.#pending.at(this.#committed);
     if (next?.zxid !== zxid) {
-      const oldest = next === undefined ? "nothing is proposed" : `${zxidHex(next.zxid)} is next`;
-      throw new ProtocolError(`commit of ${zxidHex(zxid)} where ${oldest}`);
+      const oldest = next === undefined ? "no proposal is pending" : `${zxidHex(next.zxid)} is next`;
+      throw new ProtocolError(`received COMMIT of ${zxidHex(zxid)}, but ${oldest}`);
     }
     this.#committed++;
     if (designatedLeader !== undefined) this.#leaders.set(zxid, designatedLeader);

@@ -286,7 +286,7 @@ export class LearnerLinks {
     if (older === undefined) return;
     if (older.phase === LinkPhase.active && this.#outbox.nowMs - older.heardMs < this.#options.tickTimeMs) {
       throw new ProtocolError(
-        `server ${serverId} is connected already: if its id is used twice, give each its own in its myid file`,
+        `server ${serverId} is connected already: if two servers share this ID, give each a unique myid`,
       );
     }
     this.#close(older.link, `server ${serverId} has connected again`);

@@ -7,7 +7,7 @@ export const LearnerPhase = {
   /** Receiving the leader's history, which ends with NEWLEADER. */
   syncing: 2,
   /** The learner has acknowledged NEWLEADER and waits for UPTODATE. */
-  inStep: 3,
+  synced: 3,
   serving: 4,
   ended: 5,
 } as const;

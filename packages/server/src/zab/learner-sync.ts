@@ -80,8 +80,8 @@ export class LearnerSync {
     const limit = (concurrentSyncs ?? CONCURRENT_SYNCS)[kind];
     const underWay = [...learners()].filter((other) => other !== learner && other.sync === kind).length;
     if (!learner.follower && underWay >= limit) {
-      const what = kind === "snap" ? "snapshots" : "differences";
-      return `no more than ${limit} ${what} at a time: observer ${learner.serverId} may come again`;
+      const what = kind === "snap" ? "SNAP" : "DIFF";
+      return `the limit of ${limit} concurrent ${what} syncs is reached: observer ${learner.serverId} must retry`;
     }
     learner.sync = kind;
     return null;

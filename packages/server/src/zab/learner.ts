@@ -189,7 +189,7 @@ export class Learner {
   /** Restarts the leader timeout, after data from the leader or after a period in which the learner was not reading. */
   #patience(): void {
     const { tickTimeMs, initLimit, syncLimit } = this.#options;
-    this.#deadlineMs = this.#nowMs + tickTimeMs * (this.#phase < LearnerPhase.inStep ? initLimit : syncLimit);
+    this.#deadlineMs = this.#nowMs + tickTimeMs * (this.#phase < LearnerPhase.synced ? initLimit : syncLimit);
     if (this.#vigil === undefined || !this.isServing) return;
     this.#vigil.heard(this.#nowMs);
     this.#deadlineMs = Math.min(this.#deadlineMs, this.#vigil.deadlineMs);
@@ -203,7 +203,7 @@ export class Learner {
       case LearnerPhase.accepted:
         return this.#beginSync(packet);
       case LearnerPhase.syncing:
-      case LearnerPhase.inStep:
+      case LearnerPhase.synced:
         return this.#syncPacket(packet);
       case LearnerPhase.serving:
         return this.#livePacket(packet);
@@ -278,7 +278,7 @@ export class Learner {
     // the leader plans the sync from the new last zxid.
     if (zxid !== this.#target) {
       this.#stepDown(
-        `the leader cuts to ${zxidHex(this.#target)}, but this server's log then ends at ${zxidHex(zxid)}`,
+        `the leader sent TRUNC to ${zxidHex(this.#target)}, but this server's log then ends at ${zxidHex(zxid)}`,
       );
     }
   }
@@ -299,7 +299,7 @@ export class Learner {
         if (this.#phase === LearnerPhase.syncing) return this.#newLeader(packet);
         break;
       case QuorumPacketType.UPTODATE:
-        if (this.#phase === LearnerPhase.inStep) return this.#upToDate();
+        if (this.#phase === LearnerPhase.synced) return this.#upToDate();
         break;
       // The learner does not answer PING before UPTODATE.
       case QuorumPacketType.PING:
@@ -319,7 +319,7 @@ export class Learner {
   }
 
   #newLeader({ zxid, data }: QuorumPacket): void {
-    if (zxidEpoch(zxid) !== this.#epoch) throw new ProtocolError(`NEWLEADER of epoch ${zxidEpoch(zxid)} in another`);
+    if (zxidEpoch(zxid) !== this.#epoch) throw new ProtocolError(`NEWLEADER has epoch ${zxidEpoch(zxid)}, expected ${this.#epoch}`);
     if (data !== null && data.length > 1) {
       this.#outputs.push({ type: "membership", text: utf8Read(data, 0, data.length) });
     }
@@ -343,7 +343,7 @@ export class Learner {
   }
 
   #ackNewLeader(): void {
-    this.#phase = LearnerPhase.inStep;
+    this.#phase = LearnerPhase.synced;
     this.#patience();
     if (!this.#newLeaderAcked) this.#sendNewLeaderAck();
   }
@@ -409,7 +409,7 @@ export class Learner {
 
   #synced(): void {
     const id = this.#syncs.shift();
-    if (id === undefined) throw new ProtocolError("SYNC where none was asked for");
+    if (id === undefined) throw new ProtocolError("received SYNC without a pending sync request");
     this.#outputs.push({ type: "synced", id });
   }
 

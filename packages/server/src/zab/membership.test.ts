@@ -85,7 +85,7 @@ test("a reconfiguration takes effect at its commit, not when an Apache leader se
 test("another server's active membership is adopted if it is newer", () => {
   const one = make();
   assert.equal(one.learned(textOf(1, [1])), false);
-  assert.equal(one.learned("server.1=nonsense"), false);
+  assert.equal(one.learned("server.1=invalid"), false);
   assert.equal(one.learned("version=5"), false);
   assert.equal(one.learned(textOf(2, [1, 4])), true);
   assert.deepEqual([one.version, decides(one, 1, 4), decides(one, 1, 2)], [2, true, false]);

@@ -42,7 +42,7 @@ function observersOnly(clusterId: () => ClusterId | null): Admission {
     },
     introduced(learner) {
       const { serverId, follower, extension } = learner;
-      if (follower) throw new ProtocolError(`server ${serverId} is no observer: it has to follow the leader itself`);
+      if (follower) throw new ProtocolError(`server ${serverId} is not an observer: it must connect to the leader`);
       const reason = identityRefusal(clusterId(), learner, extension?.history?.lastZxid ?? -1);
       return reason === null ? null : { reason, isFinal: true };
     },

@@ -102,9 +102,9 @@ test("invalid requests get Apache's error codes, in Apache's order of checks", (
   const none = { hasQuorumInStep: () => false };
   for (const [request, context, expected] of [
     [{ curConfigId: 5 }, { isUnderWay: true }, "RECONFIGINPROGRESS"],
-    [{ curConfigId: 5, newMembers: "nonsense" }, {}, "BADVERSION"],
+    [{ curConfigId: 5, newMembers: "invalid" }, {}, "BADVERSION"],
     [{ leavingServers: "3" }, { zxid: 0x100000001 }, "BADVERSION"],
-    [{ curConfigId: 0x100000001, newMembers: "nonsense" }, {}, "BADARGUMENTS"],
+    [{ curConfigId: 0x100000001, newMembers: "invalid" }, {}, "BADARGUMENTS"],
     [{ newMembers: "" }, none, "BADARGUMENTS"],
     [{ newMembers: "" }, { standaloneEnabled: false }, "MARSHALLINGERROR"],
     [{ newMembers: "server.x=a:1:2" }, {}, "MARSHALLINGERROR"],

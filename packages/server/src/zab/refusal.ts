@@ -26,7 +26,7 @@ export function checkLeaderEpoch(
   }
   throw new ProtocolError(
     epoch === 0
-      ? "the leader does not let this server in"
-      : `the leader is of epoch ${epoch}, but this server has accepted ${acceptedEpoch}`,
+      ? "the leader refused this server"
+      : `the leader has epoch ${epoch}, but this server has accepted ${acceptedEpoch}`,
   );
 }

@@ -168,7 +168,7 @@ export const scenarios: readonly Scenario[] = [
         file: "tree/prepare.ts",
         from: "const header = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type }; this.#records.refresh(); this.#draft.begin(header, 0);",
         to: "const header = { clientId, cxid, zxid: this.#tree.lastProcessedZxid, time: timeMs, type }; this.#records.refresh(); this.#draft.begin(header, 0);",
-        fails: /one zxid after the other/,
+        fails: /proposes consecutive zxids/,
       },
     ],
   },

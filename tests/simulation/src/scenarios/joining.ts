@@ -146,7 +146,7 @@ export const scenarios: readonly Scenario[] = [
         from: "last.zxid < log.before",
         to: "false",
         also: [{ file: SYNC_DECISION, from: "if (entries.some(", to: "if ([].some(" }],
-        fails: /the sync succeeds at the first try|served history that the committed log has dropped/,
+        fails: /the sync succeeds at the first try|reads entries that the committed log has evicted/,
       },
     ],
   },

@@ -212,7 +212,7 @@ function parseInput(kind: string, words: readonly string[]): Input {
 }
 
 const voteText = ({ leader, zxid, electionEpoch, peerEpoch }: Omit<Notification, "state" | "version" | "config">) =>
-  leader === NO_VOTE ? "nobody" : `${leader} at ${zxidText(zxid)} of epoch ${peerEpoch} in round ${electionEpoch}`;
+  leader === NO_VOTE ? "none" : `${leader} at ${zxidText(zxid)} of epoch ${peerEpoch} in round ${electionEpoch}`;
 
 const stateName = (state: number): string => Object.keys(ServerState)[state] as string;
 
