@@ -28,7 +28,8 @@ export class AwaitedGreeting {
     this.sinceMs = clock.monotonicMs();
     this.#timer = clock.setTimer(timeoutMs, () => this.#fail(`no greeting was received within ${timeoutMs} ms`));
     connection.onData = (chunk) => this.#received(chunk);
-    connection.onClose = (error) => this.#fail(error?.message ?? "the peer closed the connection before its greeting was complete");
+    connection.onClose = (error) =>
+      this.#fail(error?.message ?? "the peer closed the connection before its greeting was complete");
   }
 
   /** Closes the connection without calling either callback. */

@@ -41,7 +41,9 @@ test("a TLS connection to a plaintext port is rejected with advice", async () =>
   const problems: (string | undefined)[] = [];
   const accept = (connection: Connection) => {
     connection.onClose = (error) => void problems.push(error?.message);
-    callerSpeaksFirst(plainHandshake).accept(connection, () => assert.fail("a TLS handshake must not reach the protocol"));
+    callerSpeaksFirst(plainHandshake).accept(connection, () =>
+      assert.fail("a TLS handshake must not reach the protocol"),
+    );
   };
   await bed.clock.runUntil(bed.network.host(hostOf(1)).listen({ port: 1 }, accept));
   const caller = bed.dial(hostOf(2), 1, 1);

@@ -1,4 +1,3 @@
-
 import type { Clock, LogThrottle } from "@vivarium/core/runtime";
 import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, maxOpenFiles } from "@vivarium/core/runtime";
 

@@ -94,7 +94,9 @@ export class PacketReader {
 
 function unknownType(type: number): string {
   const problem = `unknown packet type ${type}`;
-  if (type === SASL_MAGIC_HIGH) return `${problem}: the peer appears to use quorum SASL, which is not enabled on this server`;
-  if (type >>> 24 === TLS_HANDSHAKE) return `${problem}: the peer appears to use TLS, which is not enabled on this server`;
+  if (type === SASL_MAGIC_HIGH)
+    return `${problem}: the peer appears to use quorum SASL, which is not enabled on this server`;
+  if (type >>> 24 === TLS_HANDSHAKE)
+    return `${problem}: the peer appears to use TLS, which is not enabled on this server`;
   return problem;
 }

@@ -225,7 +225,8 @@ class DialledLogin extends LoginTalk {
     if (status === QuorumAuthStatus.error) throw this.#refused("the peer refuses this server's SASL authentication");
     const answer = login.isComplete ? null : await login.respond(token ?? NOTHING);
     if (answer === null && login.isComplete) return this.handOver();
-    if (answer === null || status === QuorumAuthStatus.success) throw new SaslError("the peer ended the SASL exchange before it was complete");
+    if (answer === null || status === QuorumAuthStatus.success)
+      throw new SaslError("the peer ended the SASL exchange before it was complete");
     this.connection.write(encodeQuorumAuth({ status: QuorumAuthStatus.inProgress, token: answer }));
   }
 

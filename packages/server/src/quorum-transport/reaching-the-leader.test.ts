@@ -129,7 +129,12 @@ test("connections over the limit are refused until one closes", async () => {
 });
 
 for (const { kind, hosts, waitMs, closed } of [
-  { kind: "a connection from the address with the most connections", hosts: [8, 8], waitMs: 0, closed: [false, true, false] },
+  {
+    kind: "a connection from the address with the most connections",
+    hosts: [8, 8],
+    waitMs: 0,
+    closed: [false, true, false],
+  },
   { kind: "a connection that has sent no packet", hosts: [8, 9], waitMs: 1000, closed: [true, false, false] },
 ]) {
   test(`on a full quorum port, ${kind} is evicted for a learner`, async () => {

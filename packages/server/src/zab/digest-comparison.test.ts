@@ -47,7 +47,12 @@ const endings = [
   ["a quorum agrees", [report(2, 7n)], 0, [1, 2]],
   ["all have reported", [report(2, 8n), report(3, null)], 0, [1, 2]],
   ["the last member disconnects", [report(2, 8n), { type: "disconnected", serverId: 3 }], 0, [1, 2]],
-  ["the timeout expires, ignoring invalid reports", [report(2, 7n, 4), report(9, 7n), report(1, 7n), request], 1000, [1]],
+  [
+    "the timeout expires, ignoring invalid reports",
+    [report(2, 7n, 4), report(9, 7n), report(1, 7n), request],
+    1000,
+    [1],
+  ],
 ] as const;
 
 for (const [about, inputs, tickMs, reporters] of endings) {

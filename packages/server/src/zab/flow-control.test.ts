@@ -11,7 +11,12 @@ function learner(link: number, bytes: number, more: Partial<LearnerBacklog> = {}
 }
 
 for (const { title, learners, hasHeldCommit = true, holds, shed } of [
-  { title: "a stalled learner within the limit stays connected", learners: [learner(1, 1000, STALLED)], holds: false, shed: [] },
+  {
+    title: "a stalled learner within the limit stays connected",
+    learners: [learner(1, 1000, STALLED)],
+    holds: false,
+    shed: [],
+  },
   { title: "writers wait for a learner that makes progress", learners: [learner(1, 1001)], holds: true, shed: [] },
   { title: "a stalled learner over the limit is shed", learners: [learner(1, 1001, STALLED)], holds: false, shed: [1] },
   {

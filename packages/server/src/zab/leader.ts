@@ -221,7 +221,9 @@ export class Leader {
         return this.#hurry();
       case "acceptedEpochStored":
         if (input.epoch > this.#epoch) {
-          return this.#stepDown(`a voter has accepted epoch ${input.epoch}, so a leader with a later epoch must be elected`);
+          return this.#stepDown(
+            `a voter has accepted epoch ${input.epoch}, so a leader with a later epoch must be elected`,
+          );
         }
         this.#acceptedStored = true;
         return this.#advance();
@@ -434,7 +436,9 @@ export class Leader {
       return this.#stepDown("a reconfiguration transfers leadership to another server", this.#successor);
     }
     if (this.#nowMs >= this.#phaseDeadlineMs) {
-      return this.#stepDown(`timed out after initLimit (${this.#options.initLimit} ticks) waiting for ${waitingFor[this.#phase]}`);
+      return this.#stepDown(
+        `timed out after initLimit (${this.#options.initLimit} ticks) waiting for ${waitingFor[this.#phase]}`,
+      );
     }
     if (this.#nowMs >= this.#succession.deadlineMs) this.#commit();
     if (this.#nowMs < this.#nextHalfTickMs) return;

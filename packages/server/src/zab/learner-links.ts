@@ -17,6 +17,7 @@ import {
   type Refusal,
   RevalidateRequest,
   readLearnerExtension,
+  readLearnerInfo,
   withExtension,
   type Zxid,
   zxidCounter,
@@ -25,7 +26,6 @@ import {
 } from "@vivarium/core/protocol";
 import type { Admission } from "./admission.ts";
 import type { LogEntry } from "./committed-log.ts";
-import { introducedServer } from "./introduction.ts";
 import { LearnerFeed } from "./learner-feed.ts";
 import { LearnerLink, LinkPhase } from "./learner-link.ts";
 import { LearnerSync } from "./learner-sync.ts";
@@ -250,7 +250,7 @@ export class LearnerLinks {
 
   #introduce(learner: LearnerLink, packet: QuorumPacket): void {
     const { membership } = this.#options;
-    const serverid = introducedServer(packet, this.#options);
+    const serverid = validateLearnerInfo(packet, this.#options);
     learner.extension = readLearnerExtension(packet.data);
     this.#replace(serverid);
     learner.serverId = serverid;
@@ -454,4 +454,27 @@ export class LearnerLinks {
     const { link, serverId } = learner;
     this.#outbox.push({ type: "revalidate", link, serverId, sessionId, timeOut });
   }
+}
+
+/**
+ * Validates a learner's FOLLOWERINFO or OBSERVERINFO.
+ * @returns the learner's server ID
+ * @throws ProtocolError if the leader cannot accept the learner
+ * @see LearnerHandler.run
+ */
+function validateLearnerInfo({ data }: QuorumPacket, { id, membership }: LinkOptions): number {
+  if (data === null)
+    throw new ProtocolError("the learner sent no LearnerInfo: versions before ZooKeeper 3.4 are not supported");
+  const { serverid, protocolVersion, configVersion } = readLearnerInfo(data);
+  if (protocolVersion < QUORUM_PROTOCOL_VERSION) {
+    throw new ProtocolError(
+      `server ${serverid} uses protocol ${protocolVersion}: versions before ZooKeeper 3.4 are not supported`,
+    );
+  }
+  if (serverid === id)
+    throw new ProtocolError(`another server uses this server's ID ${id}: give each server a unique myid`);
+  if (configVersion > membership.version) {
+    throw new ProtocolError(`server ${serverid} knows a later membership than this leader`);
+  }
+  return serverid;
 }

@@ -4,8 +4,8 @@ import type { LogEntry } from "./committed-log.ts";
 import type { LearnerFeed } from "./learner-feed.ts";
 import { type LearnerLink, LinkPhase, type SyncKind } from "./learner-link.ts";
 import type { LinkOptions } from "./link-io.ts";
-import { newLeaderPacket } from "./new-leader-packet.ts";
 import type { Outbox } from "./outbox.ts";
+import { newLeaderPacket } from "./packet-content.ts";
 import type { Rules } from "./rules.ts";
 import { planSync, planSyncFromDisk, type SyncPlan, type SyncQuestion } from "./sync-decision.ts";
 

@@ -1,4 +1,3 @@
-
 import { broken, Fifo, invariant } from "@vivarium/core/base";
 import { Vigil } from "@vivarium/core/failure-detector";
 import { encode, ProtocolError, utf8Read } from "@vivarium/core/jute";
@@ -29,10 +28,24 @@ import {
 } from "@vivarium/core/protocol";
 import { LearnerHistory } from "./learner-history.ts";
 import type { LearnerInput, LearnerOptions, LearnerOutput } from "./learner-io.ts";
-import { LearnerPhase } from "./learner-phase.ts";
 import { checkZxid, designatedLeader, entryOf } from "./packet-content.ts";
 import { checkLeaderEpoch } from "./refusal.ts";
 import { allRules, type Rules } from "./rules.ts";
+
+/** The phases of a learner's term, in order. */
+const LearnerPhase = {
+  /** Waiting for LEADERINFO. */
+  discovery: 0,
+  /** Waiting for DIFF, TRUNC or SNAP. */
+  accepted: 1,
+  /** Receiving the leader's history, which ends with NEWLEADER. */
+  syncing: 2,
+  /** The learner has acknowledged NEWLEADER and waits for UPTODATE. */
+  synced: 3,
+  serving: 4,
+  ended: 5,
+} as const;
+type LearnerPhase = (typeof LearnerPhase)[keyof typeof LearnerPhase];
 
 const never = Number.POSITIVE_INFINITY;
 
@@ -319,7 +332,8 @@ export class Learner {
   }
 
   #newLeader({ zxid, data }: QuorumPacket): void {
-    if (zxidEpoch(zxid) !== this.#epoch) throw new ProtocolError(`NEWLEADER has epoch ${zxidEpoch(zxid)}, expected ${this.#epoch}`);
+    if (zxidEpoch(zxid) !== this.#epoch)
+      throw new ProtocolError(`NEWLEADER has epoch ${zxidEpoch(zxid)}, expected ${this.#epoch}`);
     if (data !== null && data.length > 1) {
       this.#outputs.push({ type: "membership", text: utf8Read(data, 0, data.length) });
     }

@@ -162,7 +162,10 @@ export class ObserverMaster {
 
   #committed({ zxid, entry, designatedLeader }: Omit<CommittedEntry, "type">): void {
     const { committedLog } = this.#options;
-    invariant(zxid === committedLog.last, "a committed transaction is added to the committed log before it is sent to observers");
+    invariant(
+      zxid === committedLog.last,
+      "a committed transaction is added to the committed log before it is sent to observers",
+    );
     committedLog.keepAfter = zxid;
     const { feed } = this.#links;
     if (designatedLeader === undefined) feed.commit(zxid, entry);

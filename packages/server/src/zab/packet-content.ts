@@ -1,5 +1,5 @@
 /** Encodes, decodes and validates the contents of the packets that a leader sends. */
-import { encode, number, ProtocolError, Reader } from "@vivarium/core/jute";
+import { encode, number, ProtocolError, Reader, utf8Length, utf8Write } from "@vivarium/core/jute";
 import {
   type QuorumPacket,
   QuorumPacketType,
@@ -55,4 +55,11 @@ export function informAndActivate(zxid: Zxid, leader: number, entry: Uint8Array)
   data.set(encode(number, leader));
   data.set(entry, LEADER_BYTES);
   return quorumPacket(QuorumPacketType.INFORMANDACTIVATE, zxid, data);
+}
+
+/** Builds NEWLEADER, which ends a sync and carries the text of the membership. */
+export function newLeaderPacket(zxid: Zxid, membership: string): QuorumPacket {
+  const bytes = new Uint8Array(utf8Length(membership));
+  utf8Write(membership, bytes, 0);
+  return quorumPacket(QuorumPacketType.NEWLEADER, zxid, bytes);
 }
