@@ -95,7 +95,7 @@ test("a stranger with a longer history is refused, and so is one with the leader
   new Impostor(dial(ensemble, leader, QUORUM_PORT), { id: leader.id, lastZxid: 0, currentEpoch: 0 });
   await ensemble.settle();
   assert.match(warnings(leader), /server 9 has data up to epoch 7 and zxid 0x700000007/);
-  assert.match(warnings(leader), new RegExp(`another server has my id ${leader.id}`));
+  assert.match(warnings(leader), new RegExp(`another server uses this server's ID ${leader.id}`));
   await goesOn(ensemble, "/n");
 });
 
@@ -121,7 +121,7 @@ test("who comes second with an id is refused, and the first goes on serving", as
   }
   assert.match(
     warnings(ensemble.leader),
-    new RegExp(`server ${twin.id} is connected already: if its id is used twice`),
+    new RegExp(`server ${twin.id} is connected already: if two servers share this ID`),
   );
   await impostor.kill();
   await goesOn(ensemble, "/n");

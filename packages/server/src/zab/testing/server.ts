@@ -127,8 +127,9 @@ export class TestServer {
   }
 
   #storeMembership(): void {
-    const { inForce, proposed, lastSeen } = this.membership;
-    Object.assign(this.disk, { inForce, next: proposed === null ? undefined : lastSeen });
+    const { proposed, lastSeen } = this.membership;
+    this.disk.inForce = this.membership.inForce;
+    this.disk.next = proposed === null ? undefined : lastSeen;
   }
 
   get state(): string {
