@@ -175,7 +175,7 @@ export class FastLeaderElection {
       this.#join(this.#offer.vote);
     } else if (nowMs >= this.#resendAtMs) {
       this.#outputs.push({ type: "reconnect" });
-      this.#tellAll();
+      this.#broadcast();
       this.#intervalMs = Math.min(this.#intervalMs * 2, this.#maxIntervalMs);
       this.#resendAtMs = nowMs + this.#intervalMs;
     }
@@ -386,7 +386,7 @@ export class FastLeaderElection {
     this.#repeatedTo.clear();
     this.#finalAtMs = never;
     if (this.#stands) this.#received.set(this.#options.id, this.#ownVote());
-    this.#tellAll();
+    this.#broadcast();
     this.#checkQuorum(nowMs);
   }
 
@@ -428,7 +428,7 @@ export class FastLeaderElection {
     this.#outputs.push({ type: "elected", state, vote: this.#vote });
   }
 
-  #tellAll(): void {
+  #broadcast(): void {
     for (const id of this.#options.membership.electorate) if (id !== this.#options.id) this.#tell(id);
   }
 

@@ -37,19 +37,19 @@ export interface SyncQuestion {
 
 const snap: SyncPlan = { mode: "snap" };
 
-export function planSync(question: SyncQuestion): SyncPlan {
-  const { learner, log } = question;
+export function planSync(context: SyncQuestion): SyncPlan {
+  const { learner, log } = context;
   if (learner === log.last) return { mode: "diff", entries: [] };
   const floor = log.floor(learner);
-  return floor === undefined ? { mode: "readLog" } : plan(question, floor, log.after(floor));
+  return floor === undefined ? { mode: "readLog" } : plan(context, floor, log.after(floor));
 }
 
 /**
  * Like `planSync`, using entries from the transaction log. They must span the gap between the learner's last zxid and
  * the committed log.
  */
-export function planSyncFromDisk(question: SyncQuestion, disk: readonly LogEntry[]): SyncPlan {
-  const { learner, log } = question;
+export function planSyncFromDisk(context: SyncQuestion, disk: readonly LogEntry[]): SyncPlan {
+  const { learner, log } = context;
   const first = disk[0];
   const last = disk.at(-1);
   if (first === undefined || last === undefined || first.zxid > learner || last.zxid < log.before) return snap;
@@ -59,7 +59,7 @@ export function planSyncFromDisk(question: SyncQuestion, disk: readonly LogEntry
   }
   const after = entries.findIndex(({ zxid }) => zxid > learner);
   const index = after === -1 ? entries.length : after;
-  return plan(question, (entries[index - 1] as LogEntry).zxid, entries.slice(index));
+  return plan(context, (entries[index - 1] as LogEntry).zxid, entries.slice(index));
 }
 
 /** @param floor the leader's highest zxid that is at most the learner's; `entries` follow it */

@@ -26,7 +26,7 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "nobody says anything twice",
         file: ELECTION,
-        from: 'this.#outputs.push({ type: "reconnect" }); this.#tellAll();',
+        from: 'this.#outputs.push({ type: "reconnect" }); this.#broadcast();',
         to: "",
         fails: /somebody leads: not within/,
       },

@@ -182,8 +182,8 @@ export const scenarios: readonly Scenario[] = [
           { file: SYNC_DECISION, from: "first.zxid > learner ||", to: "(first.zxid > learner && learner === 0) ||" },
           {
             file: SYNC_DECISION,
-            from: "return plan(question, entries[index - 1].zxid,",
-            to: "return plan(question, learner,",
+            from: "return plan(context, entries[index - 1].zxid,",
+            to: "return plan(context, learner,",
           },
         ],
         fails: /the tree differs/,
