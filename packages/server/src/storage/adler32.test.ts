@@ -2,14 +2,24 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deflateSync } from "node:zlib";
 import fc from "fast-check";
-import { adler32, adler32ByLoop } from "./adler32.ts";
-import { adlerBlock } from "./adler32-wasm.ts";
+import { adler32 } from "./adler32.ts";
 
-/** zlib ends its streams with the Adler-32 of what went in. */
+/** A zlib stream ends with the Adler-32 checksum of its input. */
 const byZlib = (bytes: Uint8Array): number =>
   deflateSync(bytes, { level: 0 }).readUInt32BE(deflateSync(bytes, { level: 0 }).length - 4);
 
-test("agrees with zlib, also where the sums are largest", () => {
+/** The definition in RFC 1950, one byte at a time. */
+function byDefinition(bytes: Uint8Array, seed: number): number {
+  let a = seed & 0xffff;
+  let b = seed >>> 16;
+  for (const byte of bytes) {
+    a = (a + byte) % 65521;
+    b = (b + a) % 65521;
+  }
+  return b * 0x1_0000 + a;
+}
+
+test("matches zlib, including for the input that maximizes the sums", () => {
   for (const size of [0, 1, 7, 8, 9, 5551, 5552, 5553, 100_000]) {
     const bytes = new Uint8Array(size).fill(255);
     assert.equal(adler32(bytes), byZlib(bytes), `${size} bytes`);
@@ -17,8 +27,7 @@ test("agrees with zlib, also where the sums are largest", () => {
   fc.assert(fc.property(fc.uint8Array({ maxLength: 2000 }), (bytes) => adler32(bytes) === byZlib(bytes)));
 });
 
-test("with and without WebAssembly gives the same, wherever it starts", () => {
-  assert.notEqual(adlerBlock(), undefined, "this platform has WebAssembly");
+test("matches RFC 1950 from any offset and initial value", () => {
   const bytes = Uint8Array.from({ length: 20_000 }, (_, i) => (i * 7919) ^ (i >> 5));
   for (const length of [191, 192, 193, 207, 208, 5551, 5552, 5553, 5567, 5568, 11_104, 12_000]) {
     for (const [start, seed] of [
@@ -26,12 +35,12 @@ test("with and without WebAssembly gives the same, wherever it starts", () => {
       [3, 0xfff0_fff0],
     ] as const) {
       const end = start + length;
-      assert.equal(adler32(bytes, start, end, seed), adler32ByLoop(bytes, start, end, seed), `${length} bytes`);
+      assert.equal(adler32(bytes, start, end, seed), byDefinition(bytes.subarray(start, end), seed), `${length} bytes`);
     }
   }
 });
 
-test("in two parts gives the same as in one", () => {
+test("a checksum computed in two parts equals one computed at once", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(300), (bytes, at) => {
       const cut = Math.min(at, bytes.length);
