@@ -1,4 +1,4 @@
-/** Data directories that Apache ZooKeeper 3.9.5 wrote: all of it is understood, and written again byte for byte. */
+/** Checks that data directories written by Apache ZooKeeper 3.9.5 can be read and then rewritten byte for byte. */
 import assert from "node:assert/strict";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -57,7 +57,7 @@ for (const name of readdirSync(fixtures)) {
   const directory = join(fixtures, name, "version-2");
   const expected = JSON.parse(readFileSync(join(fixtures, name, "expected.json"), "utf8")) as Expected;
 
-  test(`${name}: every logged transaction, and the same bytes again`, async () => {
+  test(`${name}: reads every logged transaction and rewrites identical bytes`, async () => {
     const files = await listLogs(disk, directory);
     assert.deepEqual(files.map((file) => basename(file.path)).sort(), expected.logs.map((log) => log.name).sort());
     for (const log of expected.logs) {
@@ -84,13 +84,13 @@ for (const name of readdirSync(fixtures)) {
         return { zxid, clientId, cxid, time, type, digest, end };
       });
       assert.deepEqual(seen, wanted);
-      if (name === "no-digest-no-close-paths") continue; // Bodies that are missing are written as empty lists.
+      if (name === "no-digest-no-close-paths") continue; // Missing bodies are rewritten as empty lists, so the bytes differ.
       const written = readFileSync(join(directory, log.name)).subarray(0, again.length);
       assert.deepEqual(Buffer.from(again.written()), written);
     }
   });
 
-  test(`${name}: every snapshot, and the same bytes again`, async () => {
+  test(`${name}: reads every snapshot and rewrites identical bytes`, async () => {
     for (const file of await listSnapshots(disk, directory)) {
       const state = new TestState();
       const sink = testStateBuilder.createSink(file.zxid);
@@ -98,7 +98,7 @@ for (const name of readdirSync(fixtures)) {
       Object.assign(state, sink.finish(), { lastZxid: file.zxid });
       assert.ok(state.nodes.has("") && state.nodes.has("/zookeeper"));
       const section = expected.snapshots.find((snapshot) => snapshot.name === basename(file.path));
-      // The capture cannot look into compressed files; there the sink is believed.
+      // expected.json has no digest for compressed files, so use the digest that the sink received.
       const digest =
         section?.digest == null
           ? state.digest
@@ -116,7 +116,7 @@ for (const name of readdirSync(fixtures)) {
     }
   });
 
-  test(`${name}: the state recovers, and what Apache left can be gone on with`, async () => {
+  test(`${name}: recovers the state and the epochs without warnings`, async () => {
     const dataDir = join(scratch, name);
     cpSync(join(fixtures, name), dataDir, { recursive: true });
     const warnings: string[] = [];

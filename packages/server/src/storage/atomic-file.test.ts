@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { NodeDisk } from "@vivarium/core/runtime";
 import { writeFileAtomically } from "./atomic-file.ts";
 
-test("a file that is written anew is still nobody else's to read, nor is its copy", {
+test("a rewritten file and its copy keep the restrictive permissions of the original", {
   skip: process.platform === "win32",
 }, async () => {
   const home = mkdtempSync(join(tmpdir(), "vivarium-atomic-file-"));

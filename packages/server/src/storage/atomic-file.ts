@@ -1,13 +1,13 @@
-/** Small files that are either the old ones or the new ones, whatever happens: NAME.tmp, sync, rename, sync. */
 import { dirname } from "node:path";
 import type { CreateOptions, Disk } from "@vivarium/core/runtime";
 import { storageErrorFrom } from "./storage-error.ts";
 
-/** One byte for each character, up to U+00FF. */
+/** Matches text in which each character fits in one byte (up to U+00FF). */
 const BYTES_ONLY = /^[\0-\xff]*$/;
 
 /**
- * @param text its characters are the bytes, as those that `readSmallFile` gives
+ * Replaces a small file atomically and durably: writes NAME.tmp, syncs it, renames it, and syncs the directory.
+ * @param text one character per byte (Latin-1), as returned by `readSmallFile`
  * @param options the permissions of the new file. Default: those of the file that it replaces
  */
 export async function writeFileAtomically(
@@ -33,7 +33,7 @@ export async function writeFileAtomically(
   }
 }
 
-/** Each character is a byte. Null if there is no such file. */
+/** Reads a file as Latin-1 (one character per byte). Returns null if it does not exist. */
 export async function readSmallFile(disk: Disk, path: string): Promise<string | null> {
   try {
     const file = await disk.open(path, "read");

@@ -1,6 +1,6 @@
 /**
- * Power failures at any moment of a server's life, over several lives on one disk that loses and tears what was not
- * synced: whatever was reported as flushed is there again, and nothing else than a prefix of what was written.
+ * Crashes a server repeatedly at random times, on a disk that loses or tears unsynced writes. Every transaction
+ * reported as flushed must survive, and the recovered log must be a prefix of the written log.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -30,9 +30,9 @@ async function liveAndDie(seed: number, config: Partial<StorageConfig>): Promise
     assert.deepEqual(
       zxids,
       zxids.map((_, i) => i + 1),
-      "no holes",
+      "no gaps",
     );
-    assert.ok(last >= acknowledged, `${acknowledged} was acknowledged, only ${last} is there`);
+    assert.ok(last >= acknowledged, `${acknowledged} was acknowledged, but the recovered log ends at ${last}`);
     assert.ok(last < next, `${last} was never written`);
     assert.equal(life.recovered.lastProcessedZxid, last);
     next = last + 1;
@@ -57,7 +57,7 @@ async function writeForAWhile(life: Life, first: number, rounds: number, world: 
   return next;
 }
 
-test("nothing acknowledged is lost, whenever the power fails", async () => {
+test("a power failure at any time loses no acknowledged transaction", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.integer(),
@@ -70,10 +70,13 @@ test("nothing acknowledged is lost, whenever the power fails", async () => {
   );
 });
 
-/** The end of a session with 100,000 ephemerals is one entry of 9.2 MB: more than goes to disk at a time otherwise. */
+/**
+ * Closing a session with 100,000 ephemeral nodes produces a 9.2 MB entry, which exceeds the size limit of a commit
+ * group.
+ */
 const LARGER_THAN_A_GROUP_BYTES = 9_200_000;
 
-test("an entry larger than a group may be torn as any other, also as the first of its file", async () => {
+test("a torn entry larger than a group is recoverable, even as the first entry of its file", async () => {
   const found = new Set<number>();
   for (let seed = 0; seed < 8; seed++) {
     const world = makeWorld(100 + seed);
@@ -92,7 +95,7 @@ test("an entry larger than a group may be torn as any other, also as the first o
   assert.deepEqual([...found].sort(), [1, 2]);
 });
 
-test("a garbled sector in front of other records is never taken for the beginning of a large one", async () => {
+test("a garbled sector followed by other records is not mistaken for the start of a large record", async () => {
   const world = makeWorld();
   const first = await start(world);
   for (let zxid = 1; zxid <= 12; zxid++) first.write(zxid, 1_000_000);
@@ -110,7 +113,7 @@ test("a garbled sector in front of other records is never taken for the beginnin
   }
 });
 
-/** Where the record after so many others begins. */
+/** Returns the offset of the record that follows the first `count` records. */
 function recordStart(content: Uint8Array, count: number): number {
   const view = new DataView(content.buffer, content.byteOffset);
   let at = 16;
@@ -142,6 +145,7 @@ async function giveUpOn(dataBytes: number, seeds: number): Promise<void> {
   }
 }
 
-test("what a failed sync gave up on is written again before the next life builds on it", () => giveUpOn(10, 20));
+test("data from a failed sync is rewritten before the restarted server appends to the log", () => giveUpOn(10, 20));
 
-test("the same for an entry that is larger than a group", () => giveUpOn(LARGER_THAN_A_GROUP_BYTES, 3));
+test("an entry larger than a group is also rewritten after a failed sync", () =>
+  giveUpOn(LARGER_THAN_A_GROUP_BYTES, 3));

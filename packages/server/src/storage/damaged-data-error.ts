@@ -1,13 +1,13 @@
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { StorageError } from "./storage-error.ts";
 
-/** What is wrong with the stored data. */
+/** The kinds of damage to stored data. */
 export const Damage = {
-  /** A checksum does not match, or a file is cut short or does not have its format. */
+  /** A checksum does not match, or a file is truncated or malformed. */
   corrupt: "corrupt",
   /** A snapshot, a log file or the end of the log is gone. */
   missing: "missing",
-  /** The log lacks transactions between two that it has. */
+  /** Transactions are missing from the middle of the log. */
   gap: "gap",
   /** An epoch file is invalid, or contradicts the log or the other epoch file. */
   epoch: "epoch",
@@ -44,7 +44,7 @@ export interface LogGap {
   readonly after: Zxid;
   /** The last zxid that is known to be absent. A snapshot at or after it covers the gap. */
   readonly through: Zxid;
-  /** How the gap is known, as a sentence without a full stop. */
+  /** The evidence for the gap, as a sentence without a full stop. */
   readonly reason: string;
 }
 

@@ -1,9 +1,3 @@
-/**
- * dataDir and dataLogDir: made if need be, locked for this process, and checked for the one mix-up that Apache refuses
- * too, a log among the snapshots or a snapshot among the logs of two separate directories.
- *
- * @see fact sheet "disk-format", section 1
- */
 import { join, resolve } from "node:path";
 import type { Disk, DiskLock } from "@vivarium/core/runtime";
 import { listLogs, listSnapshots, namesIn, VERSION_DIRECTORY } from "./file-names.ts";
@@ -14,18 +8,22 @@ export interface DataDirectoryOptions {
   dataDir: string;
   /** Default: dataDir. */
   dataLogDir?: string;
-  /** `datadir.autocreate`: false refuses directories that do not exist. */
+  /** `datadir.autocreate`: if false, a missing directory is an error. */
   autoCreate: boolean;
-  /** What to tell another server that wants the same directory. */
+  /** Describes this process in the error that another server gets when it tries to lock the directory. */
   holder: string;
 }
 
+/**
+ * The dataDir and dataLogDir of a server. `open` creates them if necessary and locks them for this process. If they are
+ * separate, it rejects a log among the snapshots or a snapshot among the logs, as Apache's FileTxnSnapLog does.
+ */
 export class DataDirectories {
   readonly dataDir: string;
   readonly dataLogDir: string;
-  /** Where snapshots and epoch files are. */
+  /** The directory of the snapshots and epoch files. */
   readonly snapshots: string;
-  /** Where logs are. */
+  /** The directory of the transaction logs. */
   readonly logs: string;
   readonly #locks: DiskLock[] = [];
 
@@ -73,13 +71,13 @@ async function provide(disk: Disk, directory: string, autoCreate: boolean): Prom
       throw new StorageError(
         directory,
         "it does not exist, and datadir.autocreate is false",
-        "Make it, correct dataDir and dataLogDir, or set zookeeper.datadir.autocreate=true.",
+        "Create it, correct dataDir and dataLogDir, or set zookeeper.datadir.autocreate=true.",
       );
     }
     await disk.makeDirectory(directory);
     await disk.syncDirectory(join(directory, ".."));
   } catch (error) {
-    throw storageErrorFrom(error, directory, "making the directory");
+    throw storageErrorFrom(error, directory, "creating the directory");
   }
 }
 
@@ -100,14 +98,14 @@ async function refuseMixing(disk: Disk, { snapshots, logs }: DataDirectories): P
   const [kind, home] = strayLog === undefined ? ["snapshot", snapshots] : ["log", logs];
   throw new StorageError(
     stray.path,
-    `a ${kind} file outside ${home}, where dataDir and dataLogDir say that it should be`,
+    `a ${kind} file outside ${home}, the location that dataDir and dataLogDir specify`,
     "Was dataLogDir set later or changed? Move the log files to dataLogDir and the snapshots to dataDir, or set both as before.",
   );
 }
 
 const UNFINISHED_SNAPSHOT = /^snapshot\.[0-9a-fA-F]+(\.(gz|snappy))?(\.[0-9a-f]+)?\.tmp$/;
 
-/** Snapshots that a crash interrupted. */
+/** Removes the temporary files of snapshots that a crash interrupted. */
 async function removeUnfinished(disk: Disk, directory: string): Promise<void> {
   for (const name of await namesIn(disk, directory)) {
     if (!UNFINISHED_SNAPSHOT.test(name)) continue;

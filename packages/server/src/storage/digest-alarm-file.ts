@@ -19,7 +19,7 @@ export interface DigestAlarmRecord {
    * - `quarantined`: the tree is known to be wrong. The server must not serve or vote.
    */
   readonly state: (typeof STATES)[number];
-  /** Of a quarantine: a quorum agreed on a different digest, or the replay crossed a gap in the log. */
+  /** The reason for a quarantine: a quorum agreed on a different digest, or the replay crossed a gap in the log. */
   readonly cause?: (typeof CAUSES)[number] | undefined;
   /** Where the difference was found. */
   readonly zxid: Zxid;
@@ -41,7 +41,7 @@ export async function readDigestAlarm(disk: Disk, directory: string): Promise<Di
   };
 }
 
-/** What an alarm means, as a sentence without its full stop. */
+/** Describes an alarm, as a sentence without a full stop. */
 export function digestAlarmText({ state, cause, zxid }: DigestAlarmRecord): string {
   const at = `at zxid 0x${zxidHex(zxid)}`;
   if (state === "mismatch") return `the tree did not match the digest in the log ${at}`;

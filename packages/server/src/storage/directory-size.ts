@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { Disk } from "@vivarium/core/runtime";
 
-/** The lengths of all files under `directory`, reserved space included, as Apache counts them. */
+/** Returns the total size of all files under `directory`. Like Apache, it includes preallocated space. */
 export async function directorySizeBytes(disk: Disk, directory: string): Promise<number> {
   let total = 0;
   for (const name of await disk.readDirectory(directory)) {

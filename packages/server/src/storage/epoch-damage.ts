@@ -73,7 +73,7 @@ export async function checkForMissingFiles(
 }
 
 /**
- * Finds, without changing anything, the epoch files for which a member would refuse its data.
+ * Performs the checks of the epoch files that a member performs at startup, without changing anything.
  * @param lastZxid the last zxid of the data
  * @throws DamagedDataError
  */

@@ -1,10 +1,3 @@
-/**
- * The two promises of a member of an ensemble, each a decimal number in a file of the snapshot directory:
- * acceptedEpoch, the highest epoch it agreed to take part in, and currentEpoch, the epoch its history belongs to.
- * On disk first, in memory after.
- *
- * @see fact sheet "disk-format", section 5
- */
 import { join } from "node:path";
 import { invariant } from "@vivarium/core/base";
 import { MAX_EPOCH, type Zxid, zxidEpoch } from "@vivarium/core/protocol";
@@ -26,13 +19,20 @@ export interface EpochRecord {
   epochStored(name: keyof Epochs, epoch: number): void;
 }
 
+/**
+ * The two epochs that an ensemble member persists, each as a decimal number in a file in the snapshot directory.
+ * acceptedEpoch is the highest epoch that the member has agreed to join, and currentEpoch is the epoch of its history.
+ * A new value is durable before it becomes visible in memory.
+ *
+ * @see Apache's QuorumPeer
+ */
 export class EpochFiles {
   readonly #record: EpochRecord | undefined;
   readonly #disk: Disk;
   readonly #directory: string;
   #currentEpoch = 0;
   #acceptedEpoch = 0;
-  /** Done when everything asked for so far is written, or has failed: one write at a time, in the order of asking. */
+  /** Resolves when all requested writes have finished or failed. Writes run one at a time, in request order. */
   #written: Promise<unknown> = Promise.resolve();
 
   /** @param directory the version-2 directory of dataDir */
@@ -50,7 +50,10 @@ export class EpochFiles {
     return this.#acceptedEpoch;
   }
 
-  /** Reads both, creates a missing one from `lastZxid` and the record, and checks them. @throws DamagedDataError */
+  /**
+   * Reads and validates both files. A missing file is created from `lastZxid` and the {@link EpochRecord}.
+   * @throws DamagedDataError
+   */
   async load(lastZxid: Zxid): Promise<void> {
     const lastEpoch = zxidEpoch(Math.max(lastZxid, 0));
     const { currentEpoch = 0, acceptedEpoch = 0 } = this.#record?.epochs ?? {};
@@ -71,9 +74,10 @@ export class EpochFiles {
   }
 
   /**
-   * The log is of an epoch that was never said to be current. Apache may have stopped between writing the new epoch and
-   * giving the file its name. Or a synchronisation ended after its transactions were on disk and before the epoch was:
-   * then the epoch was accepted, and the vote goes on naming the old one, as it must.
+   * Handles a log whose epoch is later than currentEpoch, which has two valid causes. Apache may have stopped between
+   * writing currentEpoch.tmp and renaming it. Or a sync with the leader was interrupted after its transactions were
+   * durable but before the epoch was. In that case the epoch was accepted, and the member must keep voting with the old
+   * currentEpoch.
    */
   async #catchUp(lastEpoch: number): Promise<void> {
     const unfinished = await readSmallFile(this.#disk, join(this.#directory, "currentEpoch.tmp"));
@@ -83,7 +87,7 @@ export class EpochFiles {
     throw this.#error("currentEpoch", problem);
   }
 
-  /** Resolves once what was asked for is written, or has failed. */
+  /** Resolves when all requested writes have finished or failed. */
   settled(): Promise<unknown> {
     return this.#written;
   }
@@ -108,10 +112,10 @@ export class EpochFiles {
     const line = text.split(/\r?\n/, 1)[0] as string;
     const epoch = Number(line);
     if (!/^[+-]?\d+$/.test(line) || !Number.isSafeInteger(epoch)) {
-      throw this.#error(name, `a decimal number expected, not ${JSON.stringify(line)}`);
+      throw this.#error(name, `expected a decimal number, but found ${JSON.stringify(line)}`);
     }
     if (epoch < 0 || epoch > MAX_EPOCH)
-      throw this.#error(name, `an epoch from 0 to ${MAX_EPOCH} expected, not ${epoch}`);
+      throw this.#error(name, `expected an epoch from 0 to ${MAX_EPOCH}, but found ${epoch}`);
     return epoch;
   }
 

@@ -1,14 +1,13 @@
-/**
- * Reads a file from its start to its end, one chunk ahead of who works on it: recovery has hundreds of megabytes to go
- * through, and the disk need not wait for that.
- */
 import { internalSizes } from "@vivarium/core/base";
 import type { DiskFile } from "@vivarium/core/runtime";
 
-/** What reading from start to end needs of a file. */
+/** The file operations that a sequential read needs. */
 export type ReadableFile = Pick<DiskFile, "read" | "size">;
 
-/** Each chunk is valid until the next is asked for. Meanwhile that is read already. */
+/**
+ * Reads a file sequentially with one chunk of read-ahead, so that disk I/O overlaps with the caller's processing. Each
+ * chunk is valid only until the next is requested.
+ */
 export async function* fileChunks(file: ReadableFile, from = 0): AsyncGenerator<Uint8Array, void, void> {
   const sizeBytes = Math.min(internalSizes.fileChunkBytes, await file.size());
   let chunk = new Uint8Array(sizeBytes);
@@ -16,7 +15,7 @@ export async function* fileChunks(file: ReadableFile, from = 0): AsyncGenerator<
   let position = from;
   const read = (into: Uint8Array): Promise<number> => {
     const reading = file.read(into, position);
-    // It may fail before anyone waits for it.
+    // Prevent an unhandled rejection if the read fails before it is awaited.
     reading.catch(() => {});
     return reading;
   };
@@ -29,7 +28,7 @@ export async function* fileChunks(file: ReadableFile, from = 0): AsyncGenerator<
       [chunk, other] = [other, chunk];
     }
   } finally {
-    // Who stops early closes the file, and must not do so under a read.
+    // A caller that stops early closes the file, which must not happen while a read is in flight.
     await reading.catch(() => {});
   }
 }

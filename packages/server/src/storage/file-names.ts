@@ -1,8 +1,8 @@
 /**
- * The names in a version-2 directory: log.<zxid of its first record> and snapshot.<zxid>[.gz|.snappy], the zxid in
- * hexadecimal. Names that do not parse are somebody else's files and are left alone.
+ * File names in a version-2 directory: log.<zxid of its first record> and snapshot.<zxid>[.gz|.snappy], with the zxid
+ * in hexadecimal. Files with other names are ignored.
  *
- * @see fact sheet "disk-format", sections 1, 2 and 3
+ * @see Apache's org.apache.zookeeper.server.persistence.Util
  */
 import { join } from "node:path";
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
@@ -17,7 +17,7 @@ export type Compression = (typeof Compression)[keyof typeof Compression];
 
 export interface LogFile {
   path: string;
-  /** zxid of the first record, by the name. */
+  /** The zxid of the first record, according to the file name. */
   zxid: Zxid;
 }
 
@@ -48,7 +48,7 @@ export async function namesIn(disk: Disk, directory: string): Promise<string[]> 
   }
 }
 
-/** A reader goes by the name alone, as Apache's does. */
+/** Determines the compression from the file name alone, as Apache does. */
 export function compressionOf(path: string): Compression {
   return Object.values(Compression).findLast((each) => path.endsWith(`.${each}`)) ?? Compression.none;
 }
@@ -86,7 +86,7 @@ function parseZxid(hex: string, path: string): Zxid {
   if (Number.isSafeInteger(zxid)) return zxid;
   throw new StorageError(
     path,
-    "the zxid in its name has an epoch of 2^21 or more, which is more than this server can count",
+    "the zxid in its name has an epoch of 2^21 or more, which this server does not support",
     "If this ensemble really had that many elections, keep it on Apache ZooKeeper; otherwise move the file away.",
   );
 }

@@ -1,4 +1,4 @@
-/** Finds the mark of a transaction, by which two members compare their histories. */
+/** Finds the mark (zxid and checksum) of a transaction. Two members use marks to compare their histories. */
 import { Reader } from "@vivarium/core/jute";
 import {
   type CommonPoint,
@@ -17,8 +17,9 @@ import { readTxnLog } from "./txn-log-reader.ts";
 import { readWatermark, type VersionDirectories } from "./watermark-file.ts";
 
 /**
- * The mark covers what every server logs alike. It leaves out the tree digest, so a server with a wrong or disabled digest
- * is not taken for a fork, and the body of closeSession, which Apache omits with `closeSessionTxn.enabled=false`.
+ * The checksum covers only the bytes that all servers log identically. It excludes the tree digest, so that a wrong or
+ * disabled digest is not mistaken for a diverged history. It also excludes the body of closeSession, which Apache omits
+ * with `closeSessionTxn.enabled=false`.
  *
  * @throws ProtocolError if the entry is not a transaction
  */

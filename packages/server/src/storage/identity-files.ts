@@ -45,7 +45,7 @@ export function writeClusterId(disk: Disk, directory: string, stored: StoredClus
   return writeChecked(disk, join(directory, CLUSTER_ID_FILE), { id, isConfirmed, origin, epoch });
 }
 
-/** Records that the cluster refused this member. It is void once the member's zxid or epoch is a different one. */
+/** Records that the cluster refused this member. It no longer applies once the member's zxid or epoch changes. */
 export interface StoredRefusal {
   readonly lastZxid: Zxid;
   readonly currentEpoch: number;
@@ -76,7 +76,7 @@ export async function removeRefusal(disk: Disk, directory: string): Promise<void
 }
 
 /**
- * The last transaction that the member knew to be committed. The log does not say which of its transactions are.
+ * Reads the last transaction that the member knew to be committed. The log itself does not record commits.
  * @returns null if the file is missing or damaged
  * @throws StorageError
  */
@@ -92,9 +92,11 @@ export function writeCommitPoint(disk: Disk, directory: string, mark: TxnMark): 
 /** The generated secret from which session passwords are derived. */
 export interface StoredSessionSecret {
   readonly secret: string;
-  /** The last epoch in which it was in use. In a later one, sessions were served without it. -1: it is out of use. */
+  /**
+   * The last epoch in which the secret was used; later epochs served sessions without it. -1 if it is no longer used.
+   */
   readonly epoch: number;
-  /** Where a standalone server stood when it last started: its highest session ID, in decimal, and its zxid. */
+  /** The highest session ID (in decimal) and the zxid of a standalone server at its last start. */
   readonly start?: { readonly sessionId: string; readonly zxid: Zxid };
 }
 

@@ -1,4 +1,4 @@
-/** Gaps in the log: healthy where a snapshot covers them, and never replayed. */
+/** Tests gaps in the log. A gap is valid if a snapshot covers it, but the log is never replayed across it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
@@ -19,9 +19,9 @@ const removeWatermark = (world: World): void => changeFile(world, "vivarium.wate
 
 for (const [name, received, later] of [
   ["within an epoch", makeZxid(1, 20), [makeZxid(1, 21)]],
-  ["that a new epoch follows", makeZxid(1, 20), [makeZxid(2, 1)]],
+  ["followed by a new epoch", makeZxid(1, 20), [makeZxid(2, 1)]],
   ["at the start of an epoch", makeZxid(2, 0), [makeZxid(2, 1)]],
-  ["that no write follows", makeZxid(1, 20), []],
+  ["with no later write", makeZxid(1, 20), []],
 ] as [string, Zxid, Zxid[]][]) {
   const snapshot = `snapshot.${zxidHex(received)}`;
   const synced = async (): Promise<World> => {
@@ -58,7 +58,7 @@ for (const [name, received, later] of [
     await assert.rejects(start(world), { damage: /gap|corrupt/ });
   });
 
-  test(`a SNAP sync by Apache ${name}: one start remembers the gap`, async () => {
+  test(`a SNAP sync by Apache ${name}: the first start records the gap`, async () => {
     const world = await synced();
     removeWatermark(world);
     await world.settle((await start(world)).storage.close());
@@ -86,7 +86,7 @@ async function twoEpochs(): Promise<World> {
   return world;
 }
 
-test("the first transaction of an epoch must follow the one that it followed when it was written", async () => {
+test("the first transaction of an epoch must have the same predecessor as when it was written", async () => {
   const world = await twoEpochs();
   changeFile(world, "log.100000006", () => null);
   await assert.rejects(start(world), {
@@ -96,7 +96,7 @@ test("the first transaction of an epoch must follow the one that it followed whe
   });
 });
 
-test("an epoch boundary is reported as unproven only if the watermark does not know it", async () => {
+test("an epoch boundary is reported as unproven only if the watermark does not record it", async () => {
   const world = await twoEpochs();
   const first = await start(world);
   assert.deepEqual(first.recovered.unprovenBoundaries, []);

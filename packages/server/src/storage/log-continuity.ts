@@ -8,7 +8,7 @@ import { type EpochStart, readWatermark, type VersionDirectories, type Watermark
 /** Whether one transaction directly follows another. */
 export type Succession =
   | { readonly kind: "continuous" }
-  /** An epoch starts, and nothing shows whether the previous one is complete. Only a digest can tell. */
+  /** An epoch starts, and there is no evidence that the previous epoch is complete. Only a digest can verify it. */
   | { readonly kind: "unproven" }
   /** The zxid does not increase. */
   | { readonly kind: "out of order" }
@@ -130,9 +130,9 @@ export class LogContinuity {
 
 /** Where the readable part of a log ends. */
 export interface LogEnd {
-  /** The last zxid that the log, or the snapshot that it continues, has. */
+  /** The last zxid in the log, or in the snapshot that the log continues. */
   readonly zxid: Zxid;
-  /** The time in that transaction; 0 if it is not in the log. */
+  /** The timestamp of that transaction; 0 if it is not in the log. */
   readonly timeMs: number;
   /** False if unreadable bytes follow it in its file. A truncation leaves none. */
   readonly isIntact: boolean;

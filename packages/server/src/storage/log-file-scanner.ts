@@ -1,7 +1,3 @@
-/**
- * Reads one log file from its start, in pieces, and gives each whole record to a visitor. It only finds out how the
- * file ends; what that means for the log as a whole is the reader's judgement.
- */
 import { internalSizes } from "@vivarium/core/base";
 import { Reader } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
@@ -21,23 +17,30 @@ import {
   RECORD_OVERHEAD_BYTES,
 } from "./txn-log-format.ts";
 
-/** `entry`'s window is exactly the entry, as readTxn wants it, and valid only during the call. False stops reading. */
+/**
+ * Receives one record. `entry` spans exactly the entry, as readTxn requires, and is valid only during the call. Return
+ * false to stop the scan.
+ */
 export type VisitRecord = (entry: Reader, zxid: Zxid, fileOffset: number) => boolean;
 
 export type LogFileEnd =
-  /** The file ends, or its reserved zeros begin, right after a whole record. */
+  /** The file ends, or its zero padding begins, right after a complete record. */
   | { kind: "whole"; goodBytes: number }
-  /** The visitor had enough; `goodBytes` is where the record begins that it refused. */
+  /** The visitor stopped the scan. `goodBytes` is the offset of the record for which it returned false. */
   | { kind: "stopped"; goodBytes: number }
-  /** There is not even a header: the server stopped before it was written. */
+  /** The file has no header, because the server stopped before writing it. */
   | { kind: "unbegun"; goodBytes: 0 }
   | { kind: "not a log"; goodBytes: 0 }
   /** The record after `goodBytes` was being written when the power failed. */
   | { kind: "torn"; goodBytes: number; reason: string }
-  /** The record after `goodBytes` was spoiled. */
+  /** The record after `goodBytes` is corrupt. */
   | { kind: "corrupt"; goodBytes: number; reason: string };
 
-/** @param from where a record begins or the last one has ended, by an earlier reading; default the file's start */
+/**
+ * Reads one log file in chunks and passes each complete record to `visit`. Returns how the file ends; the caller
+ * decides what that means for the whole log.
+ * @param from a record boundary found by an earlier scan. Default: the start of the file
+ */
 export async function scanLogFile(file: ReadableFile, visit: VisitRecord, from = 0): Promise<LogFileEnd> {
   const window = new FileWindow(file, await file.size(), from);
   try {
@@ -65,7 +68,10 @@ export async function scanFile(disk: Disk, path: string, visit: VisitRecord, fro
   }
 }
 
-/** The first write may have left any of its sectors behind, but the sector of the header is then zero. */
+/**
+ * Classifies a file without the magic number. An interrupted first write may have persisted any of its sectors, but a
+ * lost header sector is all zeros.
+ */
 async function withoutHeader(window: FileWindow): Promise<LogFileEnd> {
   window.reader.offset = 0;
   const start = await window.peek(2 * MAX_GROUP_BYTES);
@@ -78,7 +84,7 @@ async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogF
   const entry = new Reader(window.reader.bytes);
   for (;;) {
     if (window.available < RECORD_HEADER_BYTES && !(await window.fill(RECORD_HEADER_BYTES))) {
-      return window.restIsZero() ? { kind: "whole", goodBytes: window.position } : bad(window, "it is cut off");
+      return window.restIsZero() ? { kind: "whole", goodBytes: window.position } : bad(window, "it is truncated");
     }
     const { view } = window.reader;
     const at = window.reader.offset;
@@ -103,15 +109,18 @@ async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogF
   }
 }
 
-/** Reserved space is zero to its end. Anything after the first zeros means that a sector of a group was lost. */
+/** Preallocated space is all zeros. Any data after the first zeros means that a sector of a group was lost. */
 async function endAtZeros(window: FileWindow): Promise<LogFileEnd> {
   const goodBytes = window.position;
   const rest = await window.peek(MAX_GROUP_BYTES);
   if (isZero(rest, 0, rest.length)) return { kind: "whole", goodBytes };
-  return { kind: "torn", goodBytes, reason: "it is all zeros, but there is more behind it" };
+  return { kind: "torn", goodBytes, reason: "it is all zeros, but more data follows it" };
 }
 
-/** A torn write reaches as far as one group, or one record that is larger and so was written alone. */
+/**
+ * Classifies an invalid record as torn or corrupt. A torn write spans at most one group, or one larger record that was
+ * written alone.
+ */
 async function bad(window: FileWindow, reason: string): Promise<LogFileEnd> {
   const goodBytes = window.position;
   const { reader, available } = window;
@@ -124,13 +133,13 @@ async function bad(window: FileWindow, reason: string): Promise<LogFileEnd> {
   return { kind: torn ? "torn" : "corrupt", goodBytes, reason };
 }
 
-/** The piece of a file that is in memory: whole records are read in place. */
+/** The buffered part of a file. Complete records are read in place, without copying. */
 class FileWindow {
   readonly reader: Reader;
   readonly #file: ReadableFile;
   readonly #size: number;
   readonly #chunks: AsyncGenerator<Uint8Array, void, void>;
-  /** Where in the file the memory's first byte lies. */
+  /** The file offset of the first buffered byte. */
   #base: number;
   filled = 0;
 
@@ -146,7 +155,7 @@ class FileWindow {
     return this.filled - this.reader.offset;
   }
 
-  /** The reader's place in the file. */
+  /** The file offset of the reader. */
   get position(): number {
     return this.#base + this.reader.offset;
   }
@@ -155,7 +164,7 @@ class FileWindow {
     return isZero(this.reader.bytes, this.reader.offset, this.filled);
   }
 
-  /** Makes at least `needed` bytes available; false if the file does not have them. */
+  /** Buffers at least `needed` bytes. Returns false if the file ends first. */
   async fill(needed: number): Promise<boolean> {
     const left = this.#size - this.position;
     const wanted = needed > left ? Math.min(left, internalSizes.fileChunkBytes) : needed;
@@ -179,7 +188,7 @@ class FileWindow {
     reader.reset(bytes, 0, bytes.length);
   }
 
-  /** Up to `limit` bytes from the reader's place on, in memory of their own. */
+  /** Reads up to `limit` bytes from the current position into a new buffer, without advancing. */
   async peek(limit: number): Promise<Uint8Array> {
     const bytes = new Uint8Array(Math.min(limit, this.#size - this.position));
     return bytes.subarray(0, await this.#file.read(bytes, this.position));

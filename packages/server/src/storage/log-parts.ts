@@ -1,6 +1,6 @@
 /**
- * Transactions as they lie in the files of a log, to be copied as bytes into another one. So a log is backed up while its server
- * writes to it, and no transaction is taken apart for that.
+ * Locates byte ranges of transactions in log files, so that they can be copied without decoding. Backups use this to
+ * copy a log while the server is writing to it.
  *
  *   log.1: [ 1 … 7 | 8 … 20 ]   log.15: [ 21 … 40 | 41 ]      after 7, through 40: two parts
  */
@@ -23,16 +23,19 @@ import {
 } from "./txn-log-format.ts";
 import { type ReadTxnLogOptions, readTxnLog } from "./txn-log-reader.ts";
 
-/** A transaction and its place, so that a log can be told to be the same that it was, and be continued from there. */
+/**
+ * Identifies a transaction and its location, so that a later reader can verify that the log is unchanged and resume
+ * there.
+ */
 export interface LogMark {
   readonly zxid: Zxid;
-  /** By the clock of the leader that made it. */
+  /** The timestamp assigned by the leader. */
   readonly timeMs: number;
   /** Adler-32 of its bytes. */
   readonly checksum: number;
-  /** A file's name without its directory. */
+  /** The file name, without its directory. */
   readonly file: string;
-  /** Of its record in that file. */
+  /** The offset of the record in that file. */
   readonly offset: number;
 }
 
@@ -43,7 +46,7 @@ export interface LogPart {
   readonly end: number;
   readonly first: Zxid;
   readonly last: LogMark;
-  /** By the clocks of the leaders that made them, which need not agree. */
+  /** The range of the timestamps. They come from different leaders' clocks and need not be in order. */
   readonly earliestMs: number;
   readonly latestMs: number;
 }
@@ -52,11 +55,11 @@ export interface LogPartsOptions extends Pick<ReadTxnLogOptions, "continuity" | 
   readonly disk: Disk;
   /** The version-2 directory of dataLogDir. */
   readonly directory: string;
-  /** What comes directly after it, and nothing before. */
+  /** The first part starts with the transaction that directly follows this zxid. */
   readonly after: Zxid;
-  /** Nothing beyond is looked at, as it may be only half written. */
+  /** The last zxid to read. Later records may be only partly written. */
   readonly through: Zxid;
-  /** Where `after` lies: saves reading what is before it. */
+  /** The location of `after`, which lets the scan skip the earlier records. */
   readonly from?: LogMark;
 }
 
@@ -71,7 +74,10 @@ interface Growing {
   latestMs: number;
 }
 
-/** In their order; none: there is nothing new. @throws StorageError when transactions are missing or spoiled */
+/**
+ * Returns the parts in log order, or an empty array if there are no new transactions.
+ * @throws StorageError if transactions are missing or corrupt
+ */
 export async function findLogParts(options: LogPartsOptions): Promise<LogPart[]> {
   const found: Growing[] = [];
   await readTxnLog({
@@ -98,7 +104,10 @@ export async function findLogParts(options: LogPartsOptions): Promise<LogPart[]>
   return parts;
 }
 
-/** Null: the log does not have it. @param seen where it was before: spares looking for it */
+/**
+ * Locates a transaction. Returns null if it is not in the log.
+ * @param seen its last known location, which is tried before scanning
+ */
 export async function findTransaction(
   disk: Disk,
   directory: string,
@@ -128,14 +137,14 @@ async function markAt(disk: Disk, path: string, offset: number): Promise<LogMark
   return { zxid, timeMs, checksum: view.getUint32(4), file: basename(path), offset };
 }
 
-/** What every log file begins with. */
+/** Returns the header of a log file. */
 export function logHeader(): Uint8Array {
   const header = new Writer(LOG_HEADER_BYTES);
   writeLogHeader(header);
   return header.written();
 }
 
-/** The records of a part, which belong behind a header or other records. Each chunk is valid until the next is asked for. */
+/** Yields the raw records of a part, without a file header. Each chunk is valid only until the next is requested. */
 export async function* logPartChunks(disk: Disk, part: LogPart): AsyncGenerator<Uint8Array, void, void> {
   const file = await disk.open(part.path, "read");
   try {
@@ -163,7 +172,7 @@ async function withFile<T>(disk: Disk, path: string, work: (file: DiskFile) => P
   }
 }
 
-/** The last transaction in a log file that was made by `timeMs`, by its leader's clock; null: all came later. */
+/** Returns the last transaction in a log file whose timestamp is at or before `timeMs`, or null if all are later. */
 export async function findLastBefore(disk: Disk, path: string, timeMs: number): Promise<Zxid | null> {
   let last: Zxid | null = null;
   await scanFile(disk, path, ({ view, offset }, zxid) => {

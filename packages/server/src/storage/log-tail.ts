@@ -1,9 +1,9 @@
 /**
- * Unreadable bytes at the end of the log: a write that a power failure interrupted, or corruption of acknowledged
- * transactions? The log's format cannot tell the two apart, so the watermark decides.
+ * Decides whether unreadable bytes at the end of the log are a write interrupted by a power failure or corruption of
+ * acknowledged transactions. The log format cannot distinguish the two, so the watermark decides.
  *
- *   log:  [ durable, below the watermark | beyond the watermark ]
- *   damage:  refuse, change nothing        truncate, keep the bytes, warn
+ *   log:     [ durable, below the watermark | beyond the watermark ]
+ *   damage:    refuse, change nothing         truncate, keep the bytes, warn
  */
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
@@ -31,7 +31,7 @@ export interface TornTail {
   readonly offset: number;
   /** What is wrong at `offset`, as a sentence without a full stop. */
   readonly reason: string;
-  /** True if the bytes are what a write leaves when only some of its sectors reach the disk. */
+  /** True if the bytes look like a write of which only some sectors reached the disk. */
   readonly looksInterrupted: boolean;
   readonly intact: IntactRecords | null;
 }
@@ -58,7 +58,7 @@ function reasonOf(end: Exclude<LogFileEnd, { kind: "whole" | "stopped" }>): stri
     case "unbegun":
       return "the file has no header";
     case "not a log":
-      return "it does not begin with ZKLG, so it is no transaction log";
+      return "it does not begin with ZKLG, so it is not a transaction log";
     case "torn":
       return `the record at offset ${end.goodBytes} is incomplete: ${end.reason}`;
     case "corrupt":
@@ -97,12 +97,12 @@ async function nextRecordOffset(disk: Disk, path: string, damagedAt: number): Pr
   }
 }
 
-/** What is wrong with a tail and what survives after it, as a sentence without a full stop. */
+/** Describes the damage and any intact records after it, as a sentence without a full stop. */
 export function tailText({ reason, intact }: TornTail): string {
   return `${reason}; ${intactText(intact)}`;
 }
 
-/** A sentence without a full stop. */
+/** Describes the intact records, as a sentence without a full stop. */
 export function intactText(intact: IntactRecords | null): string {
   if (intact === null) return "no intact transaction follows";
   const { from, count, first, last } = intact;
@@ -130,7 +130,7 @@ export function damageAtEnd(continuity: LogContinuity, ending: LogEnding): Damag
   return corrupt === undefined ? null : new DamagedDataError(Damage.corrupt, corrupt.path, tailText(corrupt));
 }
 
-/** Files that end early without any unreadable bytes are also what an operator's own changes leave. */
+/** Files that end early without unreadable bytes may also be the result of an operator's manual changes. */
 const SHORTENED_ADVICE = `${DAMAGE_ADVICE} If you deleted or replaced files on purpose, or copied them from a running server, move vivarium.watermark out of each version-2 directory: the server then starts without the missing transactions.`;
 
 /**
@@ -158,7 +158,7 @@ function mayTruncate({ watermark, hasForeignEpoch }: LogContinuity, { intact, of
   if (isCoveredBySnapshot) return true;
   if (watermark === null) return false;
   if (intact === null) return true;
-  // The watermark says nothing about what another program wrote after it.
+  // The watermark does not cover records that another program wrote later.
   if (watermark.isClean || hasForeignEpoch) return false;
   // A group is written only after the one before it is durable, so a later group proves that the damaged one was.
   return !watermark.forceSync || intact.to - offset <= MAX_GROUP_BYTES;

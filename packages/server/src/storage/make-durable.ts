@@ -1,22 +1,22 @@
-/**
- * What a dead process wrote is read back whole from the operating system's memory, whether or not it ever reached the
- * disk. So before a server builds on what it found, it makes that safe.
- *
- * To sync the file is not enough. When a sync fails, the system gives up on what it was to save but goes on showing it,
- * and later syncs succeed without it. The process died of that error, so its last group may be such a thing: it is
- * written once more, with the same bytes. (Found by the simulator.)
- */
 import { dirname } from "node:path";
 import type { Disk, DiskFile } from "@vivarium/core/runtime";
 import { storageErrorFrom } from "./storage-error.ts";
 
 export interface MakeDurableOptions {
-  /** Where the content ends that was perhaps written by a sync that failed. */
+  /** The end offset of the data that a failed sync may have left unwritten. */
   end: number;
-  /** How much one sync writes at most. */
+  /** The maximum number of bytes that one sync covers. */
   sizeBytes: number;
 }
 
+/**
+ * Makes a file durable before the server builds on it. Data written by a crashed process can be read from the page
+ * cache even if it never reached the disk.
+ *
+ * Syncing alone is not enough. After a failed fsync, the operating system drops the pending write but still serves the
+ * data from its cache, and later syncs succeed without writing it. The previous process may have exited because of such
+ * an error, so its last group is rewritten with the same bytes.
+ */
 export async function makeDurable(disk: Disk, path: string, doubtful?: MakeDurableOptions): Promise<void> {
   try {
     const file = await disk.open(path, "update");

@@ -1,7 +1,7 @@
 /**
- * Deletes what no recovery will ask for: all but the newest snapshots that are whole, and the logs that end before the
- * oldest snapshot kept. A log's name says only where it begins, so the last log that begins at or before that snapshot
- * stays.
+ * Deletes files that recovery no longer needs: all but the newest complete snapshots, and the logs that end before the
+ * oldest retained snapshot. A log's name gives only its first zxid, so the last log that begins at or before that
+ * snapshot is kept.
  */
 import { join } from "node:path";
 import type { Disk } from "@vivarium/core/runtime";
@@ -11,7 +11,7 @@ import { listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
 import { looksWhole } from "./snapshot-reader.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
 
-/** Apache refuses fewer. */
+/** The same minimum as in Apache. */
 export const MIN_SNAP_RETAIN_COUNT = 3;
 
 /** @returns the files that were deleted, oldest first. */

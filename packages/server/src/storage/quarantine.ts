@@ -33,7 +33,7 @@ export type QuarantineKind = "damage" | "operator" | "undo";
 export interface Quarantine {
   /** For example `2-20260131T120000Z-damage`. */
   readonly name: string;
-  /** Counts up from 1, whatever the clock says. */
+  /** Increases from 1, independently of the clock. */
   readonly sequence: number;
   /** When it was created, in milliseconds since 1970, rounded down to a second. */
   readonly wallMs: number;
@@ -55,7 +55,7 @@ export async function listQuarantines(disk: Disk, { dataDir }: DataDirectories):
   return found.sort((a, b) => a.sequence - b.sequence);
 }
 
-/** Where the quarantine of that name keeps its files. */
+/** Returns the directories of the named quarantine. */
 export function quarantineDirectories({ dataDir, dataLogDir }: DataDirectories, name: string): DataDirectories {
   return new DataDirectories({
     dataDir: join(dataDir, QUARANTINE_DIRECTORY, name),
@@ -128,8 +128,8 @@ export async function quarantineFiles(
 }
 
 /**
- * Cancels an unfinished repair: the files from before it return to `version-2`, and the marker goes. What was copied from a
- * leader in the meantime moves to a quarantine of its own. Running it again finishes an interrupted run.
+ * Cancels an unfinished repair: moves the original files back to `version-2` and removes the marker. Files copied from
+ * a leader in the meantime move to a separate quarantine. Running it again finishes an interrupted run.
  * @param marker must name an `original`
  * @throws StorageError
  */
@@ -175,7 +175,7 @@ async function makeQuarantine(disk: Disk, { snapshots, logs }: DataDirectories):
       // Up to three names are new (quarantine, NAME and version-2), and each must be durable in its parent.
       for (const parent of ["..", "../..", "../../.."]) await disk.syncDirectory(join(directory, parent));
     } catch (error) {
-      throw storageErrorFrom(error, directory, "making the quarantine directory");
+      throw storageErrorFrom(error, directory, "creating the quarantine directory");
     }
   }
 }

@@ -1,4 +1,4 @@
-/** Which files a server may begin from, and what it says when it may not. */
+/** Tests which files a server can recover from, and the errors for those that it cannot. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Writer } from "@vivarium/core/jute";
@@ -61,7 +61,7 @@ async function begin(world: World, config: Partial<StorageConfig> = {}) {
   };
 }
 
-test("nothing at all: an empty state at zxid 0, or -1 when an empty one is not to be trusted", async () => {
+test("without files, the state is empty at zxid 0, or at -1 if db.autocreate is false", async () => {
   const trusted = await begin(makeWorld());
   assert.deepEqual([trusted.last, trusted.recovered.needsSnapshot], [0, true]);
   const distrusted = await begin(makeWorld(), { dbAutoCreate: false });
@@ -77,7 +77,7 @@ test("the file `initialize` makes an empty state trusted, once", async () => {
   assert.equal((await begin(world, { dbAutoCreate: false })).last, -1);
 });
 
-test("a log without a snapshot is refused, unless trust.empty says otherwise", async () => {
+test("a log without a snapshot is refused unless snapshot.trust.empty is set", async () => {
   const world = makeWorld();
   await putLog(world, 1, 2, 3);
   await assert.rejects(begin(world), /log\.1: there is a log, but no snapshot.*trust\.empty=true/);
@@ -86,7 +86,7 @@ test("a log without a snapshot is refused, unless trust.empty says otherwise", a
   assert.deepEqual([life.created, life.last, life.recovered.needsSnapshot], [[1, 2, 3], 3, true]);
 });
 
-test("snapshot and the log after it, across files and into a new epoch", async () => {
+test("replays the log after the snapshot, across files and into a new epoch", async () => {
   const world = makeWorld();
   await putSnapshot(world, 3);
   await putLog(world, 1, 2, 3, 4);
@@ -97,7 +97,7 @@ test("snapshot and the log after it, across files and into a new epoch", async (
   assert.equal(life.recovered.replayed, 4);
 });
 
-test("missing transactions are named: between snapshot and log, between files, within a file", async () => {
+test("reports missing transactions after the snapshot, between files and within a file", async () => {
   for (const [what, logs, message] of [
     ["after the snapshot", [[5, 6]], /log\.5: transactions 0x4 to 0x4 are missing before the record at offset 16/],
     ["between files", [[4, 5], [8]], /log\.8: transactions 0x6 to 0x7 are missing/],
@@ -115,9 +115,9 @@ test("missing transactions are named: between snapshot and log, between files, w
   }
 });
 
-test("a bad snapshot is passed over, its content forgotten, and the log read from the one before", async () => {
+test("discards a corrupt snapshot and replays the log from the previous snapshot", async () => {
   const spoil: Record<string, (content: Uint8Array) => Uint8Array> = {
-    "cut off": (content) => content.slice(0, -1),
+    truncated: (content) => content.slice(0, -1),
     empty: () => new Uint8Array(0),
     "a changed byte": (content) => content.map((byte, i) => (i === 60 ? byte ^ 1 : byte)),
     "an impossible length": (content) => content.map((byte, i) => (i === 24 ? 0x7f : byte)),
@@ -148,7 +148,7 @@ test("if no snapshot can be read the server does not start empty", async () => {
   await assert.rejects(begin(world), /snapshot\.3: neither this snapshot nor any older one can be read/);
 });
 
-test("a transaction of a type from the future stops the server with its zxid", async () => {
+test("a transaction of an unknown type fails recovery with an error that names its zxid", async () => {
   const world = makeWorld();
   await putSnapshot(world, 3);
   const entry = createEntry(4);
@@ -157,10 +157,10 @@ test("a transaction of a type from the future stops the server with its zxid", a
   writeLogHeader(writer);
   writeRecord(writer, entry);
   await putFile(world, "log.4", writer.copy());
-  await assert.rejects(begin(world), /transaction 4 in the log has a right checksum but makes no sense/);
+  await assert.rejects(begin(world), /transaction 4 in the log has a valid checksum but cannot be decoded/);
 });
 
-test("a disk that fails while reading is no bad snapshot", async () => {
+test("a read error is not treated as a corrupt snapshot", async () => {
   const world = makeWorld();
   await putSnapshot(world, 3);
   await putSnapshot(world, 5);
@@ -168,7 +168,7 @@ test("a disk that fails while reading is no bad snapshot", async () => {
   await assert.rejects(begin(world), /snapshot\.5: reading the snapshot failed.*hardware error/);
 });
 
-test("logs among the snapshots of a separate dataLogDir are refused, and the other way round", async () => {
+test("with a separate dataLogDir, logs among the snapshots and snapshots among the logs are refused", async () => {
   const world = makeWorld();
   await putLog(world, 1);
   const options = { disk: world.disk, dataDir: DATA_DIR, dataLogDir: "/logs", autoCreate: true, holder: "us" };
@@ -179,7 +179,7 @@ test("logs among the snapshots of a separate dataLogDir are refused, and the oth
   await assert.rejects(world.settle(DataDirectories.open(other)), /snapshot\.3: a snapshot file outside \/logs/);
 });
 
-test("a directory that is in use or missing is refused by name, and then free", async () => {
+test("a locked or missing directory is refused, and closing the storage releases the lock", async () => {
   const world = makeWorld();
   const life = await begin(world);
   await assert.rejects(begin(world), { name: "DirectoryLockedError", holder: "the test's server" });
@@ -189,7 +189,7 @@ test("a directory that is in use or missing is refused by name, and then free", 
   await assert.rejects(world.settle(DataDirectories.open(options)), /none.*does not exist.*datadir\.autocreate/);
 });
 
-test("an unfinished snapshot is removed at start, other people's files are not", async () => {
+test("startup removes unfinished snapshots and keeps unrelated files", async () => {
   const world = makeWorld();
   await putSnapshot(world, 3);
   for (const name of ["snapshot.9.tmp", "snapshot.9.gz.tmp", "snapshot.9.12ab.tmp", "notes.tmp", "currentEpoch.tmp"]) {

@@ -1,9 +1,9 @@
 /**
- * From files to state: the newest snapshot that can be read, then every logged transaction after it, in order.
- * Transactions that were logged but perhaps never committed are replayed too; in an ensemble the leader decides about
- * them.
+ * Log recovery: rebuilds the state from the newest readable snapshot and every logged transaction after it, in order.
+ * Transactions that were logged but possibly never committed are replayed too; in an ensemble, the leader later commits
+ * or truncates them.
  *
- * Recovery first reads and checks everything, and only then changes files. So a refusal leaves the files as they were.
+ * Recovery reads and checks everything before it changes any file, so a refusal leaves the files untouched.
  */
 import { join } from "node:path";
 import { invariant } from "@vivarium/core/base";
@@ -27,13 +27,16 @@ import { type EpochBoundary, LogScan } from "./txn-log-reader.ts";
 import { readWatermark, type Watermark } from "./watermark-file.ts";
 import { withEpochStart, withoutHistoryAfter, withReplacement } from "./watermark-keeper.ts";
 
-/** How storage builds a state it knows nothing about. */
+/** Callbacks through which storage builds the state without depending on its type. */
 export interface StateBuilder<State> {
-  /** The state of a server that has no files yet. */
+  /** Creates the state of a server that has no files yet. */
   createEmpty(): State;
-  /** Takes a snapshot; thrown away unless `finish` is called. Throws ProtocolError if the content makes no sense. */
+  /**
+   * Creates a sink for one snapshot. It is discarded unless `finish` is called, and throws ProtocolError for invalid
+   * content.
+   */
   createSink(zxid: Zxid): SnapshotSink & { finish(): State };
-  /** Must accept transactions whose effect the snapshot already has. */
+  /** Must tolerate transactions that the fuzzy snapshot already includes. */
   apply(state: State, txn: Txn): void;
 }
 
@@ -52,13 +55,13 @@ export type RecoveryOptions<State> = CheckOptions<State> & Pick<StorageConfig, "
 
 export interface Recovered<State> {
   state: State;
-  /** -1: there was nothing, and an empty state may not be trusted. */
+  /** -1 if there were no files and an empty state is not trusted. */
   lastProcessedZxid: Zxid;
-  /** The snapshot it began from, and when that was written, by the clock on the wall; null for none. */
+  /** The snapshot that was loaded and the wall-clock time at which it was written; null if there was none. */
   snapshot: { readonly zxid: Zxid; readonly wallMs: number } | null;
   /** Transactions replayed from the log. */
   replayed: number;
-  /** There is no snapshot on disk and the state may be trusted: take one before anything else. */
+  /** True if the state is trusted but no snapshot exists on disk. The caller must take one first. */
   needsSnapshot: boolean;
   /**
    * The epoch boundaries that the replay crossed without evidence that nothing is missing there, as in a log written by
@@ -109,7 +112,7 @@ export async function recover<State>(
   for (const tail of tails.toReversed()) {
     await truncateTail(tail, { disk, dataLogDir: directories.dataLogDir, retainCount, onWarning });
   }
-  // A file without records would mislead a reader, which finds a transaction by the names of the files.
+  // Remove files without records. They would mislead readers, which locate a transaction by file name.
   const empty = scan.files.filter((file) => file.goodBytes === LOG_HEADER_BYTES);
   for (const { path } of empty) await removeLogFile(disk, path);
   const files = scan.files.filter((file) => !empty.includes(file));
@@ -198,7 +201,9 @@ async function refuseLogWithoutSnapshot<State>({ disk, directories }: CheckOptio
   );
 }
 
-/** Falling back to an older snapshot must not end before the newest one. */
+/**
+ * Returns an error if recovery fell back to an older snapshot and the log does not reach the zxid of the damaged one.
+ */
 function lostWithSnapshot(
   [newest]: readonly DamagedSnapshot[],
   last: Zxid,
@@ -229,7 +234,7 @@ async function watermarkAfter<State>(
     ...withoutHistoryAfter({ epochStarts: previous?.epochStarts ?? [], replacedAt: continuity.replacedAt }, scan.last),
   };
   for (const { last, next } of recovered.unprovenBoundaries) watermark = withEpochStart(watermark, [next, last, true]);
-  // Remember a gap that so far only the name of the snapshot shows, in case that file is lost.
+  // Record a gap whose only evidence so far is the snapshot's name, in case that file is lost.
   const start = recovered.snapshot?.zxid ?? 0;
   return start > 0 && isAbsentFromLog(start, scan, watermark) ? withReplacement(watermark, start) : watermark;
 }
@@ -257,7 +262,7 @@ async function removeInitializeFile<State>({ disk, directories }: CheckOptions<S
     await disk.unlink(path);
     await disk.syncDirectory(directories.dataLogDir);
   } catch (error) {
-    throw storageErrorFrom(error, path, "taking away the file that allows an empty start");
+    throw storageErrorFrom(error, path, "removing the file that allows an empty start");
   }
 }
 
@@ -268,8 +273,8 @@ function decodeTxn(entry: Parameters<typeof readTxn>[0], zxid: Zxid, directory: 
     if (!(error instanceof ProtocolError)) throw error;
     throw new StorageError(
       directory,
-      `transaction ${zxidHex(zxid)} in the log has a right checksum but makes no sense: ${error.message}`,
-      "It was written by a newer or a faulty server: use a version that knows it.",
+      `transaction ${zxidHex(zxid)} in the log has a valid checksum but cannot be decoded: ${error.message}`,
+      "It was written by a newer or a faulty server: use a version that supports it.",
       error,
     );
   }

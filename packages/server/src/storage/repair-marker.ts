@@ -27,7 +27,7 @@ export interface RepairMarker {
   readonly quarantine: string | null;
   /** The name of the quarantine directory with the files from before this repair; null if there were no files. */
   readonly original: string | null;
-  /** The epoch files were missing or damaged, so they may say less than this member has promised. */
+  /** The epoch files were missing or damaged, so they may be lower than an epoch that this member has accepted. */
   readonly epochsLost: boolean;
   /** The confirmed cluster ID of the damaged files. Absent if they had none, or if the operator requested the repair. */
   readonly clusterId?: string;
@@ -63,7 +63,8 @@ export async function readRepairMarker(disk: Disk, directories: MarkerPlace): Pr
 }
 
 /**
- * For everything that must not take an incomplete directory for a member's data, such as a backup or a standalone server.
+ * Rejects a directory whose repair is unfinished. Used by callers that need complete data, such as a backup or a
+ * standalone server.
  * @throws DamagedDataError if the marker exists
  */
 export async function refuseUnfinishedRepair(disk: Disk, directories: MarkerPlace): Promise<void> {

@@ -7,7 +7,7 @@ import { snappyCompress, snappyDecompress } from "./snappy.ts";
 const fromHex = (hex: string) => new Uint8Array(Buffer.from(hex, "hex"));
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
-test("what was compressed comes back, and repetition takes little room", () => {
+test("compression round-trips, and repetitive input compresses well", () => {
   const bytes = fc.oneof(
     fc.uint8Array({ maxLength: 3000 }),
     fc.array(fc.constantFrom(1, 2, 3), { maxLength: 5000 }).map((list) => Uint8Array.from(list)),
@@ -37,17 +37,17 @@ test("reads every kind of element", () => {
   }
 });
 
-test("refuses what cannot be", () => {
+test("rejects malformed blocks", () => {
   for (const [what, hex] of [
     ["nothing", ""],
-    ["a length without end", "ffffffffff"],
+    ["an unterminated length", "ffffffffff"],
     ["too large", "ffff7f"],
     ["a literal beyond the block", "03 08 6162"],
-    ["a literal beyond the promised length", "02 08 616263"],
+    ["a literal beyond the declared length", "02 08 616263"],
     ["a copy from before the start", "08 08 616263 0d 04"],
-    ["a copy from nowhere", "08 08 616263 0d 00"],
-    ["a copy cut off", "06 08 616263 0a 03"],
-    ["less than promised", "04 08 616263"],
+    ["a copy with offset zero", "08 08 616263 0d 00"],
+    ["a truncated copy", "06 08 616263 0a 03"],
+    ["shorter than declared", "04 08 616263"],
   ] as const) {
     assert.throws(() => snappyDecompress(fromHex(hex.replaceAll(" ", "")), 1000), ProtocolError, what);
   }

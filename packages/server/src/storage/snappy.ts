@@ -1,6 +1,7 @@
 /**
- * Google's Snappy block format: a varint of the plain length, then literals and copies of what came earlier. Written
- * for blocks of at most 64 KiB, as the xerial stream around it uses; reading takes any block.
+ * Google's Snappy block format: the uncompressed length as a varint, then literals and back-references (copies). The
+ * compressor accepts blocks of up to 64 KiB, which suffices for the xerial stream format. The decompressor accepts any
+ * block.
  *
  *   tag & 3:  0 literal, length-1 in the upper six bits (60..63: in the next 1..4 bytes)
  *             1 copy of 4..11 bytes, offset in 11 bits;  2 copy of 1..64, offset in 16 bits;  3 offset in 32 bits
@@ -12,7 +13,9 @@ const MIN_MATCH = 4;
 const MAX_COPY = 64;
 export const MAX_SNAPPY_BLOCK_BYTES = 65536;
 
-/** Positions by hash of four bytes. It need not be cleared between blocks: every hit is compared before it is used. */
+/**
+ * Maps the hash of four bytes to their position. It need not be cleared between blocks, because every hit is verified.
+ */
 const table = new Uint16Array(1 << HASH_BITS);
 
 export function snappyCompress(plain: Uint8Array): Uint8Array {
@@ -27,7 +30,7 @@ export function snappyCompress(plain: Uint8Array): Uint8Array {
     const candidate = table[hash] as number;
     table[hash] = at;
     if (candidate >= at || word(plain, candidate) !== word(plain, at)) {
-      // The longer nothing was found, the larger the steps: incompressible data passes quickly.
+      // Take larger steps the longer no match is found, to skip quickly over incompressible data.
       at += 1 + ((at - literalStart) >> 5);
       continue;
     }
@@ -91,7 +94,7 @@ function writeCopy(out: Uint8Array, start: number, offset: number, length: numbe
   return to;
 }
 
-/** @throws ProtocolError if it is no snappy block of at most `maxBytes` plain bytes. */
+/** @throws ProtocolError if the block is malformed or decompresses to more than `maxBytes` */
 export function snappyDecompress(block: Uint8Array, maxBytes: number): Uint8Array {
   let at = 0;
   let size = 0;
@@ -127,12 +130,13 @@ export function snappyDecompress(block: Uint8Array, maxBytes: number): Uint8Arra
       for (const end = to + length; to < end; to++) out[to] = out[to - offset] as number;
     }
   }
-  if (to !== size) throw new ProtocolError(`a snappy block of ${to} bytes that promised ${size}`);
+  if (to !== size)
+    throw new ProtocolError(`a snappy block decompressed to ${to} bytes, but its header declares ${size}`);
   return out;
 }
 
 function littleEndian(bytes: Uint8Array, at: number, count: number): number {
-  if (at + count > bytes.length) throw new ProtocolError("a snappy block that is cut off");
+  if (at + count > bytes.length) throw new ProtocolError("a snappy block is truncated");
   let value = 0;
   for (let i = count - 1; i >= 0; i--) value = value * 256 + (bytes[at + i] as number);
   return value;

@@ -1,10 +1,9 @@
 /**
- * The optional layer between a snapshot's content and its file: one gzip stream, or xerial's snappy stream
+ * Optional compression of snapshot files, as one gzip stream or in xerial's snappy stream format:
  *
  *   82 "SNAPPY" 00 | int version 1 | int compatible version 1 | { int length, snappy block of 32 KiB plain bytes } …
  *
- * Both directions are transformations of a sequence of chunks. Chunks going in are only valid until the next is asked
- * for; chunks coming out likewise.
+ * Both directions transform a sequence of chunks. Input and output chunks are valid only until the next is requested.
  */
 import { Readable } from "node:stream";
 import { createGunzip, createGzip } from "node:zlib";
@@ -93,13 +92,14 @@ async function* snappyUnstream(chunks: Chunks): AsyncGenerator<Uint8Array> {
     while (pending.length >= needed) {
       const view = new DataView(pending.buffer, pending.byteOffset);
       if (inHeader) {
-        if (!SNAPPY_MAGIC.every((byte, i) => pending[i] === byte)) throw new ProtocolError("no snappy stream");
+        if (!SNAPPY_MAGIC.every((byte, i) => pending[i] === byte))
+          throw new ProtocolError("the snappy stream header is missing");
         inHeader = false;
         pending = pending.subarray(needed);
         needed = 4;
       } else if (needed === 4) {
         const size = view.getInt32(0);
-        if (size < 0 || size > SNAPPY_BLOCK_LIMIT_BYTES) throw new ProtocolError(`a snappy block of ${size} bytes`);
+        if (size < 0 || size > SNAPPY_BLOCK_LIMIT_BYTES) throw new ProtocolError(`invalid snappy block length ${size}`);
         needed = 4 + size;
       } else {
         yield snappyDecompress(pending.subarray(4, needed), Math.max(MAX_SNAPPY_BLOCK_BYTES, SNAPPY_BLOCK_LIMIT_BYTES));
@@ -108,5 +108,5 @@ async function* snappyUnstream(chunks: Chunks): AsyncGenerator<Uint8Array> {
       }
     }
   }
-  if (inHeader || needed !== 4 || pending.length > 0) throw new ProtocolError("a snappy stream that is cut off");
+  if (inHeader || needed !== 4 || pending.length > 0) throw new ProtocolError("the snappy stream is truncated");
 }

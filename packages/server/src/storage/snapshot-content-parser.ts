@@ -1,31 +1,31 @@
-/**
- * Takes the state's own part of a snapshot apart, which files and the stream from a leader to a learner have in common:
- * sessions, ACL table, nodes, ustring "/". It reads whole records from a window and leaves a cut-off one where it is,
- * for when more has arrived. Every length is checked before it is believed; the sink must be thrown away when this throws.
- */
 import { ProtocolError, type Reader, vector } from "@vivarium/core/jute";
 import { ACL, MAX_ACL_BYTES, SnapshotNode, type SnapshotSink } from "@vivarium/core/protocol";
 
 const SESSION_BYTES = 12;
 /** ACL id and StatPersisted, after a node's path and data. */
 const NODE_TAIL_BYTES = 8 + 60;
-/** The largest node path or data that is believed, unless told otherwise. */
+/** The default size limit for a node's path or data. */
 export const MAX_SNAPSHOT_RECORD_BYTES = 1024 * 1024 * 1024;
 const ACLS = vector(ACL);
 const SLASH = 0x2f;
 const TWO_POW_32 = 0x1_0000_0000;
-/** Where a node's tail has integers of 64 bits. Their upper half says whether a number can hold them. */
+/** Offsets of the 64-bit integers in a node's tail. The upper 32 bits of each show whether it is a safe integer. */
 const [ACL_ID, CZXID, MZXID, CTIME, MTIME, PZXID] = [0, 8, 16, 24, 32, 60];
 const MAX_HIGH = 0x20_0000;
 
 export type ContentStage = "sessions" | "acls" | "nodes" | "end";
 
+/**
+ * Incrementally parses the part of a snapshot that is common to files and SNAP syncs: sessions, ACL table, nodes, and
+ * the terminating ustring "/". An incomplete record stays in the reader until more data arrives. Every length is
+ * validated before use. If the parser throws, the caller must discard the sink.
+ */
 export class SnapshotContentParser {
   readonly #sink: SnapshotSink;
   readonly #maxRecordBytes: number;
   readonly #current = new SnapshotNode(new Uint8Array(0));
   #stage: ContentStage = "sessions";
-  /** Records of this stage still to come; -1 until their count is read. */
+  /** The number of records remaining in this stage; -1 until the count is read. */
   #left = -1;
   nodeCount = 0;
 
@@ -38,13 +38,17 @@ export class SnapshotContentParser {
     return this.#stage;
   }
 
-  /** Reads all that is whole. True once "/" is read: what is left of the window is not the state's. @throws ProtocolError */
+  /**
+   * Reads all complete records. Returns true once the terminating "/" is read; the remaining bytes belong to the
+   * caller.
+   * @throws ProtocolError
+   */
   read(reader: Reader): boolean {
     while (this.#advance(reader)) {}
     return this.#stage === "end";
   }
 
-  /** Reads the next thing if it is all there. */
+  /** Reads the next item. Returns false if it is incomplete. */
   #advance(reader: Reader): boolean {
     switch (this.#stage) {
       case "sessions":
@@ -68,7 +72,7 @@ export class SnapshotContentParser {
     if (this.#left >= 0) return true;
     if (reader.remaining < 4) return false;
     this.#left = reader.int();
-    if (this.#left < 0) throw new ProtocolError(`a count of ${this.#left} ${this.#stage}`);
+    if (this.#left < 0) throw new ProtocolError(`invalid count of ${this.#stage}: ${this.#left}`);
     return true;
   }
 
@@ -86,7 +90,7 @@ export class SnapshotContentParser {
       const acl = ACLS.read(reader);
       this.#sink.acl(aclId, acl);
     } catch (error) {
-      // Whether a list is cut off or nonsense shows only when more has come: the end of the file then finds it.
+      // An incomplete list cannot be distinguished from a malformed one until more data arrives or the file ends.
       if (!(error instanceof ProtocolError) || reader.end - start > MAX_ACL_BYTES) throw error;
       reader.offset = start;
       return false;
@@ -131,7 +135,8 @@ export class SnapshotContentParser {
 
   #tail(node: SnapshotNode, tailAt: number): void {
     const { view } = node;
-    // Each is from 0 to 2^22 - 1 if its integer of 64 bits is within 2^53, and so are all of them together.
+    // Each biased upper half is in [0, 2^22) if its 64-bit integer is within ±2^53, so one test of their bitwise OR
+    // checks all.
     const high = (offset: number) => view.getInt32(tailAt + offset) + MAX_HIGH;
     const highs = high(ACL_ID) | high(CZXID) | high(MZXID) | high(CTIME) | high(MTIME) | high(PZXID);
     if (highs >>> 22 !== 0) throw new ProtocolError("a number beyond 2^53 in a node");

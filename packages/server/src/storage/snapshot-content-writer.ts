@@ -1,7 +1,3 @@
-/**
- * Writes the state's own part of a snapshot, which files and the stream from a leader to a learner have in common:
- * sessions, ACL table, nodes, ustring "/".
- */
 import { internalSizes } from "@vivarium/core/base";
 import { vector, type Writer } from "@vivarium/core/jute";
 import { ACL, type SnapshotSource } from "@vivarium/core/protocol";
@@ -9,14 +5,18 @@ import { END_MARK } from "./snapshot-format.ts";
 
 const ACLS = vector(ACL);
 
-/** Yields whenever the writer holds a slice, which the caller takes out; what is left there at the end is the last one. */
+/**
+ * Writes the part of a snapshot that is common to files and SNAP syncs: sessions, ACL table, nodes, and the terminating
+ * ustring "/". Yields whenever the writer holds a full slice, which the caller must consume. The last slice remains in
+ * the writer when the generator finishes.
+ */
 export function* writeContent(writer: Writer, source: SnapshotSource): Generator<void, void, void> {
   yield* writeTables(writer, source);
   while (source.writeNodes(writer, internalSizes.snapshotSliceBytes)) yield;
   writer.raw(END_MARK);
 }
 
-/** Both tables are copied first, for they may change between slices. */
+/** Copies both tables first, because they may change between slices. */
 function* writeTables(writer: Writer, source: SnapshotSource): Generator<void, void, void> {
   const sessions = [...source.sessions];
   const acls = [...source.acls];

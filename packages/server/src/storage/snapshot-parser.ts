@@ -1,8 +1,3 @@
-/**
- * Takes a snapshot file apart as it arrives, piece by piece, and hands its content to a sink. Records that a piece cuts
- * in two wait for the next piece. Every seal is checked against all bytes before it; the sink must be thrown away when
- * this throws.
- */
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import { DIGEST_VERSION, type SnapshotSink, type Zxid } from "@vivarium/core/protocol";
 import { ADLER32_START, adler32 } from "./adler32.ts";
@@ -18,19 +13,24 @@ import {
 
 const HEADER_BYTES = 16;
 const TRAILERS_MAX_BYTES = 4096;
-/** How much of a chunk is tried first to make a record whole that began in the one before. */
+/** The number of bytes first copied from a chunk to complete a record that began in the previous chunk. */
 const JOINED_BYTES = 16 * 1024;
 
+/**
+ * Parses a snapshot file chunk by chunk and passes its content to a sink. A record that spans chunks is buffered until
+ * it is complete. Every seal (checksum) is verified against all preceding bytes. If the parser throws, the caller must
+ * discard the sink.
+ */
 export class SnapshotParser {
   readonly #sink: SnapshotSink;
   readonly #content: SnapshotContentParser;
   readonly #reader = new Reader(new Uint8Array(0));
   #stage: "header" | "content" | "trailers" = "header";
   #adler = ADLER32_START;
-  /** What the file says of the zxid when its writing ended; null if it says nothing. */
+  /** The last processed zxid at the time the snapshot was finished; null if the file does not record it. */
   lastProcessedZxid: Zxid | null = null;
 
-  /** @param maxRecordBytes the largest node path or data that is believed. */
+  /** @param maxRecordBytes the size limit for a node's path or data */
   constructor(sink: SnapshotSink, maxRecordBytes?: number) {
     this.#sink = sink;
     this.#content = new SnapshotContentParser(sink, maxRecordBytes);
@@ -44,7 +44,7 @@ export class SnapshotParser {
   push(chunk: Uint8Array): void {
     const reader = this.#reader;
     let at = 0;
-    // A record that was cut in two is joined, and no more of the chunk than that takes.
+    // Complete a record that spans chunks, copying as little of the new chunk as possible.
     for (let taken = JOINED_BYTES; reader.remaining > 0 && at < chunk.length; taken *= 2) {
       const kept = reader.remaining;
       const joined = new Uint8Array(kept + Math.min(taken, chunk.length - at));
@@ -61,24 +61,27 @@ export class SnapshotParser {
     if (at === chunk.length) return;
     reader.reset(chunk, at, chunk.length);
     this.#read();
-    // The caller reuses the chunk's memory, so what is left of it is kept elsewhere.
+    // Copy the remainder, because the caller reuses the chunk's memory.
     const rest = chunk.slice(reader.offset);
     reader.reset(rest, 0, rest.length);
   }
 
-  /** Takes all that is whole out of the reader, and sums it. */
+  /** Consumes all complete records from the reader and adds them to the checksum. */
   #read(): void {
     const reader = this.#reader;
     const start = reader.offset;
     if (this.#stage === "header") this.#header();
     if (this.#stage === "content" && this.#content.read(reader)) this.#stage = "trailers";
     if (this.#stage === "trailers" && reader.remaining > TRAILERS_MAX_BYTES) {
-      throw new ProtocolError("more than a seal after the last node");
+      throw new ProtocolError("unexpected data after the last node");
     }
     this.#sum(start, reader.offset);
   }
 
-  /** The file ended: checks the seals and that nothing is missing. @throws ProtocolError */
+  /**
+   * Call at the end of the file. Verifies the seals and that the file is complete.
+   * @throws ProtocolError
+   */
   finish(): void {
     if (this.#stage !== "trailers") {
       const part = this.#stage === "content" ? this.#content.stage : this.#stage;
@@ -92,19 +95,19 @@ export class SnapshotParser {
       this.lastProcessedZxid = reader.number();
       this.#seal(start);
     }
-    if (reader.remaining > 0) throw new ProtocolError(`${reader.remaining} bytes left over after the last seal`);
+    if (reader.remaining > 0) throw new ProtocolError(`${reader.remaining} unexpected bytes after the last checksum`);
   }
 
   #sum(from: number, to: number): void {
     this.#adler = adler32(this.#reader.bytes, from, to, this.#adler);
   }
 
-  /** Reads a seal; `from` is where the bytes begin that are not yet summed. */
+  /** Reads and verifies a seal. `from` is the offset of the first byte not yet included in the checksum. */
   #seal(from: number): void {
     const reader = this.#reader;
     this.#sum(from, reader.offset);
     const start = reader.offset;
-    if (reader.remaining < SEAL_BYTES) throw new ProtocolError("a seal is missing or cut off");
+    if (reader.remaining < SEAL_BYTES) throw new ProtocolError("a checksum is missing or truncated");
     const expected = reader.number();
     if (expected !== this.#adler) throw new ProtocolError("the checksum is wrong");
     reader.skip(END_MARK.length);
@@ -117,7 +120,7 @@ export class SnapshotParser {
     const zxid = reader.number();
     const version = reader.int();
     if (version >= DIGEST_VERSION) {
-      if (reader.remaining < DIGEST_SECTION_BYTES - 12) throw new ProtocolError("the digest is cut off");
+      if (reader.remaining < DIGEST_SECTION_BYTES - 12) throw new ProtocolError("the digest is truncated");
       const treeDigest = reader.long();
       // Java writes zeros for "none".
       if (zxid !== 0 || treeDigest !== 0n) this.#sink.digest({ zxid, treeDigest: BigInt.asUintN(64, treeDigest) });

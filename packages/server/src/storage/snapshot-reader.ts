@@ -1,9 +1,3 @@
-/**
- * Finds the newest snapshot that can be read and fills a fresh sink from it: what a bad file left behind in one sink
- * never reaches the next.
- *
- * @see fact sheet "disk-format", section 3.2
- */
 import { ProtocolError } from "@vivarium/core/jute";
 import type { SnapshotSink, Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
@@ -16,7 +10,7 @@ import { SnapshotParser } from "./snapshot-parser.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 
 const PLAIN_MIN_BYTES = 10;
-/** As many bad files are passed over before giving up. */
+/** The maximum number of snapshot files to try. */
 const MAX_CANDIDATES = 100;
 
 export interface DamagedSnapshot extends SnapshotFile {
@@ -25,7 +19,7 @@ export interface DamagedSnapshot extends SnapshotFile {
 
 export interface LoadedSnapshot<State> {
   file: SnapshotFile;
-  /** By the clock on the wall. */
+  /** The wall-clock time at which the file was written. */
   writtenMs: number;
   state: State;
   lastProcessedZxid: Zxid | null;
@@ -38,12 +32,21 @@ export interface LoadSnapshotOptions<State> {
   disk: Disk;
   /** The version-2 directory of dataDir. */
   directory: string;
-  /** Takes a snapshot; thrown away unless `finish` is called. Both throw ProtocolError if the content makes no sense. */
+  /**
+   * Creates a sink for one snapshot. It is discarded unless `finish` is called. The sink and `finish` throw
+   * ProtocolError for invalid content.
+   */
   createSink(zxid: Zxid): SnapshotSink & { finish(): State };
   onWarning(message: string): void;
 }
 
-/** Null if there is none. @throws StorageError if there are some, but none that can be read. */
+/**
+ * Loads the newest readable snapshot. Each attempt uses a new sink, so data from a corrupt file never reaches the
+ * result.
+ * @returns null if there are no snapshot files
+ * @throws StorageError if there are snapshot files but none is readable
+ * @see Apache's FileSnap.deserialize
+ */
 export async function loadNewestSnapshot<State>(
   options: LoadSnapshotOptions<State>,
 ): Promise<LoadedSnapshot<State> | null> {
@@ -78,7 +81,10 @@ export async function loadNewestSnapshot<State>(
   );
 }
 
-/** Reads one file into `sink`. @throws ProtocolError, or an error of zlib, if its content is bad. */
+/**
+ * Reads one file into `sink`.
+ * @throws ProtocolError or a zlib error if the content is invalid
+ */
 export async function readSnapshot(disk: Disk, snapshot: SnapshotFile, sink: SnapshotSink): Promise<SnapshotParser> {
   const file = await disk.open(snapshot.path, "read");
   try {
@@ -88,7 +94,7 @@ export async function readSnapshot(disk: Disk, snapshot: SnapshotFile, sink: Sna
   }
 }
 
-/** The same, of a file that is open. */
+/** Like {@link readSnapshot}, for an open file. */
 export async function readSnapshotFile(
   file: ReadableFile,
   compression: Compression,
@@ -109,7 +115,7 @@ export async function readSnapshotFile(
   return parser;
 }
 
-/** A look at the first or last bytes, as Apache does: cheap, and enough to pass over a file that was cut off. */
+/** Checks only the first or last bytes, as Apache does. This is cheap and detects a truncated uncompressed file. */
 export async function looksWhole(file: ReadableFile, compression: Compression): Promise<boolean> {
   const size = await file.size();
   switch (compression) {
@@ -128,7 +134,7 @@ async function holds(file: ReadableFile, position: number, expected: Uint8Array)
   return count === expected.length && expected.every((byte, i) => found[i] === byte);
 }
 
-/** Bad content can be passed over; a disk that fails cannot. */
+/** Whether an error means invalid content. Recovery can skip such a file, but must not ignore an I/O error. */
 export function isBadContent(error: unknown): boolean {
   if (error instanceof ProtocolError) return true;
   const { code } = error as { code?: string };

@@ -1,14 +1,14 @@
-/**
- * When a snapshot is due: after snapCount transactions or snapSizeLimitInKb of log, each less a random part of up to
- * half, so that the servers of an ensemble do not all take theirs at once.
- */
 import type { Random } from "@vivarium/core/runtime";
 import type { StorageConfig } from "./storage-config.ts";
 
 const TWO_POW_32 = 0x1_0000_0000;
-/** Apache's least snapCount. */
+/** Apache's minimum snapCount. */
 const MIN_SNAP_COUNT = 2;
 
+/**
+ * Decides when a snapshot is due: after snapCount transactions or snapSizeLimitInKb of log. Each limit is randomly
+ * reduced by up to half, so that the servers of an ensemble do not all take snapshots at the same time.
+ */
 export class SnapshotSchedule {
   readonly #random: Random;
   readonly #halfCount: number;
@@ -25,7 +25,7 @@ export class SnapshotSchedule {
     this.restart(0);
   }
 
-  /** A snapshot was begun, or the server started with `txns` transactions that its last one lacks. */
+  /** Starts a new interval. `txns` is the number of transactions already logged since the last snapshot. */
   restart(txns: number): void {
     this.#txns = txns;
     this.#bytes = 0;
@@ -33,7 +33,7 @@ export class SnapshotSchedule {
     this.#byteLimit = this.#halfBytes + (Number.isFinite(this.#halfBytes) ? this.#below(this.#halfBytes) : 0);
   }
 
-  /** What was begun has come to nothing: the next transaction is to bring another. */
+  /** Makes a snapshot due at the next transaction. Called when a snapshot is abandoned. */
   owe(): void {
     this.#txnLimit = 0;
   }

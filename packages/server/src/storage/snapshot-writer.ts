@@ -1,9 +1,3 @@
-/**
- * Writes the state to a file while it goes on changing: in slices, each short enough for one turn of the event loop, of
- * which several share a write to the disk, that is waited for. The file gets its name only once all of it is synced, so
- * a snapshot that can be seen is whole.
- */
-
 import { dirname } from "node:path";
 import { internalSizes } from "@vivarium/core/base";
 import { Writer } from "@vivarium/core/jute";
@@ -24,18 +18,26 @@ export interface WriteSnapshotOptions {
   compression: Compression;
   /** `serializeLastProcessedZxid.enabled` */
   lastProcessedZxid: boolean;
-  /** Of this snapshot alone: one that was aborted may still be at its file when the next one is begun. */
+  /**
+   * Makes the temporary file name unique, because an aborted snapshot may still be writing when the next one starts.
+   */
   unfinishedSuffix: string;
-  /** Aborted before `onWhole`, the snapshot comes to nothing. */
+  /** Discards the snapshot if aborted before `onComplete` is called. */
   signal: AbortSignal;
-  /** All of it is on disk, and it gets its name. */
+  /** Called when the content is durable, just before the file is renamed. */
   onWhole(): void;
 }
 
-/** Syncing now and then keeps the last sync, and the log's syncs meanwhile, short. */
+/** Periodic syncs keep the final sync short, and also the concurrent syncs of the log. */
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
 
-/** Closes `source` in any case. Null: it was aborted. @throws StorageError; then there is no such snapshot. */
+/**
+ * Writes a fuzzy snapshot while the state keeps changing. The state is serialized in slices short enough for one
+ * event-loop turn, and several slices share one disk write. The file gets its final name only after it is synced, so a
+ * visible snapshot is always complete. Always closes `source`.
+ * @returns null if the snapshot was aborted
+ * @throws StorageError if the snapshot could not be written
+ */
 export async function writeSnapshot(
   source: SnapshotSource,
   options: WriteSnapshotOptions,
@@ -92,7 +94,7 @@ async function writeChunks(
   await file.datasync();
 }
 
-/** The content in order; each slice is valid until the next is asked for. */
+/** Yields the uncompressed file content. Each slice is valid only until the next is requested. */
 export function* snapshotSlices(
   source: SnapshotSource,
   options: { lastProcessedZxid: boolean },

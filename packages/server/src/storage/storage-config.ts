@@ -1,16 +1,16 @@
-/** The settings of storage, by ZooKeeper's names; units last. Defaults are Apache's. */
+/** Storage settings, named as in ZooKeeper with the unit appended. The defaults match Apache's. */
 import { Compression } from "./file-names.ts";
 
 export interface StorageConfig {
-  /** How far a log file is extended at a time; 0 for not ahead. */
+  /** The step by which log files are preallocated; 0 disables preallocation. */
   preAllocSizeKb: number;
-  /** A snapshot is taken after so many transactions, less a random part of up to half. */
+  /** The number of transactions between snapshots, randomly reduced by up to half. */
   snapCount: number;
-  /** A snapshot is taken after so much log, less a random part of up to half; 0 for never. */
+  /** The amount of log between snapshots, randomly reduced by up to half; 0 for no limit. */
   snapSizeLimitInKb: number;
-  /** A log file larger than this is followed by a new one; 0 for no limit. */
+  /** The log is rolled when its file exceeds this size; 0 for no limit. */
   txnLogSizeLimitInKb: number;
-  /** False reports transactions as safe that a power failure may take. */
+  /** If false, transactions are reported as flushed without an fsync, and a power failure may lose them. */
   forceSync: boolean;
   fsyncWarningThresholdMs: number;
   flushDelayMs: number;

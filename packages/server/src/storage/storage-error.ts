@@ -1,8 +1,8 @@
 import { isFault } from "@vivarium/core/base";
 
 /**
- * The disk did not do what it must, or a file is not what it must be. The server that gets one stops: what it has in
- * memory can no longer be trusted to be on disk. The message names the file, what is wrong and what to do.
+ * A disk operation failed or a file is invalid. The server stops on this error, because its in-memory state may no
+ * longer match the disk. The message names the file, the problem and the remedy.
  */
 export class StorageError extends Error {
   override readonly name = "StorageError";
@@ -16,20 +16,20 @@ export class StorageError extends Error {
 
 const ADVICE_BY_CODE: Record<string, string> = {
   ENOSPC: "Free some space on this disk, then start the server again",
-  EFBIG: "Raise the limit on the size of files (ulimit -f) of the server's user, then start the server again",
+  EFBIG: "Raise the file size limit (ulimit -f) of the server's user, then start the server again",
   EDQUOT: "Raise the disk quota of the server's user, then start the server again",
   EIO: "The disk reports a hardware error: check it (dmesg, smartctl), and restore from another server if it is failing",
-  EACCES: "Give the server's user the right to read and write this path",
-  EPERM: "Give the server's user the right to read and write this path",
+  EACCES: "Give the server's user permission to read and write this path",
+  EPERM: "Give the server's user permission to read and write this path",
   EROFS: "This file system is mounted read-only: mount it for writing, or set dataDir and dataLogDir elsewhere",
   EMFILE: "Raise the limit of open files (ulimit -n)",
   ENFILE: "Raise the system's limit of open files",
-  ENOENT: "Check that its directory exists and can hold it; nothing else may move or delete files of a running server",
+  ENOENT: "Check that its directory exists, and that no other process moves or deletes the files of a running server",
 };
 
 /**
- * Says what an error of the operating system means for the operator. A StorageError stays what it is, and so does a fault
- * of our own, for which no disk is to blame.
+ * Wraps an operating system error in a StorageError with advice for the operator. StorageErrors and programming errors
+ * are returned unchanged.
  */
 export function storageErrorFrom(error: unknown, file: string, doing: string): Error {
   const { code = "", message } = error as Error & { code?: string };

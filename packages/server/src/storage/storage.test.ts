@@ -1,4 +1,4 @@
-/** Storage as the server uses it: snapshots when due, purging, truncation, epochs, and failures. */
+/** Tests Storage as the server uses it: scheduled snapshots, purging, truncation, epochs and failures. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EpochFiles } from "./index.ts";
@@ -22,7 +22,7 @@ async function write(world: World, life: Life, first: number, last: number): Pro
 
 const filesOf = async (world: World) => (await world.settle(world.disk.readDirectory(VERSION_DIR))).sort();
 
-test("snapshots come after snapCount/2 to snapCount transactions, each with a new log file", async () => {
+test("a snapshot is taken every snapCount/2 to snapCount transactions, each with a new log file", async () => {
   const world = makeWorld();
   const life = await start(world, { snapCount: 20 });
   await write(world, life, 1, 100);
@@ -34,7 +34,7 @@ test("snapshots come after snapCount/2 to snapCount transactions, each with a ne
   assert.deepEqual(life.errors, []);
 });
 
-test("snapshots come after so much log too", async () => {
+test("a snapshot is taken when the log reaches snapSizeLimitInKb", async () => {
   const world = makeWorld();
   const life = await start(world, { snapSizeLimitInKb: 8 });
   for (let zxid = 1; zxid <= 40; zxid++) life.write(zxid, 1000);
@@ -42,7 +42,7 @@ test("snapshots come after so much log too", async () => {
   assert.ok((await filesOf(world)).some((name) => name.startsWith("snapshot.")));
 });
 
-test("purge keeps the newest whole snapshots and the logs they need", async () => {
+test("purge keeps the newest complete snapshots and the logs they need", async () => {
   const world = makeWorld();
   const life = await start(world, { snapCount: 20, snapRetainCount: 3 });
   await write(world, life, 1, 120);
@@ -66,7 +66,7 @@ test("purge keeps the newest whole snapshots and the logs they need", async () =
   assert.equal(next.state.createdZxids().length, 120);
 });
 
-test("purging is done at once and then every so many hours", async () => {
+test("purging runs immediately and then every purgeIntervalHours", async () => {
   const world = makeWorld();
   const life = await start(world, { snapCount: 20, purgeIntervalHours: 2 });
   await write(world, life, 1, 100);
@@ -83,7 +83,7 @@ test("purging is done at once and then every so many hours", async () => {
 });
 
 for (const cutAfter of [7, 33, 60, 99]) {
-  test(`truncate after ${cutAfter}: log, files and snapshots beyond it are gone, and writing goes on`, async () => {
+  test(`truncate after ${cutAfter}: removes later transactions and snapshots, and writing continues`, async () => {
     const world = makeWorld();
     const life = await start(world, { snapCount: 20 });
     await world.settle(life.storage.takeSnapshot(life.state.source()));
@@ -105,20 +105,23 @@ test("truncate to before the oldest snapshot is refused and changes nothing", as
   await write(world, life, 1, 10);
   await world.settle(life.storage.takeSnapshot(life.state.source()));
   const before = await filesOf(world);
-  await assert.rejects(world.settle(life.storage.truncate(5)), /go back to transaction 5, but no snapshot is that old/);
+  await assert.rejects(
+    world.settle(life.storage.truncate(5)),
+    /rollback to transaction 5, but no snapshot is that old/,
+  );
   assert.deepEqual(await filesOf(world), before);
 });
 
 const EPOCH = 2 ** 32;
 
-/** A state that came from the leader: what the log would have brought up to `zxid`, had it been there. */
+/** Simulates a SNAP sync: replaces the stored state with one at `zxid`. */
 async function replaceAt(world: World, life: Life, zxid: number): Promise<void> {
   await world.settle(life.storage.drained());
   life.state.lastZxid = zxid;
   await world.settle(life.storage.replace(life.state.source()));
 }
 
-test("replace: another state takes the place of all, and the log goes on from it", async () => {
+test("replace: stores the new state, and the log continues from it", async () => {
   const world = makeWorld();
   const life = await start(world);
   await world.settle(life.storage.takeSnapshot(life.state.source()));
@@ -131,7 +134,7 @@ test("replace: another state takes the place of all, and the log goes on from it
   assert.equal(next.recovered.snapshot?.zxid, 20);
 });
 
-test("replace by an older state leaves nothing behind, even if no snapshot is as old", async () => {
+test("replace with an older state removes all files, even if no snapshot is that old", async () => {
   const world = makeWorld();
   const life = await start(world);
   await write(world, life, 1, 10);
@@ -143,7 +146,7 @@ test("replace by an older state leaves nothing behind, even if no snapshot is as
   assert.deepEqual(await filesOf(world), ["snapshot.5", "vivarium.watermark"]);
 });
 
-test("readLog never reads across what only a snapshot bridges, new epochs included", async () => {
+test("readLog never crosses a gap that only a snapshot covers, even into a new epoch", async () => {
   const world = makeWorld();
   const life = await start(world);
   await world.settle(life.storage.takeSnapshot(life.state.source()));
@@ -155,7 +158,7 @@ test("readLog never reads across what only a snapshot bridges, new epochs includ
   assert.equal(await read(20), EPOCH + 3);
 });
 
-test("readLog gives flushed transactions after a zxid, while writing goes on", async () => {
+test("readLog visits only flushed transactions after a zxid while writes are in flight", async () => {
   const world = makeWorld();
   const life = await start(world, { txnLogSizeLimitInKb: 1 });
   await write(world, life, 1, 30);
@@ -171,7 +174,7 @@ test("readLog gives flushed transactions after a zxid, while writing goes on", a
   );
 });
 
-test("a snapshot that fails leaves no file, says which, and the next one works", async () => {
+test("a failed snapshot leaves no file and names it in the error, and the next snapshot succeeds", async () => {
   const world = makeWorld();
   const life = await start(world);
   await write(world, life, 1, 5);
@@ -207,12 +210,16 @@ test("a snapshot on a slow disk is abandoned without waiting, and another is due
   assert.equal(life.storage.snapshotRunning, true);
   await world.clock.run(1000);
   const snapshots = async () => (await filesOf(world)).filter((name) => name.startsWith("snapshot"));
-  assert.equal((await snapshots()).includes("snapshot.5"), true, "while the disk is still busy with the other one");
+  assert.equal(
+    (await snapshots()).includes("snapshot.5"),
+    true,
+    "while the disk is still writing the abandoned snapshot",
+  );
   assert.equal(await world.settle(abandoned), null);
   assert.deepEqual(await snapshots(), ["snapshot.5"]);
 });
 
-test("a snapshot that is whole when it is abandoned gets its name before anything is cut", async () => {
+test("a snapshot that is already complete when abandoned is still renamed", async () => {
   const world = makeWorld();
   const life = await start(world);
   await write(world, life, 1, 5);
@@ -241,7 +248,7 @@ test("one snapshot at a time: a second request gets the first one's file", async
   assert.equal(life.storage.snapshotRunning, false);
 });
 
-test("sizes counts what lies in the directories", async () => {
+test("sizes reports the total size of the files", async () => {
   const world = makeWorld();
   const life = await start(world, { preAllocSizeKb: 64 });
   await write(world, life, 1, 5);
@@ -250,7 +257,7 @@ test("sizes counts what lies in the directories", async () => {
   assert.equal(dataLogDirBytes, 16 + 64 * 1024 + watermark.length);
 });
 
-test("epochs: made from the last zxid, kept over restarts, refused when they contradict the log", async () => {
+test("epochs are derived from the last zxid, survive restarts, and are refused if they contradict the log", async () => {
   const world = makeWorld();
   const { disk, settle } = world;
   await settle(disk.makeDirectory(VERSION_DIR));
@@ -270,13 +277,13 @@ test("epochs: made from the last zxid, kept over restarts, refused when they con
   await assert.rejects(load(6 * 2 ** 32 + 1), /currentEpoch: it says 4, but the log is of epoch 6, and only 5 was/);
   await settle(putContent(disk, `${VERSION_DIR}/currentEpoch.tmp`, new Uint8Array(0)));
   const cutShort = await load(5 * 2 ** 32 + 1);
-  assert.deepEqual([cutShort.currentEpoch, cutShort.acceptedEpoch], [4, 5], "a synchronisation that was cut short");
+  assert.deepEqual([cutShort.currentEpoch, cutShort.acceptedEpoch], [4, 5], "an interrupted sync with the leader");
   await settle(putContent(disk, `${VERSION_DIR}/currentEpoch.tmp`, new TextEncoder().encode("5")));
   assert.equal((await load(5 * 2 ** 32 + 1)).currentEpoch, 5);
   await settle(putContent(disk, `${VERSION_DIR}/acceptedEpoch`, new TextEncoder().encode("2")));
   await assert.rejects(load(0), /acceptedEpoch: it says 2, less than currentEpoch 5/);
   await settle(putContent(disk, `${VERSION_DIR}/acceptedEpoch`, new TextEncoder().encode(" 7")));
-  await assert.rejects(load(0), /acceptedEpoch: a decimal number expected, not " 7"/);
+  await assert.rejects(load(0), /acceptedEpoch: expected a decimal number, but found " 7"/);
 });
 
 test("a missing acceptedEpoch is not recreated with a value below currentEpoch", async () => {
@@ -286,7 +293,7 @@ test("a missing acceptedEpoch is not recreated with a value below currentEpoch",
   assert.deepEqual([...disk.contents().keys()], ["/currentEpoch"]);
 });
 
-test("epochs that are asked for together are written one after the other", async () => {
+test("concurrent epoch updates are written in order", async () => {
   const world = makeWorld();
   const epochs = new EpochFiles(world.disk, "/");
   await world.settle(epochs.load(0));
@@ -295,7 +302,7 @@ test("epochs that are asked for together are written one after the other", async
   assert.equal(new TextDecoder().decode(await world.settle(contentOf(world.disk, "/acceptedEpoch"))), "2");
 });
 
-test("an epoch that could not be written is not believed", async () => {
+test("an epoch that could not be written does not take effect", async () => {
   const world = makeWorld();
   const epochs = new EpochFiles(world.disk, "/");
   await world.settle(epochs.load(0));

@@ -1,12 +1,3 @@
-/**
- * Storage: what one server keeps on disk, and the only door to it.
- *
- *   open ─► recover ─► append … flushed … snapshot … purge ─► close
- *
- * Snapshots are written while all else goes on; what would make their content wrong orders itself with them here.
- * It knows files, not meanings: entries are bytes with a zxid, the state fills and is read through the protocol's
- * snapshot interfaces. After `onFatal` nothing is reported as flushed any more, and the server must stop.
- */
 import { invariant } from "@vivarium/core/base";
 import type { Reader } from "@vivarium/core/jute";
 import { assertEntryZxid, type SnapshotSource, type Zxid, zxidHex } from "@vivarium/core/protocol";
@@ -34,16 +25,19 @@ export interface StorageOptions {
   dataDir: string;
   /** Default: dataDir. */
   dataLogDir?: string;
-  /** Who we are, for another server that wants the same directory: "vivarium server, port 2181". */
+  /**
+   * Describes this process to another server that tries to lock the directory, for example "vivarium server, port
+   * 2181".
+   */
   holder: string;
   config?: Partial<StorageConfig>;
-  /** Everything appended up to `zxid` survives a power failure. Once per group of appends. */
+  /** Called once per commit group. All entries up to `zxid` now survive a power failure. */
   onFlushed(zxid: Zxid): void;
-  /** Once per fsync of the log. */
+  /** Called once per fsync of the log. */
   onSynced?(group: SyncedGroup): void;
-  /** The log cannot be written: called at most once. */
+  /** Called at most once, when the log cannot be written. */
   onFatal(error: Error): void;
-  /** Called within `append`: take a snapshot of the state when convenient (`takeSnapshot`). The log was rolled. */
+  /** Called from `append` after the log is rolled. The server should call `takeSnapshot` when convenient. */
   onSnapshotDue(): void;
   onWarning(message: string): void;
 }
@@ -58,6 +52,15 @@ const TWO_POW_32 = 0x1_0000_0000;
 const HOUR_MS = 60 * 60 * 1000;
 const KB = 1024;
 
+/**
+ * The single entry point to everything that a server keeps on disk.
+ *
+ *   open ─► recover ─► append … flushed … snapshot … purge ─► close
+ *
+ * Snapshots are written in the background. Operations that would invalidate a running snapshot first abandon or await
+ * it. Storage does not interpret the data: entries are bytes with a zxid, and the state is accessed through the
+ * protocol's snapshot interfaces. After `onFatal`, nothing more is reported as flushed and the server must stop.
+ */
 export class Storage {
   readonly directories: DataDirectories;
   readonly epochs: EpochFiles;
@@ -68,15 +71,18 @@ export class Storage {
   #log: TxnLogWriter;
   /** The zxid that the next transaction must follow; -1 while no recovery has established it. */
   #last: Zxid = -1;
-  /** The zxid that the files reach without counting what the current log writer has flushed. */
+  /** The last durable zxid, ignoring what the current log writer has flushed. */
   #durableBase: Zxid = 0;
   #snapshot: RunningSnapshot | null = null;
-  /** What is being written is all that there is. */
+  /** True while `replace` writes its snapshot, which may be the only copy of the state on disk. */
   #isReplacing = false;
   #purgeTimer: Timer | null = null;
   #closed = false;
 
-  /** Makes, locks and checks the directories. @throws StorageError, DirectoryLockedError */
+  /**
+   * Creates, locks and checks the directories.
+   * @throws StorageError, DirectoryLockedError
+   */
   static async open(options: StorageOptions): Promise<Storage> {
     const { disk, dataDir, dataLogDir, holder } = options;
     const config = { ...defaultStorageConfig, ...options.config };
@@ -139,7 +145,7 @@ export class Storage {
     return recovered;
   }
 
-  /** Logs a transaction: `entry` is copied. onFlushed tells when it is safe. */
+  /** Appends a copy of `entry` to the log. `onFlushed` reports when it is durable. */
   append(entry: Uint8Array, zxid: Zxid): void {
     assertEntryZxid(entry, zxid, "appended to the log");
     const last = this.#last;
@@ -156,12 +162,12 @@ export class Storage {
     this.#options.onSnapshotDue();
   }
 
-  /** How far the disk is behind what was appended. */
+  /** The number of appended bytes not yet submitted to the disk. */
   get waitingBytes(): number {
     return this.#log.waitingBytes;
   }
 
-  /** Writes what waits without waiting for the end of this turn or for flushDelay. */
+  /** Starts writing pending entries now, without waiting for the end of the event-loop turn or for flushDelay. */
   flush(): void {
     this.#log.flush();
   }
@@ -196,9 +202,10 @@ export class Storage {
   }
 
   /**
-   * Writes a snapshot in the background; one at a time: `source` is closed unused if one is being written already, and
-   * the answer is that one's file. A failure is fatal to the server, unless an operator asked for the snapshot. Null: it
-   * was abandoned. @throws StorageError
+   * Writes a snapshot in the background. If one is already running, closes `source` and returns the running snapshot's
+   * result. A failure is fatal to the server unless an operator requested the snapshot.
+   * @returns null if the snapshot was abandoned
+   * @throws StorageError
    */
   takeSnapshot(source: SnapshotSource): Promise<SnapshotFile | null> {
     if (this.#snapshot !== null) {
@@ -227,20 +234,20 @@ export class Storage {
   }
 
   /**
-   * Gives up the snapshot that is being written: what the state gets from now on may yet be taken back, and must not be in
-   * it. Nobody waits for what the disk still does for it. One that is whole already remains. Another is due with the
+   * Aborts the running snapshot, because the state is about to receive transactions that may be rolled back. Does not
+   * wait for its outstanding I/O. A snapshot that is already complete is kept; otherwise another becomes due at the
    * next transaction.
    */
   abandonSnapshot(): void {
     const running = this.#snapshot;
     if (running === null || running.isWhole) return;
-    invariant(!this.#isReplacing, "a snapshot that takes the place of all files is waited for");
+    invariant(!this.#isReplacing, "a snapshot that replaces all files is never abandoned");
     running.controller.abort();
     this.#snapshot = null;
     this.#schedule.owe();
   }
 
-  /** No file appears any more that was begun before. */
+  /** Abandons or awaits the running snapshot, so that no snapshot file appears afterwards. */
   async #withoutSnapshots(): Promise<void> {
     this.abandonSnapshot();
     await this.#snapshot?.file.catch(() => {});
@@ -248,8 +255,10 @@ export class Storage {
 
   /**
    * Visits flushed transactions after `after`, in order, until `visit` returns false. `entry` is valid only during the
-   * call; see readTxn. @returns the last zxid seen. @throws StorageError if the log does not go back that far, also when
-   * only a snapshot bridges a hole in it: one of a transaction that is not in the log, as after `replace`.
+   * call; see readTxn.
+   * @returns the last zxid visited
+   * @throws StorageError if the log does not go back that far, or has a gap that only a snapshot covers (as after
+   *   `replace`)
    */
   async readLog(after: Zxid, visit: (entry: Reader, zxid: Zxid) => boolean): Promise<Zxid> {
     const { disk } = this.#options;
@@ -272,7 +281,10 @@ export class Storage {
     throw new DamagedDataError(Damage.corrupt, this.directories.logs, problem);
   }
 
-  /** Forgets all transactions after `zxid` and the snapshots that have them; then `recover` again. @throws StorageError */
+  /**
+   * Removes all transactions after `zxid` and the snapshots that include them. Call `recover` afterwards.
+   * @throws StorageError
+   */
   async truncate(zxid: Zxid): Promise<void> {
     await this.#withoutSnapshots();
     await this.#log.close();
@@ -289,8 +301,9 @@ export class Storage {
   }
 
   /**
-   * A state that came from elsewhere takes the place of what is here: transactions after its zxid and the snapshots that
-   * have them go, and it becomes a snapshot. The gap before it is recorded in the watermark file. @throws StorageError
+   * Replaces the stored state with one received from elsewhere. Removes the transactions and snapshots after its zxid,
+   * writes it as a snapshot, and records the gap before it in the watermark file.
+   * @throws StorageError
    */
   async replace(source: SnapshotSource): Promise<SnapshotFile | null> {
     const { zxid } = source;
@@ -341,7 +354,7 @@ export class Storage {
     this.#purgeTimer = this.#options.clock.setTimer(delayMs, () => this.startPurging(), { background: true });
   }
 
-  /** What the files take, as the four-letter words `dirs` and `conf` tell it. */
+  /** Returns the directory sizes that the four-letter words `dirs` and `conf` report. */
   async sizes(): Promise<{ dataDirBytes: number; dataLogDirBytes: number }> {
     const { disk } = this.#options;
     return {
@@ -350,7 +363,7 @@ export class Storage {
     };
   }
 
-  /** Flushes what was appended, abandons a running snapshot, and gives the directories back. */
+  /** Flushes the log, abandons a running snapshot, and unlocks the directories. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;

@@ -1,6 +1,6 @@
 /**
- * The end of the log after a power failure: a log cut anywhere gives back exactly its whole records, and a log in which
- * a bit changed is never taken for a shorter one.
+ * Tests the end of the log after a power failure. A log truncated at any offset yields exactly its complete records,
+ * and a flipped bit is never mistaken for a torn write.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import { contentOf, makeWorld, putContent, type World } from "./testing/memory-s
 import { createEntry, testStateBuilder } from "./testing/test-state.ts";
 import { writeLogHeader, writeRecord } from "./txn-log-format.ts";
 
-/** A log of records of different sizes, with where each ends. */
+/** Builds a log with records of different sizes, and returns it with the end offset of each record. */
 function makeLog(count: number, reservedBytes: number) {
   const writer = new Writer();
   writeLogHeader(writer);
@@ -26,7 +26,7 @@ function makeLog(count: number, reservedBytes: number) {
   return { content, ends };
 }
 
-/** Recovers from the log files in "/", which have no watermark, as after Apache. */
+/** Recovers from the log files in "/". There is no watermark, as in a directory written by Apache. */
 async function readAll(world: World): Promise<Zxid[]> {
   const directories = Object.assign(new DataDirectories({ dataDir: "/" }), { snapshots: "/", logs: "/" });
   const options = { ...defaultStorageConfig, trustEmptySnapshot: true, onWarning: () => {} };
@@ -39,9 +39,9 @@ async function readAll(world: World): Promise<Zxid[]> {
 const upTo = (count: number): Zxid[] => Array.from({ length: count }, (_, i) => i + 1);
 
 for (const reservedBytes of [0, 16384]) {
-  const kind = reservedBytes === 0 ? "a file that ends with its records" : "a file with reserved space";
+  const kind = reservedBytes === 0 ? "a file that ends with its records" : "a preallocated file";
 
-  test(`${kind}, cut or zeroed from any byte on, gives exactly its whole records, also the next time`, async () => {
+  test(`${kind}, truncated or zeroed from any offset, yields exactly its complete records on every start`, async () => {
     const { content, ends } = makeLog(12, reservedBytes);
     const firstCut = ends[7] as number;
     for (let cut = firstCut; cut <= (ends.at(-1) as number); cut++) {
@@ -49,14 +49,14 @@ for (const reservedBytes of [0, 16384]) {
       const world = makeWorld();
       const left = reservedBytes === 0 ? content.slice(0, cut) : content.slice().fill(0, cut);
       await world.settle(putContent(world.disk, "/log.1", left));
-      // A zeroed tail is torn at a sector's edge; in the middle of one, a disk must have spoiled it.
+      // A torn write ends at a sector boundary. Zeros that start in the middle of a sector are corruption.
       if (reservedBytes > 0 && cut % 512 !== 0 && !ends.includes(cut)) continue;
       assert.deepEqual(await readAll(world), whole, `cut at ${cut}`);
       assert.deepEqual(await readAll(world), whole, `cut at ${cut}, second start`);
     }
   });
 
-  test(`${kind}: a changed bit anywhere in any record is found`, async () => {
+  test(`${kind}: a flipped bit anywhere in any record is detected`, async () => {
     const { content, ends } = makeLog(5, reservedBytes);
     const world = makeWorld();
     for (let at = 16; at < (ends.at(-1) as number); at++) {
@@ -74,7 +74,7 @@ for (const reservedBytes of [0, 16384]) {
   });
 }
 
-test("a changed bit is found even in a record full of zeros, which looks as if sectors were lost", async () => {
+test("a flipped bit is detected even in a record full of zeros, which resembles lost sectors", async () => {
   const entry = createEntry(1, 2000).fill(0, 100, 1900);
   const writer = new Writer();
   writeLogHeader(writer);
@@ -89,7 +89,7 @@ test("a changed bit is found even in a record full of zeros, which looks as if s
   }
 });
 
-test("a group whose sectors reached the disk in any combination is cut at its first bad record", async () => {
+test("a group with any combination of lost sectors is truncated at its first invalid record", async () => {
   const { content, ends } = makeLog(12, 16384);
   const synced = ends[5] as number;
   const end = ends.at(-1) as number;
@@ -114,7 +114,7 @@ test("a group whose sectors reached the disk in any combination is cut at its fi
   }
 });
 
-test("a record is torn wherever in its header the sector ends that was lost", async () => {
+test("a record counts as torn if a lost sector ends anywhere in its header", async () => {
   for (let lost = 1; lost <= 16; lost++) {
     const writer = new Writer();
     writeLogHeader(writer);
@@ -129,12 +129,12 @@ test("a record is torn wherever in its header the sector ends that was lost", as
     content.set(writer.written());
     const world = makeWorld();
     await world.settle(putContent(world.disk, "/log.1", content.slice().fill(0, begins, begins + lost)));
-    // The upper half of the checksum is zero anyhow.
+    // The upper half of the checksum field is always zero.
     assert.deepEqual(await readAll(world), lost <= 4 ? [1, 2] : [1], `${lost} bytes lost`);
   }
 });
 
-test("a file that was made but not begun is removed if it is the last, and an error if it is not", async () => {
+test("a file without a header is removed if it is the last one, and is an error otherwise", async () => {
   for (const unbegun of [new Uint8Array(0), new Uint8Array(9), new Uint8Array(4096)]) {
     const world = makeWorld();
     await world.settle(putContent(world.disk, "/log.1", makeLog(3, 0).content));
@@ -150,7 +150,7 @@ test("a file that was made but not begun is removed if it is the last, and an er
   }
 });
 
-test("a torn end of an earlier file is fine if the next file goes on from there, and an error if not", async () => {
+test("a torn end of an earlier file is accepted only if the next file continues from it", async () => {
   const { content, ends } = makeLog(4, 0);
   for (const [next, works] of [
     [4, true],
@@ -172,7 +172,7 @@ test("a torn end of an earlier file is fine if the next file goes on from there,
   }
 });
 
-test("what is no log is named", async () => {
+test("a file that is not a log is named in the error", async () => {
   const world = makeWorld();
   await world.settle(putContent(world.disk, "/log.1", new TextEncoder().encode("this is no log file")));
   await assert.rejects(readAll(world), /log\.1: it does not begin with ZKLG/);

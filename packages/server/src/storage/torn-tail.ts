@@ -1,27 +1,29 @@
 /**
- * Whether a bad record looks like a write that a power failure interrupted. This is a guess from the bytes alone: a
- * zeroed sector in durable data looks the same. log-tail.ts combines it with the watermark.
+ * Guesses from the bytes alone whether an invalid record is a write interrupted by a power failure (a torn write). A
+ * zeroed sector in durable data looks the same, so log-tail.ts combines this guess with the watermark.
  *
- * What a power failure leaves of a write is, sector by sector, either what was written or the zeros that were there
- * before, perhaps with a shorter file. So a record is torn if the file ends within it or a sector's part of it is all
- * zero, unless a single changed bit or length explains it better.
+ * After a power failure, each sector of a write holds either the new data or the previous zeros, and the file may be
+ * shorter. A record is therefore torn if the file ends within it or its part of some sector is all zeros, unless a
+ * single flipped bit or a corrupt length explains the mismatch.
  */
 import { ADLER32_START, adler32 } from "./adler32.ts";
 import { ENTRY_MIN_BYTES, RECORD_END, RECORD_HEADER_BYTES } from "./txn-log-format.ts";
 
-/** What a disk writes whole or not at all. */
+/** The unit that a disk writes atomically. */
 export const SECTOR_BYTES = 512;
 const ADLER_MODULUS = 65521;
 /** The inverse of 2 modulo ADLER_MODULUS. */
 const HALF = 32761;
-/** A zero run this short at a record's start may be the checksum's own upper half, which holds nothing. */
+/**
+ * A shorter run of zeros at the start of a record may be the upper half of the checksum field, which is always zero.
+ */
 const CHECKSUM_BYTES = 8;
 const CHECKSUM_AT = 4;
 
 /**
- * @param bytes from the start of the bad record to the end of the file.
- * @param fileOffset where that is in the file.
- * @returns true if it may be cut off, false if it is corruption.
+ * @param bytes from the start of the invalid record to the end of the file
+ * @param fileOffset the offset of `bytes` in the file
+ * @returns true if the record may be truncated, false if it is corrupt
  */
 export function looksTorn(bytes: Uint8Array, fileOffset: number): boolean {
   if (bytes.length < RECORD_HEADER_BYTES) return true;
@@ -40,8 +42,8 @@ export function looksTorn(bytes: Uint8Array, fileOffset: number): boolean {
 }
 
 /**
- * Whether a whole record lies behind the header that `bytes` begin with. One that claims to have been written alone, and
- * holds another, has a spoiled length.
+ * Whether an intact record follows the header at the start of `bytes`. An oversized record that appears to contain
+ * another record has a corrupt length.
  */
 export const holdsRecord = (bytes: Uint8Array): boolean => findRecord(bytes) !== -1;
 
@@ -59,7 +61,10 @@ export function findRecord(bytes: Uint8Array): number {
   return -1;
 }
 
-/** The checksum is that of an entry that begins here and ends before some 'B': only the length is wrong. */
+/**
+ * Whether the checksum matches an entry that ends at some other end mark ('B'), which means that only the length is
+ * corrupt.
+ */
 function isWholeUnderAnotherLength(bytes: Uint8Array, checksum: number): boolean {
   let adler = ADLER32_START;
   let summedTo = RECORD_HEADER_BYTES;
@@ -78,8 +83,8 @@ function differsInOneBit(a: number, b: number): boolean {
 }
 
 /**
- * Would turning one bit of the entry give the stored checksum? Bit k of the byte `left` places before the end changes
- * the first sum by 2^k and the second by 2^k × left, so the two differences give k and `left`.
+ * Whether flipping one bit of the entry would produce the stored checksum. Bit k of the byte `left` positions before
+ * the end changes the first sum by 2^k and the second by 2^k × left, so the two differences determine k and `left`.
  */
 function oneBitExplains(entry: Uint8Array, computed: number, stored: number): boolean {
   const changeA = mod((stored & 0xffff) - (computed & 0xffff));
@@ -117,7 +122,7 @@ function hasLostSector(bytes: Uint8Array, recordEnd: number, fileOffset: number)
   return false;
 }
 
-/** A sector ends within the checksum and was lost: what is left of the checksum is right. */
+/** Whether a lost sector ends within the checksum, and the surviving bytes of the checksum match. */
 function hasLostChecksum(fileOffset: number, computed: number, checksum: number): boolean {
   const lostBytes = SECTOR_BYTES - (fileOffset % SECTOR_BYTES) - CHECKSUM_AT;
   if (lostBytes < 1 || lostBytes >= CHECKSUM_BYTES - CHECKSUM_AT) return false;

@@ -28,7 +28,7 @@ export async function truncateTail(tail: TornTail, options: TruncateTailOptions)
     (copy) => (copy === null ? "" : `; the removed bytes are kept in ${copy}`),
     (error: Error) => {
       const failure = storageErrorFrom(error, join(dataLogDir, TRUNCATED_LOGS_DIRECTORY), "saving the end of the log");
-      // A full disk often causes the incomplete record, which alone is not worth refusing to start.
+      // A full disk often causes the incomplete record. Failing to save only that record should not prevent startup.
       if (tail.intact !== null || failure.name !== "StorageError") throw failure;
       return `; the removed bytes could not be kept (${error.message})`;
     },
@@ -57,7 +57,10 @@ async function shorten(disk: Disk, path: string, sizeBytes: number): Promise<voi
   }
 }
 
-/** The copy is a log header followed by the tail, so that the log tools can read it. Null: the tail is all zeros. */
+/**
+ * Saves a log header followed by the tail, so that the log tools can read the copy. Returns null if the tail is all
+ * zeros.
+ */
 async function saveCopy({ path, offset }: TornTail, options: TruncateTailOptions): Promise<string | null> {
   const { disk, dataLogDir, retainCount } = options;
   const source = await disk.open(path, "read");

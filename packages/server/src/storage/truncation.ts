@@ -1,10 +1,3 @@
-/**
- * TRUNC: forgets everything after a zxid, in an order that leaves a usable directory behind whenever it is interrupted.
- * First the snapshots beyond it, because a state loaded from one would bring back what was cut; then later log files,
- * newest first; then the tail of the file that remains.
- *
- * @see fact sheet "disk-format", section 2.4; ZOOKEEPER-1549, -4837, -3701
- */
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
@@ -18,13 +11,24 @@ export interface TruncateOptions {
   disk: Disk;
   directories: DataDirectories;
   zxid: Zxid;
-  /** Another state follows: if no snapshot is as old as `zxid`, then nothing here is worth anything, and all of it goes. */
+  /**
+   * Set when a replacement state follows. If no snapshot is at or before `zxid`, all files are then removed instead of
+   * throwing.
+   */
   mayEmpty?: boolean;
   /** Awaited before any file is changed. `kept` is the last zxid that will remain, -1 if nothing will. */
   beforeChange(kept: Zxid): Promise<void>;
 }
 
-/** The log must be closed, and the state reloaded afterwards. @throws StorageError: the server must stop. */
+/**
+ * Implements TRUNC: removes everything after a zxid, in an order that leaves a usable directory after a crash at any
+ * point. Later snapshots are removed first, because loading one would restore the truncated transactions. Later log
+ * files follow, newest first, and then the tail of the remaining file.
+ *
+ * The log must be closed, and the state must be reloaded afterwards.
+ * @throws StorageError, after which the server must stop
+ * @see ZOOKEEPER-1549, ZOOKEEPER-4837, ZOOKEEPER-3701
+ */
 export async function truncateAfter(options: TruncateOptions): Promise<void> {
   const { disk, directories, zxid, mayEmpty = false, beforeChange } = options;
   const snapshots = await listSnapshots(disk, directories.snapshots);
@@ -32,7 +36,7 @@ export async function truncateAfter(options: TruncateOptions): Promise<void> {
   const base = snapshots.find((snapshot) => snapshot.zxid <= zxid);
   if (base === undefined && mayEmpty) {
     await beforeChange(-1);
-    // The log first: without a snapshot it would be refused at the next start.
+    // Remove the log first, because the next start would refuse a log without a snapshot.
     await removeAll(disk, directories.logs, logs.reverse());
     await removeAll(disk, directories.snapshots, snapshots);
     return;
@@ -40,7 +44,7 @@ export async function truncateAfter(options: TruncateOptions): Promise<void> {
   if (base === undefined) {
     throw new StorageError(
       directories.snapshots,
-      `the leader asks to go back to transaction ${zxidHex(zxid)}, but no snapshot is that old`,
+      `the leader requested a rollback to transaction ${zxidHex(zxid)}, but no snapshot is that old`,
       "Run `vivarium repair` on this member: it keeps a copy of its files and syncs from the leader.",
     );
   }
@@ -71,7 +75,7 @@ async function removeAll(disk: Disk, directory: string, files: readonly { path: 
       await disk.unlink(path);
       await disk.syncDirectory(directory);
     } catch (error) {
-      throw storageErrorFrom(error, path, "removing what the leader does not have");
+      throw storageErrorFrom(error, path, "removing a file during log truncation");
     }
   }
 }

@@ -1,11 +1,11 @@
 /**
- * A transaction log file:
+ * The transaction log file format:
  *
  *   header: int "ZKLG" | int version 2 | long dbid 0
- *   record: long Adler-32 of the entry | int length | entry | 'B'        … any number of them
- *   zeros to the end of what was reserved
+ *   record: long Adler-32 of the entry | int length | entry | 'B'        (repeated)
+ *   zeros to the end of the preallocated space
  *
- * @see fact sheet "disk-format", section 2
+ * @see Apache's FileTxnLog
  */
 import type { Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
@@ -19,17 +19,19 @@ const LOG_VERSION = 2;
 export const RECORD_HEADER_BYTES = 12;
 /** The byte after every entry: 'B'. */
 export const RECORD_END = 0x42;
-/** What a record takes beside its entry. */
+/** The size of a record without its entry. */
 export const RECORD_OVERHEAD_BYTES = RECORD_HEADER_BYTES + 1;
 
-/** Records that are written and synced together, at most. No torn write reaches further beyond its first bad record. */
+/**
+ * The maximum size of a group of records that are written and synced together. It bounds the extent of a torn write.
+ */
 export const MAX_GROUP_BYTES = 8 * 1024 * 1024;
 
-/** Where TxnHeader.zxid lies in an entry: after clientId and cxid. */
+/** The offset of TxnHeader.zxid in an entry, after clientId and cxid. */
 const ENTRY_ZXID_AT = 12;
-/** Where TxnHeader.time does. */
+/** The offset of TxnHeader.time in an entry. */
 const ENTRY_TIME_AT = 20;
-/** The least an entry can be: a TxnHeader. */
+/** The minimum size of an entry, which is a TxnHeader alone. */
 export const ENTRY_MIN_BYTES = 32;
 
 export function writeLogHeader(writer: Writer): void {
@@ -54,7 +56,7 @@ export function entryZxid(view: DataView, at: number): Zxid {
   return longAt(view, at + ENTRY_ZXID_AT);
 }
 
-/** When the leader made the entry that begins at `at`, by its clock: milliseconds since 1970. */
+/** The leader's timestamp of the entry that begins at `at`, in milliseconds since 1970. */
 export function entryTimeMs(view: DataView, at: number): number {
   return longAt(view, at + ENTRY_TIME_AT);
 }

@@ -1,8 +1,9 @@
 /**
- * Reads the transaction log across its files, from a zxid on, and throws where something is missing. It changes nothing.
+ * Reads the transaction log across its files from a given zxid, and throws if transactions are missing. It changes
+ * nothing.
  *
- * - Each transaction must follow the one before it, as `LogContinuity` defines.
- * - Unreadable bytes in an earlier file lose nothing if the next file continues where the readable records end.
+ * - Each transaction must follow the previous one, as `LogContinuity` defines.
+ * - Unreadable bytes in an earlier file are harmless if the next file continues where the readable records end.
  * - The end of the last file is checked against the watermark (log-tail.ts).
  */
 import { basename } from "node:path";
@@ -16,7 +17,7 @@ import { scanFile } from "./log-file-scanner.ts";
 import { damageAtEnd, type LogEnding, type TornTail, tailOf, tailText } from "./log-tail.ts";
 import { entryTimeMs } from "./txn-log-format.ts";
 
-/** Two neighbours in the log, of which `next` is the first transaction of its epoch. */
+/** Two consecutive transactions in the log, where `next` is the first of its epoch. */
 export interface EpochBoundary {
   readonly last: Zxid;
   readonly next: Zxid;
@@ -27,19 +28,19 @@ export interface ReadTxnLogOptions {
   /** The version-2 directory of dataLogDir. */
   directory: string;
   /**
-   * Only transactions after this one are visited, and the first of them must directly follow it. Null: all there are,
-   * from wherever they begin.
+   * Only transactions after this zxid are visited, and the first must directly follow it. Null visits the entire log,
+   * wherever it begins.
    */
   after: Zxid | null;
-  /** Nothing beyond this one is looked at, as what follows may be only half written. Default: all there is. */
+  /** The last zxid to read, because later records may be only partly written. Default: no limit. */
   through?: Zxid;
-  /** Where a record lies that is not beyond `after`: what its file has before it is not read. */
+  /** The location of a record at or before `after`. Earlier bytes of that file are skipped. */
   from?: { readonly file: string; readonly offset: number };
   /** Pass it for the log of a server. Without it only the zxids are compared, which misses a gap before an epoch. */
   continuity?: LogContinuity;
   /** Called before `next` is visited, if it starts an epoch and nothing shows whether it follows `last`. */
   onUnproven?(boundary: EpochBoundary): void;
-  /** False stops reading. */
+  /** Returns false to stop reading. */
   visit(entry: Reader, zxid: Zxid, path: string, offset: number): boolean;
 }
 
@@ -72,9 +73,9 @@ export interface ScannedFile extends LogFile {
 export class LogScan {
   /** The last zxid visited, or `after`. */
   last: Zxid;
-  /** Whether the record with the zxid `after` was passed. */
+  /** Whether the scan encountered the record with the zxid `after`. */
   hasSeenStart = false;
-  /** The latest time in any record that was passed or visited. */
+  /** The latest timestamp of any record that was skipped or visited. */
   latestTimeMs = 0;
   readonly files: ScannedFile[] = [];
   readonly #options: ReadTxnLogOptions;
@@ -147,7 +148,7 @@ function corruptionOf(tail: TornTail): DamagedDataError {
   return new DamagedDataError(Damage.corrupt, tail.path, problem);
 }
 
-/** The file that may hold the record after `after`: the last one whose name is not beyond it. */
+/** Returns the index of the file that may hold the record following `after`, judging by the file names. */
 function firstNeeded(files: LogFile[], after: Zxid | null): number {
   if (after === null) return 0;
   return Math.max(

@@ -44,7 +44,7 @@ function makeWriter(options: Partial<TxnLogWriterOptions> = {}) {
   return { ...world, writer, append, flushed, errors, warnings, operations, names, readBack };
 }
 
-test("what one turn appends shares one write and one sync; what comes meanwhile rides on the next", async () => {
+test("appends in one event-loop turn share a write and a sync, and appends during the sync form the next group", async () => {
   const { writer, append, flushed, operations, clock, disk, settle } = makeWriter();
   disk.syncDelayMs = 10;
   append(1, 2, 3);
@@ -63,10 +63,10 @@ test("what one turn appends shares one write and one sync; what comes meanwhile 
   ]);
 });
 
-test("the disk has the next group before the waiters of the last one are told", async () => {
+test("the next group is submitted to the disk before the previous one is reported as flushed", async () => {
   const seen: (string | undefined)[] = [];
   const { writer, append, operations, clock, disk, settle } = makeWriter({
-    // This disk begins what it is asked for in a deferred call, and those keep their order.
+    // MemoryDisk starts each operation in a deferred call, and deferred calls run in order.
     onFlushed: (): void => clock.defer(() => seen.push(operations.at(-1))),
   });
   disk.syncDelayMs = 10;
@@ -87,7 +87,7 @@ test("nothing is flushed before its sync has returned", async () => {
   assert.deepEqual(flushed, [1]);
 });
 
-test("roll: the next entry begins a file named after it, though the last group is still waiting", async () => {
+test("roll: the next entry starts a file named after it, even while the previous group is pending", async () => {
   const { writer, append, flushed, settle, names, readBack } = makeWriter();
   append(1, 2);
   writer.roll();
@@ -100,7 +100,7 @@ test("roll: the next entry begins a file named after it, though the last group i
   await assert.rejects(readBack(), /transactions 0x4 to 0x1e are missing/);
 });
 
-test("a file that grew past its limit is the last of its kind, entries already waiting go to the next", async () => {
+test("a file that exceeds the size limit is rolled, and pending entries go to the next file", async () => {
   const { writer, append, clock, disk, settle, names, readBack } = makeWriter({ sizeLimitBytes: 100 });
   disk.syncDelayMs = 10;
   append(1);
@@ -113,11 +113,11 @@ test("a file that grew past its limit is the last of its kind, entries already w
   assert.deepEqual(await readBack(), [1, 2, 3]);
 });
 
-test("space is reserved ahead, once the header is safe, and given back at the end", async () => {
+test("space is preallocated once the header is durable, and released on close", async () => {
   const { writer, append, operations, settle, disk } = makeWriter({ preAllocBytes: 8192 });
   append(1);
   await settle(writer.drained());
-  assert.ok(!operations.includes("truncate /log.1"), "a file of nothing but zeros could be left");
+  assert.ok(!operations.includes("truncate /log.1"), "a crash could leave a file of only zeros");
   append(2);
   await settle(writer.drained());
   assert.deepEqual(operations.slice(-3), ["truncate /log.1", "write /log.1", "datasync /log.1"]);
@@ -129,7 +129,7 @@ test("space is reserved ahead, once the header is safe, and given back at the en
   );
 });
 
-test("flushDelay lets a group wait for company, maxBatchSize ends the wait", async () => {
+test("flushDelay delays a group until the time elapses or maxBatchSize is reached", async () => {
   const { append, flushed, clock } = makeWriter({ flushDelayMs: 20, maxBatchSize: 3 });
   append(1);
   await clock.run(19);
@@ -141,7 +141,7 @@ test("flushDelay lets a group wait for company, maxBatchSize ends the wait", asy
   assert.deepEqual(flushed, [1, 4]);
 });
 
-test("a sync slower than fsync.warningthresholdms is told with the file and the time", async () => {
+test("a sync slower than fsync.warningthresholdms logs a warning with the file and the duration", async () => {
   const { writer, append, warnings, settle, disk } = makeWriter({ fsyncWarningThresholdMs: 50 });
   disk.syncDelayMs = 60;
   append(1);
@@ -163,7 +163,7 @@ for (const [operation, code, advice] of [
   ["datasync", "EIO", /log\.1.*hardware error/],
   ["syncDirectory", "EIO", /hardware error/],
 ] as const) {
-  test(`${code} at ${operation}: one error, and nothing is reported as flushed ever after`, async () => {
+  test(`${code} at ${operation}: reports one error and no further flushes`, async () => {
     const { writer, append, flushed, errors, disk, clock, settle } = makeWriter();
     disk.fault = (what) => (what === operation ? code : null);
     append(1);

@@ -1,13 +1,3 @@
-/**
- * Appends transactions to the log and says when they are safe. Group commit: one write and one fdatasync are under way
- * at a time, and all that is appended meanwhile is the next group.
- *
- *   append(zxid 7) append(8) ─► group ─► write ─► fdatasync ─► onFlushed(8)
- *
- * - onFlushed(zxid), the high-water mark, promises that every entry up to zxid survives a power failure (unless forceSync is off).
- * - The first error is the last word: onError once, and after it nothing is ever reported as flushed.
- * - A file begins with the first entry after a start or a roll and is named by its zxid; an old file is never continued.
- */
 import { invariant } from "@vivarium/core/base";
 import { Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
@@ -29,15 +19,15 @@ export interface TxnLogWriterOptions {
   clock: Clock;
   /** The version-2 directory of dataLogDir. */
   directory: string;
-  /** `preAllocSize`, in bytes: how far a file grows at a time; 0 for not ahead. */
+  /** `preAllocSize` in bytes: the step by which a file is preallocated; 0 disables preallocation. */
   preAllocBytes: number;
-  /** `forceSync`: false reports entries as flushed that a power failure may take. */
+  /** `forceSync`: if false, entries are reported as flushed without an fsync, and a power failure may lose them. */
   forceSync: boolean;
-  /** `txnLogSizeLimitInKb`, in bytes: a file that grew past it is the last of its kind; 0 for no limit. */
+  /** `txnLogSizeLimitInKb` in bytes: the log is rolled when its file exceeds this size; 0 for no limit. */
   sizeLimitBytes: number;
-  /** `flushDelay`: how long a group may wait for company; 0 for not at all. */
+  /** `flushDelay`: how long a group waits for more entries; 0 for no delay. */
   flushDelayMs: number;
-  /** `maxBatchSize`: a group of so many entries waits no longer. */
+  /** `maxBatchSize`: a group with this many entries is flushed without further delay. */
   maxBatchSize: number;
   /** `fsync.warningthresholdms`. */
   fsyncWarningThresholdMs: number;
@@ -47,16 +37,16 @@ export interface TxnLogWriterOptions {
   onWarning(message: string): void;
 }
 
-/** What an fsync has made safe. */
+/** Statistics of a group that an fsync has made durable. */
 export interface SyncedGroup {
   /** How long writing and syncing took. */
   readonly tookMs: number;
   readonly entries: number;
-  /** How long the first of them had waited before that. */
+  /** How long the first entry waited before the write started. */
   readonly waitedMs: number;
 }
 
-/** Entries that go to disk together, encoded as they will lie there. */
+/** Entries that are written together, already in their on-disk encoding. */
 interface Group {
   readonly bytes: Writer;
   firstZxid: Zxid;
@@ -65,21 +55,31 @@ interface Group {
   /** The length of its last entry. */
   lastEntryBytes: number;
   readonly openedMs: number;
-  /** True when this group begins a file of its own. */
+  /** True if this group starts a new file. */
   startsFile: boolean;
 }
 
-/** Java's FilePadding reserves when less than this is left. */
+/** Apache's FilePadding preallocates when less than this is left. */
 const PADDING_MARGIN_BYTES = 4096;
-/** A buffer that one big burst made larger than this is not kept. */
+/** A buffer that has grown beyond this size is not reused. */
 const KEPT_BUFFER_BYTES = MAX_GROUP_BYTES;
-/** One is being filled while another is being written. */
+/** One buffer is filled while the other is written. */
 const KEPT_BUFFERS = 2;
 const FIRST_BUFFER_BYTES = 64 * 1024;
 
+/**
+ * Appends transactions to the log and reports when they are durable. It uses group commit: one write and fdatasync are
+ * in flight at a time, and all entries appended meanwhile form the next group.
+ *
+ *   append(zxid 7) append(8) ─► group ─► write ─► fdatasync ─► onFlushed(8)
+ *
+ * - onFlushed(zxid) guarantees that every entry up to zxid survives a power failure (unless forceSync is off).
+ * - The first error is final: onError is called once, and nothing is reported as flushed afterwards.
+ * - The first entry after a start or a roll begins a new file, named after its zxid. An old file is never appended to.
+ */
 export class TxnLogWriter {
   readonly #options: TxnLogWriterOptions;
-  /** Groups not yet given to the disk; only the last one still takes entries. */
+  /** Groups not yet submitted to the disk. Only the last one accepts entries. */
   readonly #waiting: Group[] = [];
   readonly #spareBuffers: Writer[] = [];
   #flushing = false;
@@ -89,7 +89,7 @@ export class TxnLogWriter {
   #idleWaiters: (() => void)[] = [];
 
   #file: DiskFile | null = null;
-  /** Done when the files before it are closed. */
+  /** Resolves when all previous files are closed. */
   #retiring: Promise<void> = Promise.resolve();
   #position = 0;
   #reserved = 0;
@@ -113,12 +113,12 @@ export class TxnLogWriter {
     return this.#lastFlushed;
   }
 
-  /** The last zxid that a power failure cannot take. Without forceSync it advances only in `sync`. */
+  /** The last zxid that survives a power failure. Without forceSync it advances only in `sync`. */
   get lastDurable(): Zxid {
     return this.#lastDurable;
   }
 
-  /** The latest time in the last transaction of any flushed group. */
+  /** The latest timestamp among the last transactions of the flushed groups. */
   get latestTimeMs(): number {
     return this.#latestTimeMs;
   }
@@ -134,20 +134,20 @@ export class TxnLogWriter {
     const zxid = this.#lastFlushed;
     if (path === null) return true;
     await this.#succeeds(makeDurable(this.#options.disk, path));
-    // A sync that succeeds after a failed one proves nothing.
+    // A sync that succeeds after a failed one does not guarantee durability.
     if (this.#hasFailed) return false;
     this.#lastDurable = Math.max(this.#lastDurable, zxid);
     return true;
   }
 
-  /** Of the groups that the disk has not been given yet. */
+  /** The size of the groups not yet submitted to the disk. */
   get waitingBytes(): number {
     let bytes = 0;
     for (const group of this.#waiting) bytes += group.bytes.length;
     return bytes;
   }
 
-  /** Takes a copy of `entry`, exactly as readTxn reads it, to be written and synced. */
+  /** Queues a copy of `entry` (in the format that readTxn reads) to be written and synced. */
   append(entry: Uint8Array, zxid: Zxid): void {
     if (this.#failed) return;
     invariant(zxid > this.#lastAppended, "the log grows in the order of zxids");
@@ -175,7 +175,7 @@ export class TxnLogWriter {
     return group;
   }
 
-  /** A group starts at the end of this turn of the event loop, so that all that this turn brings shares it. */
+  /** Schedules a flush for the end of this event-loop turn, so that all entries of the turn share one group. */
   #schedule(): void {
     this.#scheduled = true;
     const { clock, flushDelayMs } = this.#options;
@@ -187,7 +187,7 @@ export class TxnLogWriter {
     else clock.defer(start);
   }
 
-  /** Starts writing what waits, without waiting for the end of the turn or flushDelay. */
+  /** Starts writing pending entries now, without waiting for the end of the event-loop turn or for flushDelay. */
   flush(): void {
     this.#scheduled = false;
     if (this.#flushing || this.#failed || this.#waiting.length === 0) return;
@@ -200,14 +200,14 @@ export class TxnLogWriter {
     this.#startsFile = true;
   }
 
-  /** Resolves once all that was appended is flushed, or has failed. */
+  /** Resolves once all appended entries are flushed or the writer has failed. */
   drained(): Promise<void> {
     this.flush();
     if (!this.#flushing) return Promise.resolve();
     return new Promise((resolve) => this.#idleWaiters.push(resolve));
   }
 
-  /** Flushes, gives reserved space back and closes. */
+  /** Flushes, releases preallocated space and closes the file. */
   async close(): Promise<void> {
     await this.drained();
     this.#retireFile();
@@ -216,9 +216,8 @@ export class TxnLogWriter {
   }
 
   /**
-   * The next group is on its way to the disk before the last one is told to be safe: what its waiters then do takes
-   * time, in which the disk need not stand still. What onFlushed throws is not the disk's fault: it is not caught, and
-   * ends the process.
+   * Submits the next group before reporting the previous one, so that the disk stays busy while `onFlushed` runs. An
+   * exception from `onFlushed` is not a disk error: it is deliberately not caught, and terminates the process.
    */
   async #writeGroups(): Promise<void> {
     let [group, writing] = this.#startNext();
@@ -264,7 +263,7 @@ export class TxnLogWriter {
 
   async #writeGroup(group: Group): Promise<void> {
     const { clock, forceSync, fsyncWarningThresholdMs, onSynced, onWarning, sizeLimitBytes } = this.#options;
-    // Even an await of what is there would put the write behind all that the last group's waiters do.
+    // Avoid `await` when the file is ready: it would delay this write until the previous group's `onFlushed` has run.
     const file = this.#readyFor(group) ?? (await this.#fileFor(group));
     const bytes = group.bytes.written();
     const before = clock.monotonicMs();
@@ -286,7 +285,7 @@ export class TxnLogWriter {
     if (sizeLimitBytes > 0 && this.#position > sizeLimitBytes) this.#rollNow();
   }
 
-  /** The file, if the group can go into it as it is. */
+  /** Returns the open file if the group can be written to it without rolling or preallocating. */
   #readyFor(group: Group): DiskFile | null {
     return group.startsFile || this.#isShortOfRoom ? null : this.#file;
   }
@@ -304,7 +303,7 @@ export class TxnLogWriter {
   async #openFile(zxid: Zxid): Promise<DiskFile> {
     this.#retireFile();
     const { disk, directory, forceSync } = this.#options;
-    // Otherwise a power failure could leave a hole before the new file, and recovery would refuse to start.
+    // Otherwise a power failure could leave a gap before the new file, and recovery would refuse to start.
     if (this.#unsyncedPath !== null) await makeDurable(disk, this.#unsyncedPath);
     const file = await disk.open(logPath(directory, zxid), "create");
     if (!forceSync) this.#unsyncedPath = file.path;
@@ -315,22 +314,22 @@ export class TxnLogWriter {
   }
 
   /**
-   * Grows the file ahead of its content, so that most syncs need not also make its new size safe. Only once its header
-   * is synced: a power failure must not leave a file of nothing but zeros.
+   * Preallocates space, so that most syncs need not also persist a new file size. Called only after the header is
+   * synced, because a power failure must not leave a file of only zeros.
    */
   async #reserve(file: DiskFile): Promise<void> {
     while (this.#isShortOfRoom) this.#reserved += this.#options.preAllocBytes;
     await file.truncate(this.#reserved);
   }
 
-  /** The group that is being filled may already hold entries: they go to the new file too. */
+  /** Rolls the log so that entries already waiting also go to the new file. */
   #rollNow(): void {
     const next = this.#waiting[0];
     if (next === undefined) this.#startsFile = true;
     else if (!next.startsFile) startFileWith(next);
   }
 
-  /** The file is complete: its reserved space goes back and it is closed, for which nobody waits but `close`. */
+  /** Releases the current file's preallocated space and closes it in the background. Only `close` waits for this. */
   #retireFile(): void {
     const file = this.#file;
     if (file === null) return;
@@ -358,12 +357,15 @@ export class TxnLogWriter {
 
 const DONE = Promise.resolve(true);
 
-/** A group may yet be given a file header. */
+/** Whether the entry fits in the group, leaving space for a file header that may be added later. */
 function hasRoom({ bytes }: Group, entry: Uint8Array): boolean {
   return bytes.length + entry.length + RECORD_OVERHEAD_BYTES + LOG_HEADER_BYTES <= MAX_GROUP_BYTES;
 }
 
-/** Without a header nobody could tell later how far the first write reached, if it was larger than others are. */
+/**
+ * Makes the header durable before an oversized first write. Without a header, recovery could not determine the extent
+ * of that write.
+ */
 async function writeHeaderFirst(file: DiskFile, bytes: Uint8Array): Promise<void> {
   await file.writeDurably(bytes.subarray(0, LOG_HEADER_BYTES), 0);
 }

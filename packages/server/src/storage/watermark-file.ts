@@ -21,8 +21,8 @@ export interface VersionDirectories {
 }
 
 /**
- * The first transaction of an epoch and the zxid before it. `isAssumed` marks a pair that recovery found in the log, rather
- * than saw being written: transactions may have been missing between the two already.
+ * The first transaction of an epoch and the zxid before it. `isAssumed` marks a pair that recovery found in the log
+ * instead of seeing it written, so transactions may already have been missing between the two.
  */
 export type EpochStart = readonly [first: Zxid, previous: Zxid, isAssumed?: true];
 
@@ -33,16 +33,25 @@ export interface Watermark {
   readonly isClean: boolean;
   /** The `forceSync` setting of the server: whether it synced each group before writing the next. */
   readonly forceSync: boolean;
-  /** The latest time in a transaction up to `zxid`. A later time at a lower zxid comes from another program. */
+  /**
+   * The latest timestamp of any transaction up to `zxid`. A later timestamp at a lower zxid was written by another
+   * program.
+   */
   readonly latestTimeMs: number;
   /** The values of the epoch files. Higher values mean that another program has taken part in an ensemble since. */
   readonly acceptedEpoch: number;
   readonly currentEpoch: number;
-  /** What this server was about to write to the epoch files. Up to these values, they are its own work. */
+  /**
+   * The values that this server was about to write to the epoch files. Values up to these do not indicate another
+   * program.
+   */
   readonly intendedEpochs?: { readonly acceptedEpoch?: number; readonly currentEpoch?: number };
   /** Oldest first. */
   readonly epochStarts: readonly EpochStart[];
-  /** The zxids at which a snapshot replaced the state, oldest first. The log before one does not lead to that state. */
+  /**
+   * The zxids at which a snapshot replaced the state, oldest first. Replaying the earlier log does not produce that
+   * state.
+   */
   readonly replacedAt: readonly Zxid[];
 }
 

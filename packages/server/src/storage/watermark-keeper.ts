@@ -58,7 +58,7 @@ export class WatermarkKeeper {
     return this.#raise();
   }
 
-  /** Called when the log has flushed: the watermark follows within the interval, whether or not more writes come. */
+  /** Called after a log flush. Raises the watermark within the interval, whether or not more writes arrive. */
   schedule(): void {
     if (this.#timer !== null || this.#log === null) return;
     const { clock, intervalMs } = this.#options;
@@ -101,7 +101,10 @@ export class WatermarkKeeper {
     this.schedule();
   }
 
-  /** Makes the watermark say nothing beyond `zxid`, durably. The log must be closed. @throws StorageError */
+  /**
+   * Durably lowers the watermark to at most `zxid`. The log must be closed.
+   * @throws StorageError
+   */
   lower(zxid: Zxid): Promise<void> {
     const { disk, directories } = this.#options;
     return this.#enqueue(async () => {
@@ -170,15 +173,15 @@ export class WatermarkKeeper {
 
   #enqueue(task: () => Promise<void>): Promise<void> {
     const done = this.#queue.then(task);
-    // The caller gets the error; the queue only goes on.
+    // The caller receives the error, and the queue continues with the next task.
     this.#queue = done.catch(() => {});
     return done;
   }
 }
 
 /**
- * Makes the watermark file say nothing beyond `zxid`, for a tool that gives up the transactions after it. The caller holds
- * the lock of the directory.
+ * Lowers the watermark file to at most `zxid`, for a tool that discards the later transactions. The caller must hold
+ * the directory lock.
  * @throws StorageError
  */
 export async function lowerWatermark(disk: Disk, directories: VersionDirectories, zxid: Zxid): Promise<void> {
@@ -201,13 +204,13 @@ export function withoutHistoryAfter<T extends History>(history: T, zxid: Zxid): 
   };
 }
 
-/** Adds the boundary of a snapshot that the log does not lead to. */
+/** Records a snapshot that replaced the state and cannot be reached by replaying the log. */
 export function withReplacement<T extends History>(history: T, zxid: Zxid): T {
   const replacedAt = [...new Set([...history.replacedAt, zxid])].sort((a, b) => a - b).slice(-KEPT_BOUNDARIES);
   return { ...history, replacedAt };
 }
 
-/** Adds the start of an epoch, unless it is known. */
+/** Records the start of an epoch, unless it is already recorded. */
 export function withEpochStart<T extends History>(history: T, start: EpochStart): T {
   if (history.epochStarts.some(([first]) => first === start[0])) return history;
   const epochStarts = [...history.epochStarts, start].sort(([a], [b]) => a - b).slice(-KEPT_BOUNDARIES);

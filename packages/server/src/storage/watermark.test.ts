@@ -49,8 +49,8 @@ for (const [stop, perform] of Object.entries(STOPS)) {
     ["a zeroed sector", zeroSector, "corrupt", /intact transactions follow from offset \d+: \d+, from 0x\w+ to 0x1e/],
     ["a zeroed header", (content) => content.fill(0, 0, 512), "corrupt", /the file has no header/],
     ["a tail zeroed from a record on", (content) => content.fill(0, endOf(20)), "missing", /ends at 0x14/],
-    ["a file cut between records", (content) => content.slice(0, endOf(29)), "missing", /ends at 0x1d/],
-    ["a file cut in its last record", (content) => content.slice(0, endOf(30) - 1), "corrupt", /ends at 0x1d/],
+    ["a file truncated between records", (content) => content.slice(0, endOf(29)), "missing", /ends at 0x1d/],
+    ["a file truncated in its last record", (content) => content.slice(0, endOf(30) - 1), "corrupt", /ends at 0x1d/],
     ["a missing file", () => null, "missing", /ends at 0x0, but transactions up to 0x1e were durable/],
   ] as [string, (content: Uint8Array) => Uint8Array | null, string, RegExp][]) {
     test(`after ${stop}, ${name} is refused and nothing is changed`, async () => {
@@ -103,7 +103,7 @@ test("only the newest copies of truncated tails are kept", async () => {
   assert.deepEqual(names.sort(), [`3.log.1.from-${endOf(30)}`, `4.log.1.from-${endOf(30)}`]);
 });
 
-test("a power failure never needs an operator, also without forceSync", async () => {
+test("recovery from a power failure never needs an operator, even without forceSync", async () => {
   for (let seed = 0; seed < 40; seed++) {
     const config = { forceSync: seed % 4 === 0, watermarkIntervalMs: 5, txnLogSizeLimitInKb: 2 };
     const { world, life } = await written(config, seed);
@@ -264,7 +264,7 @@ test("the watermark is written once per interval, and a failure to write it only
   assert.equal(await watermarkZxid(world), 55);
 });
 
-test("any flipped bit in an epoch file is refused or leaves a promise at least as high", async () => {
+test("a flipped bit in an epoch file is refused or leaves an epoch that is at least as high", async () => {
   const damages = [() => null, () => Uint8Array.of(0)];
   const flips = range(0, 7).map((bit) => (content: Uint8Array) => content.map((byte) => byte ^ (1 << bit)));
   for (const name of ["acceptedEpoch", "currentEpoch"]) {

@@ -1,19 +1,14 @@
-/**
- * Access control lists, each kept once however many nodes share it. Nodes hold a small integer in place of the list;
- * lists that no node uses any more are dropped. Ids are private to this server and never used again.
- * @see ReferenceCountedACLCache
- */
 import { type ACL, OPEN_ACL_UNSAFE, Perms } from "@vivarium/core/protocol";
 import { HashMap } from "./hash-map.ts";
 import { heapOfAcl } from "./heap-size.ts";
 import { hashOfText, mixed } from "./text-hash.ts";
 
-/** The id of the open ACL, world:anyone with all permissions. It is in no table and in no snapshot's table either. */
+/** The ID of the open ACL (world:anyone with all permissions). It is stored neither in this table nor in snapshots. */
 export const OPEN_ACL_ID = -1;
 const OPEN: readonly ACL[] = [{ perms: Perms.ALL, id: { scheme: "world", id: "anyone" } }];
 /**
- * What stands for an id that a snapshot's nodes use but its table lacks. Java wrote such snapshots; the log after them
- * brings the list, and until then nobody may do anything.
+ * Substitutes for an ID that a snapshot's nodes use but its table lacks, as in some snapshots written by Apache. It
+ * denies all access until log replay supplies the list.
  */
 const NOBODY: readonly ACL[] = [{ perms: 0, id: { scheme: "world", id: "anyone" } }];
 
@@ -23,9 +18,15 @@ interface Entry {
   uses: number;
 }
 
+/**
+ * Deduplicated, reference-counted access control lists. Nodes store a small integer ID instead of the list, and unused
+ * lists are dropped. IDs are local to this server and never reused.
+ *
+ * @see ReferenceCountedACLCache
+ */
 export class AclTable {
   readonly #entries = new Map<number, Entry>();
-  /** By hash. Of two lists with the same one only the later is found again, and the other may be kept twice. */
+  /** IDs by hash. After a collision only the later list is found, so the earlier one may be stored twice. */
   readonly #ids = new HashMap<number>();
   readonly #seed: number;
   #lastId = 0;
@@ -43,18 +44,18 @@ export class AclTable {
     return this.#entries.size;
   }
 
-  /** The highest id given out so far. */
+  /** The highest ID assigned so far. */
   get lastId(): number {
     return this.#lastId;
   }
 
-  /** The list behind an id; one that grants nothing when the id is unknown. */
+  /** Returns the list for an ID, or a list that grants nothing if the ID is unknown. */
   get(id: number): readonly ACL[] {
     if (id === OPEN_ACL_ID) return OPEN;
     return this.#entries.get(id)?.acl ?? NOBODY;
   }
 
-  /** The id of a list, which is used once more from now on. */
+  /** Returns the ID of a list, adding it if necessary, and increments its reference count. */
   acquire(acl: readonly ACL[]): number {
     if (isOpen(acl)) return OPEN_ACL_ID;
     const hash = hashOfAcl(this.#seed, acl);
@@ -67,7 +68,7 @@ export class AclTable {
     return id;
   }
 
-  /** Whether one more node with this list would take no more memory here. */
+  /** Whether the list is already stored, so that another use needs no more memory. */
   has(acl: readonly ACL[]): boolean {
     return isOpen(acl) || this.#idOf(acl, hashOfAcl(this.#seed, acl)) !== undefined;
   }
@@ -77,20 +78,20 @@ export class AclTable {
     return id !== undefined && isSame(this.get(id), acl) ? id : undefined;
   }
 
-  /** Counts one more use. */
+  /** Increments the reference count. */
   use(id: number): void {
     if (id > this.#lastId) this.#lastId = id;
     const entry = this.#entries.get(id);
     if (entry !== undefined) entry.uses++;
   }
 
-  /** Counts one use less and forgets a list that has none left. */
+  /** Decrements the reference count and drops the list when it reaches zero. */
   release(id: number): void {
     const entry = this.#entries.get(id);
     if (entry !== undefined && --entry.uses === 0) this.#drop(id, entry);
   }
 
-  /** Takes an entry of a snapshot's table, used by nobody yet. */
+  /** Adds an entry from a snapshot's table, with a reference count of zero. */
   load(id: number, acl: readonly ACL[]): void {
     this.#add(id, { acl, hash: hashOfAcl(this.#seed, acl), uses: 0 });
     if (id > this.#lastId) this.#lastId = id;
@@ -100,7 +101,7 @@ export class AclTable {
     for (const [id, entry] of this.#entries) if (entry.uses === 0) this.#drop(id, entry);
   }
 
-  /** All lists as they are now. */
+  /** Returns a copy of the current entries. */
   entries(): [aclId: number, acl: readonly ACL[]][] {
     return Array.from(this.#entries, ([id, { acl }]) => [id, acl]);
   }

@@ -1,20 +1,22 @@
 /**
- * The digest of a node that is as it was created: all of its Stat follows from czxid and ctime. CRC-32 is linear, so the
- * checksum of those 60 bytes is what the checksum before them, the czxid and the ctime each contribute, combined by
- * exclusive or; and what an integer contributes is the same of its bytes, each looked up in a table. Twenty lookups that
- * do not wait for each other are several times faster than a checksum that goes on byte after byte.
- * @see disk-format 4.1
+ * Fast digest of a node that is unchanged since its creation, whose Stat is determined by czxid and ctime.
+ *
+ * CRC-32 is linear, so the checksum of the 60 Stat bytes is the XOR of the contributions of the preceding checksum, the
+ * czxid and the ctime. The contribution of each of their bytes is looked up in a table. Twenty independent lookups are
+ * several times faster than a sequential checksum.
+ *
+ * @see Apache's DigestCalculator
  */
 import { crc32 } from "./crc32.ts";
 import { DIGEST_STAT_BYTES } from "./tree-digest.ts";
 
-/** Where in the 60 bytes czxid, mzxid and pzxid begin, and where ctime and mtime do. */
+/** Offsets in the 60 Stat bytes of czxid, mzxid and pzxid, and of ctime and mtime. */
 const ZXIDS_AT = [0, 8, 16];
 const TIMES_AT = [24, 32];
 const BYTE_VALUES = 256;
 const INT_ENTRIES = 4 * BYTE_VALUES;
 
-/** For each of five integers and each of its bytes, the lowest first: what every value of that byte contributes. */
+/** The contribution of every value of every byte (least significant first) of the five 32-bit inputs. */
 const T = new Int32Array(5 * INT_ENTRIES);
 const empty = new DataView(new ArrayBuffer(DIGEST_STAT_BYTES));
 fillTable(0, (value) => rawCrc(empty, value));
@@ -24,8 +26,8 @@ fillTable(3, (value) => crcOf(TIMES_AT, 0, value));
 fillTable(4, (value) => crcOf(TIMES_AT, 4, value));
 
 /**
- * The digest, as a signed integer, of a node with this checksum of path and data. Its czxid and its ctime are two ints
- * each, from these places on in `record`.
+ * Returns the digest of a newly created node as a signed integer. `prefixCrc` is the checksum of its path and data. Its
+ * czxid and ctime occupy two ints each in `record`, at the given offsets.
  */
 export function bornDigest(prefixCrc: number, record: Int32Array, czxidAt: number, ctimeAt: number): number {
   return ~(
@@ -47,7 +49,7 @@ function contribution(int: number, value: number): number {
   );
 }
 
-/** @param contributionOf of an integer of which only one bit is set: all others follow */
+/** @param contributionOf returns the contribution of an integer with one bit set; all others follow by linearity */
 function fillTable(int: number, contributionOf: (value: number) => number): void {
   for (let byte = 0; byte < 4; byte++) {
     const at = int * INT_ENTRIES + byte * BYTE_VALUES;
@@ -64,7 +66,7 @@ function crcOf(places: readonly number[], half: number, value: number): number {
   return rawCrc(stat, 0);
 }
 
-/** The checksum without the inversions before and after it, which are what keeps it from being linear. */
+/** The checksum without the initial and final inversions, which makes it linear. */
 function rawCrc(bytes: DataView, state: number): number {
   return ~crc32(new Uint8Array(bytes.buffer), 0, bytes.byteLength, ~state);
 }

@@ -1,13 +1,3 @@
-/**
- * The tree as it will be: nodes as the transactions leave them that are decided but not yet applied. A request is
- * judged by these where there are any, and by the tree where there are none.
- *
- * Invariants: there is one record per path, and it shows the state after the newest decided transaction that changes
- * the node; it goes once that transaction is applied, because then the tree shows the same. `digest` is the tree's
- * digest after the newest decided transaction.
- * @see PrepRequestProcessor's outstandingChanges
- */
-
 import { broken, invariant } from "@vivarium/core/base";
 import { utf8Length } from "@vivarium/core/jute";
 import { type ACL, parentPath, type Zxid } from "@vivarium/core/protocol";
@@ -24,7 +14,9 @@ const UNCHANGED: Zxid = -1;
 export class ChangeRecord {
   /** "/" for the root, never "". */
   path: string;
-  /** The newest transaction that changes the node; UNCHANGED while it is as in the tree, and not among the records. */
+  /**
+   * The newest transaction that changes the node. UNCHANGED if the record only mirrors the tree and is not registered.
+   */
   zxid: Zxid = UNCHANGED;
   exists = false;
   czxid: Zxid = 0;
@@ -33,7 +25,7 @@ export class ChangeRecord {
   ctime = 0;
   mtime = 0;
   version = 0;
-  /** The persisted one: counts creates of children. */
+  /** The persisted cversion, which counts child creations. */
   cversion = 0;
   aversion = 0;
   owner = 0n;
@@ -41,10 +33,10 @@ export class ChangeRecord {
   numChildren = 0;
   dataLength = 0;
   acl: readonly ACL[] = NO_ACL;
-  /** Checksum of path and data, and the node's share of the tree digest. */
+  /** The checksum of path and data, and the node's contribution to the tree digest. */
   prefixCrc = 0;
   digest = 0;
-  /** Where the tree has the node, or NONE; good while the tree's count of removals is this. */
+  /** The node's ID in the tree, or NONE. Valid only while the tree's removal count equals `removals`. */
   node: NodeId = NONE;
   removals = 0;
 
@@ -52,7 +44,7 @@ export class ChangeRecord {
     this.path = path;
   }
 
-  /** Makes this the record of a node that is created now. */
+  /** Initializes the record for a newly created node. */
   born(zxid: Zxid, time: number, kind: Kind, owner: bigint, acl: readonly ACL[], dataLength: number): void {
     this.exists = true;
     this.czxid = zxid;
@@ -84,31 +76,41 @@ export interface PathBytes {
   readonly pathEnd: number;
 }
 
-/** What a failed multi goes back to. */
+/** The state to restore if a multi fails. */
 interface Savepoint {
   readonly digest: TreeDigest;
-  /** Records as they were before, by path; undefined for those that were not there. */
+  /** The previous records by path; undefined for paths that had none. */
   readonly before: Map<string, ChangeRecord | undefined>;
 }
 
+/**
+ * The state of nodes after all transactions that are prepared but not yet applied. A request is validated against a
+ * node's change record if it has one, and against the tree otherwise.
+ *
+ * Invariants: each path has at most one record, which reflects the newest prepared transaction that changes the node.
+ * The record is removed once that transaction is applied. `digest` is the tree digest after the newest prepared
+ * transaction.
+ *
+ * @see PrepRequestProcessor's outstandingChanges
+ */
 export class ChangeRecords {
-  /** The tree's digest once everything decided is applied. */
+  /** The tree digest once all prepared transactions are applied. */
   readonly digest = new TreeDigest();
   readonly #tree: DataTree;
   readonly #crc32: Crc32;
   readonly #byPath: PathMap<ChangeRecord>;
-  /** Ephemerals among the records, by session, with the bytes of the paths that the tree does not have yet. */
+  /** Records of ephemeral nodes by session, with the total size of the paths that are not in the tree yet. */
   readonly #owned = new Map<bigint, { readonly records: Map<ChangeRecord, number>; bytes: number }>();
   /**
-   * Sessions that will have ended, and by which transaction. What the tree still has of their ephemerals will be gone;
-   * there may be very many, so they get no records.
+   * Sessions with a pending close, and the zxid that closes each. Their ephemeral nodes in the tree count as deleted
+   * but get no records, because there may be very many.
    */
   readonly #ended = new Map<bigint, Zxid>();
-  /** Which transaction changed which record, oldest first, from #oldest on. */
+  /** A queue of (zxid, record) changes in two parallel arrays, starting at index #oldest. */
   readonly #zxids: Zxid[] = [];
   readonly #records: ChangeRecord[] = [];
   #oldest = 0;
-  /** Records that are free again (a free list): every write needs one or two, and they are large. */
+  /** A free list of records, which are large and needed by every write. */
   readonly #free: ChangeRecord[] = [];
   #savepoint: Savepoint | undefined;
   readonly #stat = new DataView(new ArrayBuffer(DIGEST_STAT_BYTES));
@@ -125,14 +127,14 @@ export class ChangeRecords {
     return this.#byPath.size;
   }
 
-  /** Before each request: with nothing outstanding the tree itself is what counts. */
+  /** Call before each request. If no changes are outstanding, resets the digest to the tree's. */
   refresh(): void {
     if (this.#byPath.size === 0) this.digest.assign(this.#tree.nodes.treeDigest);
   }
 
   /**
-   * The node as it will be, to look at; {@link changing} must be called before it is changed. Undefined when it will not exist.
-   * @param at where the path lies in memory, if it does
+   * Returns the pending state of a node, or undefined if it will not exist. Call {@link changing} before modifying it.
+   * @param at the encoded path, if available
    */
   find(path: string, at?: PathBytes): ChangeRecord | undefined {
     const record = this.#byPath.get(path === "" ? "/" : path);
@@ -145,7 +147,7 @@ export class ChangeRecords {
     return this.find(parentPath(path));
   }
 
-  /** A record for a node that will not exist until it is changed; undefined when it will. */
+  /** Returns a record with which to create a node, or undefined if the node will already exist. */
   absent(path: string, at?: PathBytes): ChangeRecord | undefined {
     const record = this.#byPath.get(path);
     if (record !== undefined) return record.exists ? undefined : record;
@@ -170,7 +172,7 @@ export class ChangeRecords {
     return record;
   }
 
-  /** Announces a change by this transaction to a record that find or absent gave. {@link changed} must follow. */
+  /** Begins a change to a record returned by `find` or `absent`. {@link changed} must follow. */
   changing(record: ChangeRecord, zxid: Zxid): void {
     const isKnown = record.zxid !== UNCHANGED;
     const before = this.#savepoint?.before;
@@ -182,7 +184,7 @@ export class ChangeRecords {
     this.#records.push(record);
   }
 
-  /** Ends a change: brings digests and owners up to date. */
+  /** Completes a change by updating the digests and the ephemeral owners. */
   changed(record: ChangeRecord): void {
     invariant(record.zxid !== UNCHANGED, "a record is touched before it is changed");
     this.#listOwner(record);
@@ -197,7 +199,7 @@ export class ChangeRecords {
     return this.#tree.digestEnabled ? this.#crc32(bytes, start, end, seed) : 0;
   }
 
-  /** Shows a node as gone. */
+  /** Marks a node as deleted. */
   remove(node: ChangeRecord, parent: ChangeRecord, zxid: Zxid): void {
     this.#loseChildren(parent, 1, zxid);
     this.changing(node, zxid);
@@ -212,12 +214,12 @@ export class ChangeRecords {
     this.changed(parent);
   }
 
-  /** No less than what the paths of its ephemerals will take in the transaction that ends a session. */
+  /** An upper bound on the size of a session's ephemeral paths in its closeSession transaction. */
   ephemeralPathBytes(sessionId: bigint): number {
     return this.#tree.owned.ephemeralPathBytes(sessionId) + (this.#owned.get(sessionId)?.bytes ?? 0);
   }
 
-  /** Shows all nodes of a session as gone, and returns their paths. */
+  /** Marks all ephemeral nodes of a session as deleted, and returns their paths. */
   endSession(sessionId: bigint, zxid: Zxid): string[] {
     const paths = this.#ended.has(sessionId) ? [] : this.#endInTree(sessionId, zxid);
     for (const record of [...(this.#owned.get(sessionId)?.records.keys() ?? [])]) {
@@ -227,12 +229,12 @@ export class ChangeRecords {
     return paths;
   }
 
-  /** Those that no undone transaction changes. Their parents lose them all at once. */
+  /** Handles the session's ephemeral nodes that have no change record. Each parent is updated only once. */
   #endInTree(sessionId: bigint, zxid: Zxid): string[] {
     const { nodes, owned } = this.#tree;
     const paths: string[] = [];
     const lost = new Map<NodeId, number>();
-    // To look for a path takes as long as to make it.
+    // Skip the lookups if there are no records, because looking up a path costs as much as building it.
     const isAnyChanging = this.#byPath.size > 0;
     for (const node of owned.ephemerals(sessionId)) {
       const path = nodes.path(node);
@@ -250,13 +252,13 @@ export class ChangeRecords {
     return paths;
   }
 
-  /** All transactions up to this one are applied to the tree. */
+  /** Drops the records of transactions up to `zxid`, which the tree has now applied. */
   applied(zxid: Zxid): void {
     while (this.#oldest < this.#zxids.length && (this.#zxids[this.#oldest] as Zxid) <= zxid) {
       const record = this.#records[this.#oldest++] as ChangeRecord;
       if (record.zxid > zxid || !this.#byPath.delete(record.path)) continue;
       this.#unlistOwner(record);
-      // Each can be a megabyte.
+      // Release these, because each can be a megabyte.
       record.path = "";
       record.acl = NO_ACL;
       if (this.#free.length < FREE_RECORDS) this.#free.push(record);
@@ -272,7 +274,7 @@ export class ChangeRecords {
     }
   }
 
-  /** From here on changes can be taken back, until {@link commit} or {@link rollback}. */
+  /** Starts a savepoint that lasts until {@link commit} or {@link rollback}. */
   begin(): void {
     const digest = new TreeDigest();
     digest.assign(this.digest);
@@ -283,9 +285,9 @@ export class ChangeRecords {
     this.#savepoint = undefined;
   }
 
-  /** Takes back all changes of a transaction since {@link begin}. */
+  /** Reverts the transaction's changes since {@link begin}. */
   rollback(zxid: Zxid): void {
-    const savepoint = this.#savepoint ?? broken("only what was begun is rolled back");
+    const savepoint = this.#savepoint ?? broken("rollback is preceded by begin");
     this.#savepoint = undefined;
     this.digest.assign(savepoint.digest);
     for (const [path, before] of savepoint.before) {
@@ -349,7 +351,7 @@ export class ChangeRecords {
     return record;
   }
 
-  // The 60 bytes in the order that digest version 2 wants.
+  // Serializes the 60 Stat bytes in the order that digest version 2 requires.
   #digestOf(record: ChangeRecord): number {
     const view = this.#stat;
     setNumber(view, 0, record.czxid);
@@ -366,9 +368,9 @@ export class ChangeRecords {
 }
 
 const UNDIGESTED = "/zookeeper/";
-/** How many entries of the queue may be used up before they are removed: removing moves all that follow. */
+/** Consumed queue entries are removed in batches of this size, because removal shifts all later entries. */
 const FORGET_AFTER = 4096;
-/** As many as requests may be under way in all by default (globalOutstandingLimit), for a node and its parent. */
+/** Enough for a node and its parent for each in-flight request at the default globalOutstandingLimit. */
 const FREE_RECORDS = 2048;
 
 function setNumber(view: DataView, at: number, value: number): void {

@@ -1,18 +1,15 @@
-/**
- * CRC-32 as zlib computes it, eight or sixteen bytes at a step. The tree digest is made of these; a server may inject a
- * faster function of the same meaning.
- */
+/** Table-driven CRC-32, compatible with zlib, for the tree digest. A server may inject a faster equivalent. */
 
 /**
- * The checksum of `bytes[start, end)` as an unsigned 32-bit integer, continued from `seed`: 0 to begin with, otherwise
- * the checksum of all that came before.
+ * Returns the checksum of `bytes[start, end)` as an unsigned 32-bit integer. `seed` is 0, or the checksum of the
+ * preceding bytes.
  */
 export type Crc32 = (bytes: Uint8Array, start: number, end: number, seed: number) => number;
 
 const POLYNOMIAL = 0xedb88320;
 const T = sliceTables();
 
-// Table 0 advances the checksum by one byte; table n says what a byte does that lies n bytes further back.
+// Slicing-by-16: table 0 advances the checksum by one byte, and table n gives the effect of a byte followed by n more.
 function sliceTables(): Int32Array {
   const tables = new Int32Array(16 * 256);
   for (let i = 0; i < 256; i++) {
@@ -47,10 +44,7 @@ export const crc32: Crc32 = (bytes, start, end, seed) => {
   return ~crc >>> 0;
 };
 
-/**
- * The same of `view[start, end)`, sixteen bytes at a step, as a signed integer: what a view reads four bytes of at once
- * is faster from it.
- */
+/** Like {@link crc32}, but reads a DataView sixteen bytes at a time, which is faster, and returns a signed integer. */
 export function crc32OfView(view: DataView, start: number, end: number, seed: number): number {
   let crc = ~seed;
   let i = start;
@@ -65,7 +59,7 @@ export function crc32OfView(view: DataView, start: number, end: number, seed: nu
   return ~crc;
 }
 
-/** What four bytes do that have as many bytes behind them as `tables` says. */
+/** Returns the contribution of four bytes. `tables` is 256 times the number of bytes that follow them. */
 function fourBytes(tables: number, bytes: number): number {
   return (
     (T[tables + 0x300 + (bytes & 0xff)] as number) ^

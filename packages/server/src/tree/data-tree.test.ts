@@ -71,7 +71,7 @@ const directories = ["standalone", "rolled", "no-digest", "no-digest-no-close-pa
 for (const name of [...directories, "snapshot-no-zxid-section", "ensemble"]) {
   const directory = new ApacheDirectory(name);
   for (const snapshot of directory.snapshots()) {
-    test(`${name}: snapshot ${snapshot} and the log after it give Apache's tree, and the digest of each transaction`, () => {
+    test(`${name}: snapshot ${snapshot} and the log after it reproduce Apache's tree and every transaction's digest`, () => {
       const zxid = Number.parseInt(snapshot, 16);
       const loader = new SnapshotLoader(options, zxid);
       directory.readSnapshot(snapshot, loader);
@@ -82,7 +82,7 @@ for (const name of [...directories, "snapshot-no-zxid-section", "ensemble"]) {
   }
 }
 
-test("every snapshot taken on the way, replayed to the end, is the same tree", () => {
+test("a snapshot taken after any transaction replays to the same final tree", () => {
   const directory = new ApacheDirectory("standalone");
   const txns = directory.txns(1);
   const live = new DataTree(options);
@@ -95,8 +95,8 @@ test("every snapshot taken on the way, replayed to the end, is the same tree", (
   }
 });
 
-// The cursor moves a node at a time, and transactions are applied between any two of its steps.
-test("a fuzzy snapshot of every transaction in between, replayed to the end, is the same tree", () => {
+// The snapshot advances one node at a time, and transactions are applied between its steps.
+test("a fuzzy snapshot started at any transaction replays to the same final tree", () => {
   const directory = new ApacheDirectory("standalone");
   const txns = directory.txns(1);
   for (let from = 0; from < txns.length; from++) {
@@ -115,8 +115,8 @@ test("a fuzzy snapshot of every transaction in between, replayed to the end, is 
   }
 });
 
-// Few paths, so that nodes come and go again under the cursor, with ACLs that come and go as well.
-test("fuzzy snapshots under random transactions, replayed to the end, are the same tree", () => {
+// Uses few paths, so that nodes and ACLs are repeatedly created and deleted while the snapshot is written.
+test("fuzzy snapshots during random transactions replay to the same final tree", () => {
   for (let seed = 1; seed <= 60; seed++) {
     const below = randomInts(seed);
     const live = new DataTree(options);
@@ -137,7 +137,7 @@ test("fuzzy snapshots under random transactions, replayed to the end, are the sa
     assert.ok(snapshot);
     const copy = snapshot.load();
     for (const txn of txns.slice(from)) copy.apply(txn);
-    // With the children of each node in their order, which is that of their creation on both.
+    // This also compares the order of children, which is creation order in both trees.
     assert.deepEqual(everything(copy), everything(live), `seed ${seed}`);
     for (const tree of [copy, live]) assertCounted(tree);
     assert.equal(copy.digest(), live.digest());
@@ -154,7 +154,7 @@ function randomInts(seed: number): (below: number) => number {
   };
 }
 
-/** A transaction that a leader could have made of this state. */
+/** Returns a random transaction that is valid in the tree's current state. */
 function randomBody(tree: DataTree, below: (n: number) => number): TxnBody {
   const parent = ["", "/a", "/b", "/a/a", "/a/b"][below(5)] as string;
   const path = `${parent}/${"abc"[below(3)]}`;
@@ -177,7 +177,7 @@ function randomBody(tree: DataTree, below: (n: number) => number): TxnBody {
   }
 }
 
-/** Every node knows how many are below it, and how much data they have. */
+/** Asserts that every node has the correct descendant count and descendant data size. */
 function assertCounted({ nodes }: DataTree): void {
   for (let top = ROOT; top !== NONE; top = nodes.nextInSubtree(top, ROOT)) {
     let count = 0;
@@ -251,7 +251,7 @@ function create(path: string, more: { data?: string; ephemeral?: boolean; acl?: 
   return { type: OpCode.create, path, data: Buffer.from(data), acl, ephemeral, parentCVersion };
 }
 
-test("a new tree is Apache's", () => {
+test("a new tree matches Apache's", () => {
   const tree = new DataTree(options);
   assert.equal(tree.digest(), 1371985504n);
   assert.equal(tree.nodes.size, 5);
@@ -263,7 +263,7 @@ test("a new tree is Apache's", () => {
   assert.equal(tree.nodes.stat(0).cversion, -1);
 });
 
-test("transactions on what is not there say so and change nothing but the parent's pzxid", () => {
+test("transactions on missing nodes return NONODE and change only the parent's pzxid", () => {
   const tree = new DataTree(options);
   const apply = applier(tree);
   assert.equal(apply(create("/no/such")).err, ErrorCode.NONODE);
@@ -274,7 +274,7 @@ test("transactions on what is not there say so and change nothing but the parent
   assert.equal(tree.nodes.pzxid(0), 4);
 });
 
-test("a failed multi changes nothing and says which part failed", () => {
+test("a failed multi changes nothing and reports which operation failed", () => {
   const tree = new DataTree(options);
   const apply = applier(tree);
   const error = { type: OpCode.error, err: ErrorCode.NODEEXISTS };
@@ -291,7 +291,7 @@ test("a failed multi changes nothing and says which part failed", () => {
   assert.equal(tree.lastProcessedZxid, 1);
 });
 
-test("a multi's parts report the Stat of their own moment", () => {
+test("each operation of a multi reports the Stat right after that operation", () => {
   const tree = new DataTree(options);
   const setData = (version: number) => ({ type: OpCode.setData, path: "/a", data: null, version });
   const { results = [] } = applier(tree)({ type: OpCode.multi, txns: [create("/a"), setData(1), setData(2)] });
@@ -299,7 +299,7 @@ test("a multi's parts report the Stat of their own moment", () => {
   assert.deepEqual(versions, [0, 1, 2]);
 });
 
-test("closing a session deletes what the transaction lists and what is left here", () => {
+test("closing a session deletes the listed nodes and any other ephemerals that it owns", () => {
   const tree = new DataTree(options);
   const apply = applier(tree);
   apply({ type: OpCode.createSession, timeOut: 4000 });
@@ -324,7 +324,7 @@ test("ephemerals whose session is not known are removed on request", () => {
   assert.notEqual(tree.nodes.findPath("/kept"), NONE);
 });
 
-test("containers and TTL nodes come up for reaping by ContainerManager's rules", () => {
+test("containers and TTL nodes become reap candidates by ContainerManager's rules", () => {
   const tree = new DataTree(options);
   const apply = applier(tree);
   const container = (path: string) => {
@@ -347,7 +347,7 @@ test("containers and TTL nodes come up for reaping by ContainerManager's rules",
   assert.deepEqual(reloaded(tree).reapCandidates(7501, { maxNeverUsedMs: 0 }).sort(), ["/ttl", "/used"]);
 });
 
-test("the nearest quota above a change keeps count of it", () => {
+test("a change updates the statistics of the nearest quota above it", () => {
   const tree = new DataTree(options);
   const apply = applier(tree);
   const stats = (path: string) => `${Buffer.from(tree.nodes.data(tree.nodes.findPath(path)) ?? "")}`;
@@ -389,7 +389,7 @@ test("an ACL lives as long as a node uses it", () => {
   assert.equal(tree.nodes.aversion(tree.nodes.findPath("/b")), 1);
 });
 
-test("a snapshot's node whose ACL is not in its table can be used by nobody until it gets one", () => {
+test("a node whose ACL is missing from the snapshot's table denies all access", () => {
   const loader = new SnapshotLoader(options, 1);
   for (const path of ["", "/a"]) loader.node(SnapshotNode.of(Buffer.from(path), null, 17, ZERO_STAT));
   const tree = loader.finish();
@@ -408,7 +408,7 @@ test("a damaged snapshot is refused", () => {
   }
 });
 
-test("the children of several parents may come in any order, but none of them twice", () => {
+test("the children of different parents may be interleaved, but duplicates are rejected", () => {
   const stat = { ...ZERO_STAT, czxid: 2, mzxid: 3, ctime: 4, mtime: 5, version: 6, aversion: 7, pzxid: 9 };
   const load = (paths: readonly string[]) => {
     const loader = new SnapshotLoader(options, 1);
@@ -430,7 +430,7 @@ test("the children of several parents may come in any order, but none of them tw
   assert.throws(() => load(["", "/a", "/b", "/b/1", "/a/1", "/a", "/a/1"]), /two nodes of one path/);
 });
 
-test("children are listed in the order of their creation, also after a restart, whatever replay finds there", () => {
+test("children are listed in creation order, including after a restart and a replay", () => {
   const live = new DataTree(options);
   const apply = applier(live);
   const txns: Txn[] = [];
@@ -454,15 +454,15 @@ test("children are listed in the order of their creation, also after a restart, 
   both({ type: OpCode.delete, path: "/q/n3" });
   for (const name of ["n3", "c"]) both(child(name));
   const copy = snapshot.load();
-  assert.deepEqual(listed(copy), ["n2", "n0"], "what is new is left to the log");
+  assert.deepEqual(listed(copy), ["n2", "n0"], "new nodes are left to log replay");
   for (const txn of txns) copy.apply(txn);
   for (const tree of [live, copy]) assert.deepEqual(listed(tree), ["n2", "n0", "b", "a", "n3", "c"]);
-  // Everything again, as after a snapshot that had all of it.
+  // Replay everything again, as after a snapshot that already included these transactions.
   for (const txn of txns) copy.apply(txn);
   assert.deepEqual(listed(copy), ["n2", "n0", "b", "a", "n3", "c"]);
 });
 
-test("replay of a delete takes along what a fuzzy snapshot already has below it", () => {
+test("replaying a delete also removes descendants that a fuzzy snapshot already contains", () => {
   const tree = new DataTree(options);
   const apply = applier(tree);
   for (const path of ["/a", "/a/b", "/a/b/c"]) apply(create(path));
@@ -470,7 +470,7 @@ test("replay of a delete takes along what a fuzzy snapshot already has below it"
   assert.equal(tree.nodes.size, 5);
 });
 
-test("a mismatch is told with both digests", () => {
+test("a mismatch is reported with both digests", () => {
   const told: unknown[] = [];
   const tree = new DataTree({ ...options, onDigestMismatch: (...mismatch) => told.push(mismatch) });
   const header = { clientId: 1n, cxid: 1, zxid: 1, time: 1, type: OpCode.createSession };
@@ -482,9 +482,9 @@ test("a mismatch is told with both digests", () => {
 });
 
 const unsettledCases: { name: string; digests: (bigint | "settled")[]; told: number[] }[] = [
-  { name: "nothing is told before the first match", digests: [5n, 6n, 1371985504n], told: [] },
-  { name: "after a match everything is told", digests: [5n, 1371985504n, 6n], told: [3] },
-  { name: "once it is settled everything is told", digests: [5n, "settled", 6n], told: [3] },
+  { name: "no mismatch is reported before the first match", digests: [5n, 6n, 1371985504n], told: [] },
+  { name: "mismatches are reported after a match", digests: [5n, 1371985504n, 6n], told: [3] },
+  { name: "mismatches are reported once the tree is marked consistent", digests: [5n, "settled", 6n], told: [3] },
 ];
 for (const { name, digests, told } of unsettledCases) {
   test(`a snapshot without a digest: ${name}`, () => {
@@ -510,7 +510,7 @@ for (const { name, digests, told } of unsettledCases) {
   });
 }
 
-test("every 128th digest is remembered", () => {
+test("every 128th digest is recorded", () => {
   const tree = new DataTree(options);
   const apply = applier(tree);
   for (let i = 0; i < 300; i++) apply({ type: OpCode.createSession, timeOut: 1 });
@@ -520,7 +520,7 @@ test("every 128th digest is remembered", () => {
   );
 });
 
-test("a snapshot of a tree that is still ahead of what was replayed says up to where it is", () => {
+test("a snapshot of a tree that is ahead of its replay records the zxid at which it becomes consistent", () => {
   const told: unknown[] = [];
   const load = (source: DataTree, digest: { zxid: number; treeDigest: bigint }, zxid: number): DataTree => {
     const loader = new SnapshotLoader({ ...options, onDigestMismatch: (...mismatch) => told.push(mismatch) }, zxid);

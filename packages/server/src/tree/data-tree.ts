@@ -1,11 +1,3 @@
-/**
- * The replicated state. `apply` carries out transactions in zxid order, the same on every server and the same whether
- * they come from a client, a leader or the log: all that it needs is in the transaction, and it reads no clock.
- *
- * Invariants: after `apply`, the tree is what every other server's is at that zxid; `lastProcessedZxid` moves only
- * after the whole of a transaction, so that a snapshot is never named after one that it lacks.
- * @see disk-format 4; DataTree.processTxn
- */
 import { utf8Length, utf8Write } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
@@ -47,25 +39,34 @@ export interface DataTreeOptions extends OwnerRules {
   /** Whether digests are kept and compared (`zookeeper.digest.enabled`). */
   digest: boolean;
   crc32?: Crc32 | undefined;
-  /** A secret random integer, so that clients cannot choose paths that are slow to look up together. */
+  /** A secret random integer that prevents hash flooding with chosen paths. */
   hashSeed?: number | undefined;
-  /** Told when the tree differs from what a transaction or snapshot says it should be. */
+  /** Called when the tree does not match the digest in a transaction or snapshot. */
   onDigestMismatch?: DigestMismatch | undefined;
   onRoles?: OnRoles | undefined;
-  /** Called now and then while a transaction takes long, to decide or to carry out: nobody else has a turn until it is done. */
+  /** Called periodically while preparing or applying a long transaction, which blocks the event loop. */
   whileBusy?: (() => void) | undefined;
-  /** Where the tree records its largest size. Trees that replace one another in a process share it. Default: its own. */
+  /** Records the tree's largest size. Trees that replace one another in a process share it. Default: not shared. */
   peakSize?: { bytes: number } | undefined;
-  /** Told of every transaction once it is carried out, replayed ones included: how the simulator's checkers watch. */
+  /** Called after each transaction is applied, including replayed ones. The simulator's checkers use it. */
   onApplied?: ((txn: Txn, tree: DataTree) => void) | undefined;
 }
 
 const EMPTY = new Uint8Array(0);
-/** After so many nodes, some milliseconds of work, {@link DataTree.whileBusy} is called. */
+/** The number of nodes (a few milliseconds of work) between calls to {@link DataTree.whileBusy}. */
 export const BUSY_NODES = 2048;
 /** The approximate memory of a znode besides its path and data. */
 export const ZNODE_BYTES = 128;
 
+/**
+ * The replicated state. `apply` executes transactions in zxid order. It is deterministic, whether a transaction comes
+ * from a client, a leader or the log: it uses only the transaction's content and never reads a clock.
+ *
+ * Invariants: after `apply`, the tree equals every other server's tree at that zxid. `lastProcessedZxid` advances only
+ * after a transaction is fully applied, so a snapshot is never named after a transaction that it lacks.
+ *
+ * @see Apache's DataTree.processTxn
+ */
 export class DataTree {
   readonly nodes: NodeStore;
   readonly acls: AclTable;
@@ -113,12 +114,12 @@ export class DataTree {
     return this.#znodes.scanDigest();
   }
 
-  /** Who may do what where, beside the ACLs; null where the tree has no roles. */
+  /** The roles that apply in addition to the ACLs; null if the tree has none. */
   get roles(): Roles | null {
     return this.#znodes.roles;
   }
 
-  /** About what ACLs and quotas take on the heap; nodes and their data lie outside of it. */
+  /** The approximate heap usage of ACLs and quotas. Nodes and their data are stored off-heap. */
   get heapBytes(): number {
     return this.acls.heapBytes + this.quotas.heapBytes;
   }
@@ -128,7 +129,9 @@ export class DataTree {
     return this.nodes.approximateDataSize + this.nodes.size * ZNODE_BYTES + this.heapBytes;
   }
 
-  /** The largest `sizeBytes` so far. A delete frees memory for reuse, but the process may go on holding it. */
+  /**
+   * The largest `sizeBytes` so far. A delete frees memory for reuse, but the process may not return it to the system.
+   */
   get peakSizeBytes(): number {
     return Math.max(this.#peakSize.bytes, this.sizeBytes);
   }
@@ -145,13 +148,13 @@ export class DataTree {
 
   // Transactions
 
-  /** @param hints what was found out about the transaction by who decided it for this tree */
+  /** @param hints values that were computed when this server prepared the transaction */
   apply(txn: Txn, hints?: Hints): TxnResult {
     const { header } = txn;
     this.#peakSize.bytes = this.peakSizeBytes;
     const result = this.#applyBody(txn.body, header, hints);
     if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
-    // Apache can leave the digest of an earlier request behind an error record.
+    // Apache can attach the digest of an earlier request to an error record.
     if (this.digestEnabled) this.digests.applied(header.zxid, txn.body.type === OpCode.error ? null : txn.digest);
     if (this.#onApplied !== undefined) this.#onApplied(txn, this);
     return result;
@@ -189,7 +192,7 @@ export class DataTree {
     }
   }
 
-  /** All or nothing: one error among the parts, and none of them is carried out. */
+  /** Applies a multi atomically: if any operation is an error, none is applied. */
   #multi(txns: readonly TxnBody[], header: TxnHeader, hints: Hints["parts"]): TxnResult {
     const results: TxnResult[] = [];
     const failedAt = txns.findIndex((txn) => txn.type === OpCode.error);
@@ -207,10 +210,13 @@ export class DataTree {
     return { type: OpCode.multi, err, node: NONE, results };
   }
 
-  /** The list in the transaction decides; what this server finds beyond it can only be left over from replay. */
+  /**
+   * Deletes the paths that the transaction lists, then any other ephemerals of the session, which can only be left over
+   * from replay.
+   */
   #closeSession(sessionId: bigint, paths: readonly string[], zxid: Zxid): void {
     this.sessions.delete(sessionId);
-    // The list is mostly in the order in which they are kept here, too.
+    // The list is usually in the same order as `owned`, so its first node is a good guess for each path.
     const owned = this.owned.ephemerals(sessionId);
     for (const [index, path] of paths.entries()) {
       if (index % BUSY_NODES === BUSY_NODES - 1) this.whileBusy();
@@ -219,10 +225,10 @@ export class DataTree {
     for (const path of this.ephemerals(sessionId)) this.#znodes.delete(path, zxid);
   }
 
-  // What happens outside of transactions
+  // Changes outside transactions
 
   /**
-   * Puts the configuration into its node, as each server does for itself.
+   * Stores the configuration in its node. Each server does this locally.
    * @param version the configuration's version, a zxid
    */
   setConfig(data: Uint8Array, version: Zxid, timeMs: number): void {
@@ -231,7 +237,7 @@ export class DataTree {
     this.#znodes.setData(body, { zxid: version, time: timeMs });
   }
 
-  /** Deletes the nodes of sessions that do not exist any more: what a server does once it has loaded its state. */
+  /** Deletes the ephemeral nodes of sessions that no longer exist. A server calls this after loading its state. */
   removeOrphanedEphemerals(): void {
     const orphaned = [...this.owned.sessions()].filter((sessionId) => !this.sessions.has(sessionId));
     for (const sessionId of orphaned) {
@@ -241,34 +247,40 @@ export class DataTree {
 
   // Snapshots
 
-  /** A view to write a snapshot from while transactions go on; it must be closed. */
+  /** Returns a view from which to write a snapshot while transactions continue. The caller must close it. */
   snapshotSource(): SnapshotSource {
     const walk = new SnapshotWalk(this);
     this.#znodes.walks.add(walk);
     return walk;
   }
 
-  /** For the walk that ends. */
+  /** Unregisters a finished snapshot walk. */
   endWalk(walk: SnapshotWalk): void {
     this.#znodes.walks.delete(walk);
   }
 
-  /** For loading a snapshot: takes away what a new tree has, all but the root. */
+  /** Before loading a snapshot: removes all initial nodes except the root. */
   clear(): void {
     this.#znodes.removeDescendants(ROOT);
   }
 
-  /** For loading a snapshot: about so many nodes will come. */
+  /** While loading a snapshot: reserves capacity for about `nodeCount` nodes. */
   expect(nodeCount: number): void {
     this.#znodes.expect(nodeCount);
   }
 
-  /** For loading a snapshot. @throws ProtocolError when the node's parent was not before it */
+  /**
+   * Adds a node from a snapshot.
+   * @throws ProtocolError if its parent has not been loaded
+   */
   restoreNode(node: SnapshotNode): void {
     this.#znodes.restore(node);
   }
 
-  /** For loading a snapshot: all nodes are there. @throws ProtocolError if one is there twice */
+  /**
+   * Call after all nodes of a snapshot are loaded.
+   * @throws ProtocolError if a path occurs twice
+   */
   finishLoading(digest: ZxidDigest | undefined): void {
     this.#znodes.finishLoading();
     if (this.nodes.findPath(PROC_PATH) !== NONE && this.nodes.findPath(CONFIG_PATH) === NONE) this.#addConfigNode();

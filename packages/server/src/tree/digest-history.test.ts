@@ -23,7 +23,7 @@ function replay(digests: string) {
   return { tree, mismatches };
 }
 
-test("absent digests and digests behind error records are no mismatches", () => {
+test("absent digests and digests on error records are not mismatches", () => {
   assert.equal(replay("+0e+").mismatches.count, 0);
 });
 

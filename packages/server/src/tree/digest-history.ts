@@ -1,12 +1,3 @@
-/**
- * Compares the tree with the digests that transactions and snapshots carry, and remembers some of its own for the
- * four-letter word `hash`. A mismatch is reported to the owner of the tree, which decides what follows.
- *
- * A snapshot is fuzzy: until replay reaches the zxid at which its own digest was taken, the tree is in no state that
- * any transaction's digest describes, and nothing is compared. One that came without a digest, as a leader sends it,
- * does not say where that ends: there the first transaction whose digest fits ends it, or who knows better does.
- * @see disk-format 4; DataTree.compareDigest
- */
 import {
   DIGEST_VERSION,
   digestFromBigInt,
@@ -18,12 +9,22 @@ import {
 } from "@vivarium/core/protocol";
 import type { TreeDigest } from "./tree-digest.ts";
 
-/** How many digests are remembered, and at which zxids: multiples of the interval. */
+/** The history holds up to HISTORY_LIMIT digests, taken at zxids that are multiples of HISTORY_INTERVAL. */
 const HISTORY_LIMIT = 1024;
 const HISTORY_INTERVAL = 128;
 
 export type DigestMismatch = (zxid: Zxid, expected: bigint, actual: bigint) => void;
 
+/**
+ * Compares the tree with the digests in transactions and snapshots, and records a sample of its digests for the
+ * four-letter word `hash`. It reports a mismatch to the tree's owner, which decides how to react.
+ *
+ * A snapshot is fuzzy: until replay reaches the zxid of the snapshot's digest, the tree matches no transaction's
+ * digest, and nothing is compared. A snapshot from a leader has no digest. Comparison then resumes at the first
+ * transaction whose digest matches, or when the caller calls {@link markConsistent}.
+ *
+ * @see Apache's DataTree.compareDigest
+ */
 export class DigestHistory {
   readonly #tree: TreeDigest;
   readonly #onMismatch: DigestMismatch | undefined;
@@ -43,20 +44,20 @@ export class DigestHistory {
     return this.#history;
   }
 
-  /** The state may be one that never was: a snapshot was just loaded, without a digest. */
+  /** True after loading a snapshot without a digest, until the tree is known to be consistent. */
   get isUnsettled(): boolean {
     return this.#isUnsettled;
   }
 
   /**
-   * The digest that replay is still to arrive at: until then the tree is ahead of what was replayed, and a snapshot taken
-   * of it is as fuzzy, up to the same zxid.
+   * The snapshot digest that replay has yet to reach. Until then the tree is ahead of the replay, and a new snapshot is
+   * fuzzy up to the same zxid.
    */
   get awaited(): ZxidDigest | undefined {
     return this.#ofSnapshot;
   }
 
-  /** Whether the tree may contain effects of transactions after its last zxid. Its digest means nothing then. */
+  /** Whether the tree may contain effects of transactions after its last zxid, which makes its digest meaningless. */
   get isFuzzy(): boolean {
     return this.#isUnsettled || this.#ofSnapshot !== undefined;
   }
@@ -80,20 +81,23 @@ export class DigestHistory {
     this.#isUnsettled = true;
   }
 
-  /** All that could be in the snapshot beforehand has been applied. */
+  /** Call once every transaction that the snapshot may include has been applied. */
   settled(): void {
     this.#isUnsettled = false;
   }
 
-  /** The digest of a snapshot just loaded, that replay is to arrive at, or has already. */
+  /**
+   * Registers the digest of a newly loaded snapshot, to be compared when replay reaches its zxid (possibly
+   * immediately).
+   */
   expect(ofSnapshot: ZxidDigest, lastProcessedZxid: Zxid): void {
-    // No zxid means that the writer had none; one before the snapshot's own belongs to another state.
+    // Zxid 0 means that the writer had no digest. A zxid before the snapshot's zxid describes a different state.
     if (ofSnapshot.zxid <= 0 || ofSnapshot.zxid < lastProcessedZxid) return;
     this.#ofSnapshot = ofSnapshot;
     this.#compareSnapshot(lastProcessedZxid);
   }
 
-  /** After a transaction has been applied. */
+  /** Call after each transaction is applied. */
   applied(zxid: Zxid, digest: TxnDigest | null): void {
     this.#check(zxid, digest);
     const waiter = this.#waiter;

@@ -15,7 +15,7 @@ const writes = fc.array(fc.record({ type: types, path: paths, data: fc.string(),
   maxLength: 60,
 });
 
-test("a scan gives the digest at its start, whatever is written while it runs", () => {
+test("a scan returns the digest at its start, regardless of concurrent writes", () => {
   const property = fc.property(writes, writes, (before, during) => {
     const bench = new Workbench();
     const write = ({ type, path, data }: (typeof before)[0]) => {
@@ -36,7 +36,7 @@ test("a scan gives the digest at its start, whatever is written while it runs", 
   fc.assert(property);
 });
 
-test("a scan sees data that changed in memory without its cached checksum", () => {
+test("a scan detects data that changed in memory without an update to its cached checksum", () => {
   const parts = new NodeParts({ rules: { extendedTypes: false, emulate353Ttl: false }, digest: true });
   new NodeChanges(parts).replaceData(ROOT, Uint8Array.of(1));
   parts.cells.fill(ROOT, Uint8Array.of(2));

@@ -1,26 +1,25 @@
-/**
- * The memory in which log entries are made, or kept (an arena): chunks that many entries share, one behind the other.
- * Where it is known until when an entry is looked at, a chunk is used again after that; otherwise it is left to the
- * garbage collector.
- */
 import { internalSizes } from "@vivarium/core/base";
 import { SpareMemory, Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
 
-/** Of chunks that wait to be used again, at most. */
+/** The maximum total size of the chunks kept for reuse. */
 const SPARE_BYTES = 16 << 20;
 
-/** Up to which zxid nobody looks at entries any more (a low-water mark); it never goes back. */
+/** Returns the zxid up to which entries are no longer referenced (a low-water mark). It never decreases. */
 export type Released = () => Zxid;
 
 interface FullChunk {
   readonly memory: Uint8Array;
-  /** Every entry in it is of this zxid or an earlier one. */
+  /** The highest zxid of any entry in the chunk. */
   readonly lastZxid: Zxid;
 }
 
+/**
+ * An arena for log entries, which are allocated consecutively in shared chunks. If a `released` callback is given, a
+ * chunk is reused once all its entries are released. Otherwise it is left to the garbage collector.
+ */
 export class EntryMemory {
-  /** Where the next entry is made, behind those before it. */
+  /** Appends the next entry to the current chunk. */
   readonly writer = new Writer(internalSizes.entryChunkBytes);
   readonly #released: Released | undefined;
   readonly #full: FullChunk[] = [];
@@ -31,13 +30,13 @@ export class EntryMemory {
     this.#released = released;
   }
 
-  /** Makes room for an entry of that size. */
+  /** Ensures that the current chunk has space for an entry of this size. */
   reserve(bytes: number, zxid: Zxid): void {
     if (this.writer.bytes.length - this.writer.length < bytes) this.#nextChunk(bytes);
     if (zxid > this.#lastZxid) this.#lastZxid = zxid;
   }
 
-  /** A copy of an entry that is only lent. */
+  /** Copies a borrowed entry into the arena. */
   keep(entry: Uint8Array, zxid: Zxid): Uint8Array {
     this.reserve(entry.length, zxid);
     const start = this.writer.length;

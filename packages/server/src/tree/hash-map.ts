@@ -1,11 +1,12 @@
-/**
- * A map by a good 32-bit hash, in many parts. V8 keeps what is deleted from a Map in its chain until the whole is rebuilt, so
- * that in one of a million entries a key that comes and goes gets slower each time, up to milliseconds.
- */
 const PART_BITS = 10;
 
+/**
+ * A sharded map keyed by a well-distributed 32-bit hash. V8 keeps deleted Map entries in their bucket chain until the
+ * next rehash. In a single Map with a million entries, repeatedly adding and deleting one key therefore slows to
+ * milliseconds.
+ */
 export class HashMap<V> {
-  /** None is empty. */
+  /** Contains no empty shards. */
   readonly #parts = new Map<number, Map<number, V>>();
 
   get isEmpty(): boolean {

@@ -1,22 +1,23 @@
-/**
- * What deciding a transaction found out and applying it would find out again. It travels beside the transaction, in this
- * process only: the log and the other servers never see it, and who applies a transaction without it gets the same tree.
- */
 import type { NodeId } from "./node-memory.ts";
 
-/** Checksums and digests are signed integers here: V8 keeps an object for each unsigned one that is too large for them. */
+/**
+ * Values computed while preparing a transaction, passed along so that applying it need not recompute them. Hints stay
+ * in this process and are never logged or sent. Applying a transaction without them produces the same tree.
+ *
+ * Checksums and digests are signed here, because V8 allocates a heap object for large unsigned integers.
+ */
 export interface Hints {
   /**
-   * The node that changes, or the parent of one that is created, or NONE; good while the tree has removed no node since
-   * it had removed `removals`.
+   * The changed node, the parent of a created node, or NONE. Valid only while the tree's removal count equals
+   * `removals`.
    */
   readonly node: NodeId;
   readonly removals: number;
   /** The checksum of the node's path and data, from which its digest continues. */
   readonly prefixCrc: number;
-  /** The node's digest once this is applied, and its parent's if the node is created. */
+  /** The node's digest after the transaction, and for a create also its parent's. */
   readonly digest: number;
   readonly parentDigest: number;
-  /** Of a multi, which has nothing else: what was found out about each of its parts. */
+  /** For a multi, the hints of each operation. The other fields are then unused. */
   readonly parts: readonly (Hints | undefined)[] | undefined;
 }

@@ -1,15 +1,15 @@
 /**
- * The parent of the node that was loaded last. A snapshot has the children of a node one after another, so that the next
- * one's parent is mostly the same: comparing its path is all there is to do.
+ * Caches the parent of the most recently loaded node. Siblings are consecutive in a snapshot, so a path comparison
+ * usually replaces a lookup.
  */
 import { NONE, type NodeId } from "./node-memory.ts";
 
 export class LastParent {
   id: NodeId = NONE;
-  /** The state of the hash after its path, and the checksum of that. */
+  /** The hash state and the checksum after the parent's path. */
   hashState = 0;
   crc = 0;
-  /** Whether its children are no part of the tree's digest. */
+  /** Whether its children are excluded from the tree digest. */
   hasUndigested = false;
   #path = new Uint8Array(256);
   #length = 0;

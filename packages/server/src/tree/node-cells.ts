@@ -1,4 +1,4 @@
-/** A node's cell: its name, and behind it its data, in one slot of the slab. */
+/** Manages cells. A cell is the slab slot that holds a node's name followed by its data. */
 import { copyBytes } from "@vivarium/core/jute";
 import type { NodeLinks } from "./node-links.ts";
 import type { NodeId, NodeMemory } from "./node-memory.ts";
@@ -13,7 +13,7 @@ export class NodeCells {
     this.#links = links;
   }
 
-  /** Gives it a cell for name and data, in which the name is. The slab has it located. */
+  /** Allocates a cell for name and data, and copies the name into it. Leaves the slab positioned at the new cell. */
   make(id: NodeId, bytes: Uint8Array, nameStart: number, nameLength: number, dataLength: number): void {
     const { slab, records } = this.#memory;
     const size = dataLength > 0 ? nameLength + dataLength : nameLength;
@@ -27,14 +27,14 @@ export class NodeCells {
     record[r + at.DATA_LENGTH] = dataLength;
   }
 
-  /** Copies the data into the cell that was made for it. */
+  /** Copies the data into the node's allocated cell. */
   fill(id: NodeId, data: Uint8Array): void {
     const { slab } = this.#memory;
     const to = this.#memory.locate(id) + slab.at;
     copyBytes(data, 0, data.length, slab.memory.bytes, to);
   }
 
-  /** Where the new data needs as much room as the old, it takes its place. */
+  /** Replaces the data, in place if it needs the same slot size. */
   exchangeData(id: NodeId, data: Uint8Array | null): void {
     const { records, slab } = this.#memory;
     const cell = records.int(id, at.CELL);

@@ -1,8 +1,3 @@
-/**
- * What can be done to znodes. Each change leaves node, parent and tree digest as a client may see them, but for what its
- * comment says. Only for {@link Znodes}, which knows what else must change along with a node.
- * @see client-protocol section 10 "Node state rules"; disk-format 4.1
- */
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import type { DigestScan } from "./digest-scan.ts";
 import type { Hints } from "./hints.ts";
@@ -12,12 +7,16 @@ import type { NodeParts } from "./node-parts.ts";
 import { copyPath, pathLength } from "./node-path.ts";
 import * as at from "./node-record.ts";
 
-/** When a change happens: what a transaction's header says. */
+/** The zxid and time of a change, from the transaction header. */
 export interface When {
   readonly zxid: number;
   readonly time: number;
 }
 
+/**
+ * Low-level znode mutations. Each leaves the node, its parent and the tree digest consistent, except as its comment
+ * notes. Use them only through {@link Znodes}, which also updates watches, quotas and owners.
+ */
 export class NodeChanges {
   /** The open digest scan, which must see each node before it changes. */
   scan: DigestScan | null = null;
@@ -30,8 +29,8 @@ export class NodeChanges {
   }
 
   /**
-   * Adds a node under `parent` that is not there yet; {@link born} must follow and fill its Stat. `path[0, pathEnd)` is
-   * its whole path, `nameStart` where the last name begins. The parent counts one child more and is otherwise unchanged.
+   * Adds a new node under `parent`; {@link initStat} must follow. `path[0, pathEnd)` is the full path, and its last
+   * segment begins at `nameStart`. Only the parent's child count changes.
    */
   insert(parent: NodeId, path: Uint8Array, nameStart: number, pathEnd: number, data: Uint8Array | null): NodeId {
     const { index, cells, links } = this.#parts;
@@ -45,9 +44,9 @@ export class NodeChanges {
   }
 
   /**
-   * Gives an inserted node the Stat of one that is created now.
+   * Sets the initial Stat of an inserted node.
    * @param crc the checksum of its path and data
-   * @param digest the one that it will have, if that is known
+   * @param digest its digest, if already known
    */
   born(id: NodeId, aclId: number, owner: bigint, { zxid, time }: When, crc: number, digest?: number): void {
     const { digests, extras } = this.#parts;
@@ -61,7 +60,7 @@ export class NodeChanges {
     digests.renew(id, crc, digest);
   }
 
-  /** Takes a node without children out; the parent counts one child less and is otherwise unchanged. */
+  /** Removes a node without children. Only the parent's child count changes. */
   remove(id: NodeId): void {
     const { index, digests, cells, links, nodes } = this.#parts;
     const memory = this.#memory;
@@ -92,7 +91,7 @@ export class NodeChanges {
     digests.renew(id, crc, hints?.digest);
   }
 
-  /** Changes the data and nothing else: what the statistics of a quota need. */
+  /** Changes the data without changing versions or timestamps. Used for quota statistics. */
   replaceData(id: NodeId, data: Uint8Array | null): void {
     const { digests, cells, extras } = this.#parts;
     this.scan?.changing(id);
@@ -111,7 +110,7 @@ export class NodeChanges {
     this.#parts.digests.renew(id);
   }
 
-  /** What a parent keeps of its children's creates and deletes. */
+  /** Updates a parent's cversion and pzxid after a child is created or deleted. */
   setChildrenChanged(id: NodeId, cversion: number, pzxid: number, digest?: number): void {
     this.scan?.changing(id);
     const { extras } = this.#memory;
@@ -121,7 +120,7 @@ export class NodeChanges {
     this.#parts.digests.renew(id, undefined, digest);
   }
 
-  /** Puts a node behind its siblings, where it would be if it had been created only now. */
+  /** Moves a node to the end of its parent's children, as if it had just been created. */
   moveBehind(id: NodeId): void {
     this.#parts.links.moveBehind(id);
   }

@@ -1,10 +1,3 @@
-/**
- * The digest of each node, and their sum, the tree's. Whoever changes anything that a digest is made of calls
- * {@link NodeDigests.renew} after it.
- *
- * Invariant: `ofTree` is the sum over all nodes outside /zookeeper/; 0 when digests are off.
- * @see disk-format 4.1
- */
 import { bornDigest } from "./born-digest.ts";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "./crc32.ts";
 import { NONE, type NodeId, type NodeMemory, ROOT } from "./node-memory.ts";
@@ -13,9 +6,17 @@ import * as at from "./node-record.ts";
 import { copyDigestedStat } from "./node-stat.ts";
 import { DIGEST_STAT_BYTES, TreeDigest } from "./tree-digest.ts";
 
-/** The name of the node whose descendants are not digested. */
+/** The name of the node whose descendants are excluded from the digest. */
 const UNDIGESTED = "zookeeper";
 
+/**
+ * Maintains each node's digest and their sum, the tree digest. Call {@link NodeDigests.update} after changing any input
+ * of a digest.
+ *
+ * Invariant: `ofTree` is the sum over all nodes outside /zookeeper/, or 0 if digests are disabled.
+ *
+ * @see Apache's DigestCalculator
+ */
 export class NodeDigests {
   readonly ofTree = new TreeDigest();
   readonly isEnabled: boolean;
@@ -29,7 +30,9 @@ export class NodeDigests {
     this.crc32 = options.crc32 ?? portableCrc32;
   }
 
-  /** Checksum of path and data: what a digest of this node under another Stat starts from. 0 when digests are off. */
+  /**
+   * Returns the checksum of path and data, from which the digest continues over the Stat. 0 if digests are disabled.
+   */
   prefixCrc(id: NodeId): number {
     if (!this.isEnabled) return 0;
     const { records, extras } = this.#memory;
@@ -37,14 +40,14 @@ export class NodeDigests {
     return extra === at.NO_EXTRA ? this.computePrefixCrc(id) : extras.int(extra, at.PREFIX_CRC) >>> 0;
   }
 
-  /** The same, of a node that would be at `path[0, pathEnd)`. */
+  /** Computes the prefix checksum for a new node at `path[0, pathEnd)`. */
   prefixCrcOf(path: Uint8Array, pathEnd: number, data: Uint8Array | null): number {
     if (!this.isEnabled) return 0;
     const crc = this.crc32(path, 0, pathEnd, 0);
     return data === null || data.length === 0 ? crc : this.crc32(data, 0, data.length, crc);
   }
 
-  /** The same, after its data was exchanged. */
+  /** Computes the prefix checksum from the stored path and data, ignoring the cached value. */
   computePrefixCrc(id: NodeId): number {
     if (!this.isEnabled) return 0;
     const memory = this.#memory;
@@ -58,19 +61,22 @@ export class NodeDigests {
     return this.crc32(memory.slab.memory.bytes, dataAt, dataAt + dataLength, pathCrc);
   }
 
-  /** The node's unsigned share of the tree digest, computed from its path, data and Stat instead of cached values. */
+  /**
+   * The node's unsigned contribution to the tree digest, computed from its path, data and Stat instead of cached
+   * values.
+   */
   recompute(id: NodeId): number {
     if (this.isUndigested(id)) return 0;
     copyDigestedStat(this.#memory, id, this.#stat);
     return crc32OfView(this.#stat, 0, DIGEST_STAT_BYTES, this.computePrefixCrc(id)) >>> 0;
   }
 
-  /** Whether it is below /zookeeper, whose nodes are no part of the tree's digest. */
+  /** Whether the node is below /zookeeper, and so excluded from the tree digest. */
   isUndigested(id: NodeId): boolean {
     return this.hasUndigested(this.#memory.records.int(id, at.PARENT));
   }
 
-  /** Whether the children of this node, if it is one, are no part of the tree's digest. */
+  /** Whether the children of `parent` (which may be NONE) are excluded from the tree digest. */
   hasUndigested(parent: NodeId): boolean {
     if (parent === NONE || parent === ROOT) return false;
     const memory = this.#memory;
@@ -80,8 +86,8 @@ export class NodeDigests {
   }
 
   /**
-   * Brings the node's digest and the tree's up to date, after anything that a digest is made of has changed. Checksum of
-   * path and data, and the digest, if they are known already.
+   * Updates the node's digest and the tree digest after a change. Pass the prefix checksum and the digest if they are
+   * already known.
    */
   renew(id: NodeId, prefixCrc?: number, known?: number): void {
     if (!this.isEnabled) return;
@@ -99,7 +105,7 @@ export class NodeDigests {
     this.#set(id, crc32OfView(this.#stat, 0, DIGEST_STAT_BYTES, crc));
   }
 
-  /** @param digest its 32 bits, signed or not */
+  /** @param digest a signed or unsigned 32-bit integer */
   #set(id: NodeId, digest: number): void {
     const record = this.#memory.records.chunk(id);
     const index = this.#memory.records.start(id) + at.DIGEST;

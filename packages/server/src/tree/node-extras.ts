@@ -1,4 +1,3 @@
-/** The second record of a node, its extra: made when the node first differs from one that was just created by anybody. */
 import { nodeKind, type OwnerRules } from "@vivarium/core/protocol";
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import type { NodeDigests } from "./node-digests.ts";
@@ -6,20 +5,24 @@ import type { NodeId, NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";
 import { Kind } from "./node-record.ts";
 
-/** What an extra begins with, and the field of the record that says it of a node without one. */
+/** Pairs of a field in a new extra and the field of the main record that provides its initial value. */
 const AS_BORN = [
   [at.MZXID, at.CZXID],
   [at.MTIME, at.CTIME],
   [at.PZXID, at.CZXID],
 ] as const;
 
-/** A node with more data has an extra from its birth, which keeps its checksum: a multi can ask for that 50,000 times. */
+/** A node with more data than this always has an extra to cache its checksum, which one multi can need 50,000 times. */
 export const LARGE_DATA_BYTES = 4096;
 
+/**
+ * Allocates a node's optional second record, its "extra". A node gets one when it first differs from a newly created
+ * persistent node with the open ACL.
+ */
 export class NodeExtras {
   readonly #memory: NodeMemory;
   readonly #digests: NodeDigests;
-  /** How owners are to be read. */
+  /** The rules for interpreting ephemeralOwner. */
   readonly #rules: OwnerRules;
 
   constructor(memory: NodeMemory, digests: NodeDigests, rules: OwnerRules) {
@@ -28,7 +31,7 @@ export class NodeExtras {
     this.#rules = rules;
   }
 
-  /** The number of the node's extra, which it has from now on. `prefixCrc` if that is known already. */
+  /** Returns the index of the node's extra, allocating it if necessary. Pass `prefixCrc` if it is already known. */
   ensure(id: NodeId, prefixCrc: number | undefined = undefined): number {
     const { extras, records } = this.#memory;
     const before = records.int(id, at.EXTRA);

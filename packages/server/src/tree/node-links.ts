@@ -1,6 +1,6 @@
 /**
- * How nodes hang together: the children of a node are a doubly linked list in the order of their creation, and each node
- * with children counts what is below it. The root's counts are those of the whole tree.
+ * Maintains the tree structure. A node's children form a doubly linked list in creation order, and each node with
+ * children keeps totals for its descendants. The root's totals cover the whole tree.
  */
 import { invariant } from "@vivarium/core/base";
 import type { NodeExtras } from "./node-extras.ts";
@@ -16,7 +16,7 @@ export class NodeLinks {
     this.#extras = extras;
   }
 
-  /** Puts a new node that has name and data behind its parent's other children. */
+  /** Appends a new node, whose name and data are already stored, to its parent's children. */
   join(parent: NodeId, id: NodeId, pathLength: number): void {
     const { records, extras } = this.#memory;
     const extra = this.#extras.ensure(parent);
@@ -33,7 +33,7 @@ export class NodeLinks {
     this.countBelow(parent, 1, Math.max(0, record[r + at.DATA_LENGTH] as number));
   }
 
-  /** Takes it from among them. */
+  /** Removes a node from its parent's children. */
   leave(id: NodeId, pathLength: number): void {
     const { records, extras, branches } = this.#memory;
     const parent = records.int(id, at.PARENT);
@@ -52,7 +52,7 @@ export class NodeLinks {
     this.#memory.pathBytes -= pathLength;
   }
 
-  /** Puts a node behind its siblings, where it would be if it had been created only now. */
+  /** Moves a node to the end of its parent's children, as if it had just been created. */
   moveBehind(id: NodeId): void {
     const { records } = this.#memory;
     const branch = this.#memory.extraInt(records.int(id, at.PARENT), at.BRANCH);
@@ -60,7 +60,7 @@ export class NodeLinks {
     this.#link(branch, id);
   }
 
-  /** Counts nodes and bytes more, or less, below a node and all above it. */
+  /** Adds the (possibly negative) deltas to the descendant totals of `parent` and all its ancestors. */
   countBelow(parent: NodeId, nodes: number, bytes: number): void {
     const { records, branches } = this.#memory;
     for (let node = parent; node !== NONE; node = records.int(node, at.PARENT)) {
@@ -96,7 +96,7 @@ export class NodeLinks {
     records.setInt(next === NONE ? first : next, at.PREV_SIBLING, previous);
   }
 
-  /** The branch of who has this extra, which it has from now on. */
+  /** Returns the branch record that belongs to an extra, allocating it if necessary. */
   #branchOf(extra: number): number {
     const { extras, branches } = this.#memory;
     const before = extras.int(extra, at.BRANCH);

@@ -1,6 +1,8 @@
 /**
- * Nodes of one owner in the order in which they came, linked through their extras (an intrusive list): it takes no heap and
- * may have any length. Invariant: a node is in one list at most, and has an extra, as all have that have an owner.
+ * An intrusive list of the nodes of one owner, in insertion order. It is linked through the nodes' extras, so it uses
+ * no heap.
+ *
+ * Invariant: a node is in at most one list, and has an extra, like every node with an owner.
  */
 import { NONE, type NodeId, type NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";
@@ -19,7 +21,7 @@ export class NodeList {
     return this.#size;
   }
 
-  /** NONE if there is none. */
+  /** NONE if the list is empty. */
   get first(): NodeId {
     return this.#first;
   }
@@ -30,7 +32,7 @@ export class NodeList {
     this.#size++;
   }
 
-  /** One that is in it. */
+  /** Removes a node, which must be in the list. */
   delete(id: NodeId): void {
     this.#join(this.#memory.extraInt(id, at.PREV_OWNED), this.#memory.extraInt(id, at.NEXT_OWNED));
     this.#size--;
@@ -44,7 +46,7 @@ export class NodeList {
     else extras.setInt(records.int(after, at.EXTRA), at.PREV_OWNED, before);
   }
 
-  /** It must not change meanwhile. */
+  /** The list must not change during iteration. */
   *[Symbol.iterator](): Iterator<NodeId> {
     for (let id = this.#first; id !== NONE; id = this.#memory.extraInt(id, at.NEXT_OWNED)) yield id;
   }

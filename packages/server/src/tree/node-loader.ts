@@ -1,7 +1,3 @@
-/**
- * Puts the nodes of a snapshot into a tree, parents first. A snapshot has the children of a node one after another, so this
- * remembers where the last one was put; no node may be removed meanwhile.
- */
 import { copyBytes, ProtocolError, utf8Read } from "@vivarium/core/jute";
 import type { SnapshotNode } from "@vivarium/core/protocol";
 import { OPEN_ACL_ID } from "./acl-table.ts";
@@ -17,6 +13,10 @@ import { copyWords, WORDS_MAX_BYTES } from "./slab.ts";
 
 const SLASH = 0x2f;
 
+/**
+ * Loads the nodes of a snapshot into a tree, parents first. Siblings are consecutive in a snapshot, so it caches the
+ * last parent. No node may be removed during loading.
+ */
 export class NodeLoader {
   readonly #parts: NodeParts;
   readonly #lastParent = new LastParent();
@@ -28,8 +28,8 @@ export class NodeLoader {
   }
 
   /**
-   * Adds a node, other than the root, as a snapshot has it.
-   * @throws ProtocolError when its parent is not there, or when a former one had the same path: that may show later
+   * Adds a snapshot node other than the root.
+   * @throws ProtocolError if its parent is missing, or if its path is a duplicate (which may be detected only later)
    */
   load(given: SnapshotNode): NodeId {
     const { bytes, view, pathAt, pathEnd, dataAt, dataLength } = given;
@@ -51,13 +51,13 @@ export class NodeLoader {
     return id;
   }
 
-  /** Gives the root what a snapshot says of it. */
+  /** Restores the root's data and Stat from a snapshot. */
   restoreRoot(given: SnapshotNode): void {
     this.#parts.cells.exchangeData(ROOT, given.data);
     this.#readStat(ROOT, given, 0, false);
   }
 
-  /** The parent of a node that a snapshot has. It is the {@link LastParent} then. */
+  /** Finds the parent of a snapshot node and caches it as the {@link LastParent}. */
   #findParent({ bytes, view, pathAt, pathEnd }: SnapshotNode, nameStart: number): NodeId {
     const end = nameStart - 1;
     const last = this.#lastParent;
@@ -76,7 +76,7 @@ export class NodeLoader {
     return parent;
   }
 
-  /** Finds a node, which is mostly the one that was loaded last, or one above it. */
+  /** Finds a node by path. It first tries the last loaded node and its ancestors, which usually match. */
   #findNear(bytes: Uint8Array, start: number, end: number): NodeId {
     const { memory, nodes } = this.#parts;
     for (let near = this.#loaded; near !== ROOT; near = nodes.parent(near)) {
@@ -85,7 +85,7 @@ export class NodeLoader {
     return nodes.find(bytes, start, end);
   }
 
-  /** What a snapshot says of a node whose path and data are in place. */
+  /** Restores the Stat of a node whose path and data are already stored. */
   #readStat(id: NodeId, given: SnapshotNode, pathCrc: number, isUndigested: boolean): void {
     const { view, aclId, statAt } = given;
     const { memory, digests, extras } = this.#parts;
@@ -127,7 +127,7 @@ export class NodeLoader {
   }
 }
 
-/** Whether a StatPersisted says nothing that does not follow from czxid and ctime. */
+/** Whether a StatPersisted is that of a newly created node, and so is determined by czxid and ctime. */
 function isAsBorn(view: DataView, statAt: number): boolean {
   const int = (offset: number) => view.getInt32(statAt + offset);
   const mzxid = (int(0) ^ int(8)) | (int(4) ^ int(12));

@@ -1,27 +1,26 @@
-/**
- * The memory in which all znodes lie: pools of records of equal size, and a slab for names and data. Nothing per node is on
- * the garbage collector's heap. (The searchable terms: arena, slab allocator, free list.)
- *
- * Who reads and who changes nodes shares this. It knows where things lie and nothing of what they mean.
- */
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import * as at from "./node-record.ts";
 import { RecordPool } from "./node-record.ts";
 import { Slab } from "./slab.ts";
 
-/** Good until its node is removed; after that it may name another. */
+/** Valid until its node is removed, after which it may be reused for another node. */
 export type NodeId = number;
 /** The node whose path is both "" and "/". */
 export const ROOT: NodeId = 0;
 export const NONE: NodeId = -1;
 
+/**
+ * Off-heap storage (an arena) for all znodes: pools of fixed-size records, and a slab allocator for names and data. No
+ * per-node object is on the garbage-collected heap. This class handles only the layout, and is shared by the code that
+ * reads and changes nodes.
+ */
 export class NodeMemory {
   readonly records = new RecordPool(at.RECORD_INTS);
   readonly extras = new RecordPool(at.EXTRA_INTS);
   readonly branches = new RecordPool(at.BRANCH_INTS);
   /** Names and data. */
   readonly slab = new Slab();
-  /** How many nodes have been removed: while it stays the same, every NodeId names what it did. */
+  /** The number of nodes removed so far. All NodeIds stay valid while it is unchanged. */
   removals = 0;
   /** Bytes of all paths. */
   pathBytes = 0;
@@ -29,7 +28,7 @@ export class NodeMemory {
 
   constructor() {
     const { records, extras, branches } = this;
-    // What is true of every node that has no extra, and of every one that has no children.
+    // Record 0 of each pool holds the defaults for nodes without an extra or without children.
     extras.setInt(extras.allocate(), at.ACL_ID, OPEN_ACL_ID);
     branches.setInt(branches.allocate(), at.FIRST_CHILD, NONE);
     const root = records.allocate();
@@ -37,13 +36,13 @@ export class NodeMemory {
     records.setInt(root, at.DATA_LENGTH, -1);
   }
 
-  /** Memory of at least this many bytes, for the moment. */
+  /** Returns a temporary buffer of at least `length` bytes, valid until the next call. */
   scratch(length: number): Uint8Array {
     if (length > this.#scratch.length) this.#scratch = new Uint8Array(2 * length);
     return this.#scratch;
   }
 
-  /** A field that only extras have. */
+  /** Reads a field of the node's extra. */
   extraInt(id: NodeId, field: number): number {
     return this.extras.int(this.records.int(id, at.EXTRA), field);
   }
@@ -54,7 +53,7 @@ export class NodeMemory {
     return this.records.int(id, at.NAME_LENGTH) + Math.max(0, dataLength);
   }
 
-  /** Lets the slab find name and data, which is after it. Returns the name's length. */
+  /** Positions the slab at the node's cell (name, then data). Returns the length of the name. */
   locate(id: NodeId): number {
     const record = this.records.chunk(id);
     const r = this.records.start(id);
@@ -64,7 +63,7 @@ export class NodeMemory {
     return nameLength;
   }
 
-  /** Held for nodes, used or not. */
+  /** The total allocated bytes, including free slots. */
   get bytes(): number {
     return this.records.bytes + this.extras.bytes + this.branches.bytes + this.slab.bytes;
   }

@@ -1,4 +1,3 @@
-/** The parts of which all znodes are made, put together once: those who change nodes share them. */
 import type { OwnerRules } from "@vivarium/core/protocol";
 import type { Crc32 } from "./crc32.ts";
 import { NodeCells } from "./node-cells.ts";
@@ -15,10 +14,11 @@ export interface NodeOptions {
   /** Whether node digests and their sum are computed. */
   digest: boolean;
   crc32?: Crc32 | undefined;
-  /** A secret random integer, so that clients cannot choose paths that are slow to look up together. */
+  /** A secret random integer that prevents hash flooding with chosen paths. */
   hashSeed?: number | undefined;
 }
 
+/** Creates and connects the components of the node storage, which all code that changes nodes shares. */
 export class NodeParts {
   readonly memory = new NodeMemory();
   readonly index: PathIndex;

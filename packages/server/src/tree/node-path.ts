@@ -1,4 +1,4 @@
-/** A node's name and path, out of the cells of the node and of all above it. */
+/** Reconstructs a node's name and path from the cells of the node and its ancestors. */
 import { copyBytes, utf8Read } from "@vivarium/core/jute";
 import { type NodeId, type NodeMemory, ROOT } from "./node-memory.ts";
 import * as at from "./node-record.ts";
@@ -52,7 +52,7 @@ export function isAt(memory: NodeMemory, id: NodeId, bytes: Uint8Array, start: n
   return to === start;
 }
 
-/** Whether both have the same path. */
+/** Whether two nodes have the same path. */
 export function isTwin(memory: NodeMemory, id: NodeId, other: NodeId): boolean {
   const { records } = memory;
   return records.int(id, at.PARENT) === records.int(other, at.PARENT) && nameOf(memory, id) === nameOf(memory, other);

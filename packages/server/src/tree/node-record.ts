@@ -1,68 +1,69 @@
 /**
- * How one znode lies in memory. Every node has a record of 48 bytes. What makes it differ from a node that was just
- * created by anybody (changes, children, an owner, an ACL of its own) is in a second record, its extra, which most
- * nodes of a large tree never need: a node without one has extra 0, which says what is true of all of them. Likewise what
- * is below a node is in a third record, its branch, which only nodes with children have.
+ * The memory layout of a znode. Every node has a 48-byte record.
  *
- * Fields are offsets in ints of the machine's own byte order; those of 64 bits are two ints, high half first.
+ * A second record, the "extra", holds everything that differs from a newly created persistent node with the open ACL:
+ * changes, children, an owner or another ACL. Most nodes of a large tree never need one, and share extra 0, which holds
+ * the defaults. A third record, the "branch", describes a node's descendants and exists only for nodes with children.
+ *
+ * Fields are offsets in 32-bit integers of native byte order. A 64-bit field is two integers, high half first.
  */
 import { freed } from "@vivarium/core/base";
 import { SlotPool } from "./slot-pool.ts";
 
-// What every node has.
+// Fields of the main record
 export const CZXID = 0;
 export const CTIME = 2;
-/** The number of its extra, or {@link NO_EXTRA}. */
+/** The index of its extra, or {@link NO_EXTRA}. */
 export const EXTRA = 4;
-/** Name and data in the slab, one after the other. */
+/** The slab slot that holds the name followed by the data. */
 export const CELL = 5;
 export const NAME_LENGTH = 6;
 /** In bytes; -1 for null. */
 export const DATA_LENGTH = 7;
 export const PARENT = 8;
 export const NEXT_SIBLING = 9;
-/** The first child's is the last one, so that a new one finds its place behind that. */
+/** For the first child this points to the last child, so that appending takes constant time. */
 export const PREV_SIBLING = 10;
 export const DIGEST = 11;
 export const RECORD_INTS = 12;
 
-// What only extras have.
+// Fields of the extra
 export const MZXID = 0;
 export const MTIME = 2;
 export const PZXID = 4;
 export const VERSION = 6;
-/** The persisted one, which counts creates of children; the client's is 2 × this − NUM_CHILDREN. */
+/** The persisted cversion, which counts child creations. Clients see 2 × this − NUM_CHILDREN. */
 export const CVERSION = 7;
 export const AVERSION = 8;
-/** The stored owner; @see KIND for whose it is. */
+/** The stored ephemeralOwner. The {@link Kind} in FLAGS determines its meaning. */
 export const OWNER = 9;
 export const NUM_CHILDREN = 11;
-/** The number of its branch, or {@link NO_BRANCH}. */
+/** The index of its branch, or {@link NO_BRANCH}. */
 export const BRANCH = 12;
 export const ACL_ID = 13;
 /** Checksum of path and data, from which the node's digest continues over its Stat. */
 export const PREFIX_CRC = 14;
 /** A {@link Kind}, and {@link UNDIGESTED}. */
 export const FLAGS = 15;
-/** Among the ephemerals of its session, the containers or the TTL nodes. */
+/** Links in the list of its session's ephemerals, of containers, or of TTL nodes. */
 export const PREV_OWNED = 16;
 export const NEXT_OWNED = 17;
 export const EXTRA_INTS = 18;
 
 export const NO_EXTRA = 0;
 
-// What only nodes with children have.
+// Fields of the branch
 export const FIRST_CHILD = 0;
-/** Number of all nodes below it, and the bytes of their data. */
+/** The number of descendants, and the total size of their data. */
 export const DESCENDANTS = 1;
 export const BYTES_BELOW = 2;
-/** Of its children's names together. */
+/** The total size of its children's names. */
 export const NAME_BYTES = 4;
 export const BRANCH_INTS = 6;
 
 export const NO_BRANCH = 0;
 
-/** Bits 0-1 of FLAGS. @see NodeKind in @vivarium/protocol */
+/** Bits 0-1 of FLAGS. @see NodeKind in @vivarium/core/protocol */
 export const Kind = { normal: 0, ephemeral: 1, container: 2, ttl: 3 } as const;
 export type Kind = (typeof Kind)[keyof typeof Kind];
 export const KIND_MASK = 3;
@@ -114,7 +115,7 @@ export class RecordPool extends SlotPool {
     (this.#chunks[id >>> CHUNK_SHIFT] as Int32Array)[(id & CHUNK_MASK) * this.#recordInts + field] = value;
   }
 
-  /** A field of two ints. */
+  /** Reads a 64-bit field. */
   number(id: number, field: number): number {
     const ints = this.#chunks[id >>> CHUNK_SHIFT] as Int32Array;
     const at = (id & CHUNK_MASK) * this.#recordInts + field;
@@ -128,7 +129,7 @@ export class RecordPool extends SlotPool {
     ints[at + 1] = value;
   }
 
-  /** The memory in which a record lies, from {@link start} on: for who reads or writes many fields. */
+  /** Returns the array that holds a record, at offset {@link start}. Use it to access many fields. */
   chunk(id: number): Int32Array {
     return this.#chunks[id >>> CHUNK_SHIFT] as Int32Array;
   }

@@ -1,4 +1,4 @@
-/** The parts of a reply that are a node's own bytes: copied from the node store into the output, nothing between. */
+/** Writes a node's Stat, data and children directly from the node store into a reply, without intermediate objects. */
 import type { Writer } from "@vivarium/core/jute";
 import { STAT_BYTES } from "@vivarium/core/protocol";
 import { NONE, type NodeId, type NodeStore } from "./node-store.ts";

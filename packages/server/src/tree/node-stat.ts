@@ -1,12 +1,12 @@
 /**
- * A node's Stat, from its records into bytes. A node without an extra is as it was created, and all of its Stat follows
- * from czxid and ctime. @see client-protocol section 10 "Node state rules"
+ * Serializes a node's Stat from its records. A node without an extra is unchanged since its creation, so its Stat is
+ * determined by czxid and ctime.
  */
 import type { NodeId, NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";
 import { Kind } from "./node-record.ts";
 
-/** Where the parts of the 60 bytes stand that are kept of a Stat: snapshots and digests differ in that. */
+/** The field offsets that differ between the 60-byte Stat layouts of snapshots and of digests. */
 interface Places {
   readonly pzxid: number;
   readonly times: number;
@@ -14,7 +14,7 @@ interface Places {
 const PERSISTED: Places = { pzxid: 52, times: 16 };
 const DIGESTED: Places = { pzxid: 16, times: 24 };
 
-/** Writes the 68 bytes of a Stat, as clients get it. */
+/** Writes the 68-byte Stat that clients receive. */
 export function copyStat({ records, extras }: NodeMemory, id: NodeId, target: DataView, offset: number): void {
   const record = records.chunk(id);
   const r = records.start(id);
@@ -46,12 +46,12 @@ export function copyStat({ records, extras }: NodeMemory, id: NodeId, target: Da
   copyLong(facts, f + at.PZXID, target, offset + 60);
 }
 
-/** Writes the 60 bytes of a StatPersisted, as snapshots have it. */
+/** Writes the 60-byte StatPersisted that snapshots store. */
 export function copyPersistedStat(memory: NodeMemory, id: NodeId, target: DataView, offset: number): void {
   copyFacts(memory, id, target, offset, PERSISTED);
 }
 
-/** Writes the 60 bytes that a node's digest is made of, after path and data. */
+/** Writes the 60 Stat bytes that follow path and data in a node's digest. */
 export function copyDigestedStat(memory: NodeMemory, id: NodeId, target: DataView): void {
   copyFacts(memory, id, target, 0, DIGESTED);
 }
@@ -75,12 +75,12 @@ function copyFacts({ records, extras }: NodeMemory, id: NodeId, target: DataView
   const f = extras.start(extra);
   copyLong(facts, f + at.MZXID, target, start + 8);
   copyLong(facts, f + at.MTIME, target, timesAt + 8);
-  // Version, cversion, aversion and owner follow each other in both.
+  // Version, cversion, aversion and owner are consecutive in both layouts.
   for (let i = 0; i < 5; i++) target.setInt32(timesAt + 16 + 4 * i, facts[f + at.VERSION + i] as number);
   copyLong(facts, f + at.PZXID, target, pzxidAt);
 }
 
-/** A field of two ints, in the byte order of the wire. */
+/** Copies a 64-bit field in network byte order. */
 function copyLong(from: Int32Array, index: number, target: DataView, offset: number): void {
   target.setInt32(offset, from[index] as number);
   target.setInt32(offset + 4, from[index + 1] as number);

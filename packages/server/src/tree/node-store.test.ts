@@ -10,7 +10,7 @@ import { NodeBed } from "./testing/node-bed.ts";
 
 const encoder = new TextEncoder();
 
-test("crc32 equals zlib's for every length of some steps, whole and continued", () => {
+test("crc32 matches zlib's for all short lengths, computed at once or in two parts", () => {
   const bytes = Uint8Array.from({ length: 51 }, (_, i) => (i * 151) & 0xff);
   const view = new DataView(bytes.buffer);
   for (let end = 0; end <= bytes.length; end++) {
@@ -22,7 +22,7 @@ test("crc32 equals zlib's for every length of some steps, whole and continued", 
   }
 });
 
-test("the digest of a node as it was created is the checksum of its whole Stat", () => {
+test("the digest of a new node equals the checksum over its full Stat", () => {
   for (const [prefix, czxid, ctime] of [
     [0, 0n, 0n],
     [0x9abcdef0, 0x1234_5678_9abcn, 0x0123_4567_89ab_cdefn],
@@ -39,7 +39,7 @@ test("the digest of a node as it was created is the checksum of its whole Stat",
   }
 });
 
-test("a new tree's digest is Apache's", () => {
+test("a new tree's digest matches Apache's", () => {
   const bed = new NodeBed();
   const { nodes } = bed;
   new NodeLoader(bed.parts).load(SnapshotNode.of(encoder.encode("/zookeeper"), new Uint8Array(0), -1, ZERO_STAT));
@@ -47,7 +47,7 @@ test("a new tree's digest is Apache's", () => {
   assert.equal(nodes.treeDigest.toBigInt(), 1371985504n);
 });
 
-test("nodes are found by whole paths only", () => {
+test("nodes are found only by exact path", () => {
   const bed = new NodeBed();
   const { nodes } = bed;
   const a = bed.add("/a");
@@ -72,7 +72,7 @@ test("nodes are found by whole paths only", () => {
   assert.equal(nodes.name(umlaut), "äöü");
 });
 
-test("the Stat is what clients see", () => {
+test("stat returns the values that clients see", () => {
   const bed = new NodeBed();
   const { nodes, changes } = bed;
   const a = bed.add("/a", "data", { zxid: 0x1_0000_0007 });
@@ -106,8 +106,8 @@ test("the Stat is what clients see", () => {
   assert.equal(nodes.isNormalEphemeral(other), false);
 });
 
-// A plain Map says what must be found; the digest of what is left must be that of a store that never had the rest.
-test("many creates, deletes and changes of every size leave what a map would", () => {
+// A Map is the model. The final digest must equal that of a new store with only the remaining nodes.
+test("random creates, deletes and updates of all sizes match a Map", () => {
   const bed = new NodeBed();
   const { nodes, changes } = bed;
   const expected = new Map<string, string>();

@@ -1,10 +1,3 @@
-/**
- * All znodes, to be read: found by path, then asked by id, a {@link NodeId}. Reads copy bytes straight from where a node
- * lies ({@link NodeMemory}) into a connection's output. Nothing here changes anything. @see NodeChanges, which does
- *
- * Invariants: a node's parent exists as long as the node does; what a record says is what a client may see now.
- * @see client-protocol section 10 "Node state rules"
- */
 import { asciiWrite, copyBytes, decode, utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
 import { STAT_BYTES, Stat } from "@vivarium/core/protocol";
 import type { NodeDigests } from "./node-digests.ts";
@@ -21,6 +14,14 @@ export { NONE, type NodeId, ROOT } from "./node-memory.ts";
 
 const SLASH = 0x2f;
 
+/**
+ * Read-only access to all znodes. Look up a {@link NodeId} by path, then read its fields by ID. Reads copy bytes
+ * directly from {@link NodeMemory} into a connection's send buffer.
+ *
+ * Invariants: a node's parent exists as long as the node does, and records always hold a state that clients may see.
+ *
+ * @see NodeChanges for mutations
+ */
 export class NodeStore {
   readonly #memory: NodeMemory;
   readonly #index: PathIndex;
@@ -32,7 +33,7 @@ export class NodeStore {
     this.#digests = digests;
   }
 
-  /** The node at the path `bytes[start, end)`, or NONE; a malformed path is simply not there. */
+  /** Returns the node at the path `bytes[start, end)`, or NONE if it does not exist or the path is malformed. */
   find(bytes: Uint8Array, start: number, end: number): NodeId {
     if (end - start <= 1 && (end === start || bytes[start] === SLASH)) return ROOT;
     return this.#index.find(bytes, start, end);
@@ -45,9 +46,9 @@ export class NodeStore {
     return this.find(bytes, 0, utf8Write(path, bytes, 0));
   }
 
-  // All of them
+  // Totals for the tree
 
-  /** Number of nodes as Java's `srvr` counts them: it keeps the root twice, as "" and as "/". */
+  /** The node count as Apache's `srvr` reports it, which counts the root twice (as "" and as "/"). */
   get size(): number {
     return this.descendants(ROOT) + 2;
   }
@@ -57,17 +58,17 @@ export class NodeStore {
     return this.#memory.pathBytes + Math.max(0, this.dataLength(ROOT)) + this.dataBytesBelow(ROOT) + 1;
   }
 
-  /** Bytes of memory held for nodes, used or not. */
+  /** The bytes allocated for nodes, including free slots. */
   get memoryBytes(): number {
     return this.#memory.bytes + this.#index.bytes;
   }
 
-  /** How many nodes have been removed: while it stays the same, every NodeId names what it did. */
+  /** The number of nodes removed so far. All NodeIds stay valid while it is unchanged. */
   get removals(): number {
     return this.#memory.removals;
   }
 
-  /** Sum of the digests of all nodes but those under /zookeeper/; 0 when digests are off. */
+  /** The sum of the digests of all nodes outside /zookeeper/; 0 if digests are disabled. */
   get treeDigest(): TreeDigest {
     return this.#digests.ofTree;
   }
@@ -114,7 +115,7 @@ export class NodeStore {
     return this.#memory.extraInt(id, at.NUM_CHILDREN);
   }
 
-  /** The child that was created first: siblings follow each other in the order of their creation. */
+  /** The oldest child. Siblings are linked in creation order. */
   firstChild(id: NodeId): NodeId {
     return this.#memory.branches.int(this.#memory.extraInt(id, at.BRANCH), at.FIRST_CHILD);
   }
@@ -123,13 +124,13 @@ export class NodeStore {
     return this.#memory.records.int(id, at.NEXT_SIBLING);
   }
 
-  /** The node after this one in a walk of `top` and all below it, parents first; NONE at the end. */
+  /** The next node in a pre-order traversal of the subtree at `top`; NONE at the end. */
   nextInSubtree(id: NodeId, top: NodeId): NodeId {
     const child = this.firstChild(id);
     return child === NONE ? this.nextBeside(id, top) : child;
   }
 
-  /** The same, but without what is below this one. */
+  /** Like {@link nextInSubtree}, but skips the descendants of `id`. */
   nextBeside(id: NodeId, top: NodeId): NodeId {
     for (let node = id; node !== top; node = this.parent(node)) {
       const next = this.nextSibling(node);
@@ -153,7 +154,7 @@ export class NodeStore {
     return this.#memory.branches.number(this.#memory.extraInt(id, at.BRANCH), at.NAME_BYTES);
   }
 
-  // What it holds
+  // A node's content
 
   /** Length of the data in bytes, or -1 for null. */
   dataLength(id: NodeId): number {
@@ -178,7 +179,7 @@ export class NodeStore {
     return data;
   }
 
-  /** Writes the 68 bytes of its Stat, as clients get it. */
+  /** Writes the 68-byte Stat that clients receive. */
   copyStat(id: NodeId, target: DataView, offset: number): void {
     copyStat(this.#memory, id, target, offset);
   }
@@ -198,7 +199,7 @@ export class NodeStore {
     return this.#memory.extraInt(id, at.VERSION);
   }
 
-  /** The persisted count of creates, from which sequence numbers come; not the Stat's. */
+  /** The persisted count of child creations, which provides sequence numbers. It differs from the Stat's cversion. */
   cversion(id: NodeId): number {
     return this.#memory.extraInt(id, at.CVERSION);
   }
@@ -251,12 +252,12 @@ export class NodeStore {
     return this.#memory.extraInt(id, at.ACL_ID);
   }
 
-  /** The node's share of {@link treeDigest}, unsigned; 0 under /zookeeper/ and when digests are off. */
+  /** The node's unsigned contribution to {@link treeDigest}; 0 under /zookeeper/ or if digests are disabled. */
   digest(id: NodeId): number {
     return this.#memory.records.int(id, at.DIGEST) >>> 0;
   }
 
-  /** Checksum of path and data: what a digest of this node under another Stat starts from. 0 when digests are off. */
+  /** The checksum of path and data, from which the digest continues over the Stat. 0 if digests are disabled. */
   prefixCrc(id: NodeId): number {
     return this.#digests.prefixCrc(id);
   }

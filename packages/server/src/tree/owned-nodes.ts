@@ -1,8 +1,3 @@
-/**
- * The nodes that somebody will delete one day: ephemerals by the session that owns them, containers and TTL nodes for
- * the reaper. @see ContainerManager
- */
-
 import { broken } from "@vivarium/core/base";
 import { ownerTtlMs } from "@vivarium/core/protocol";
 import { NodeList } from "./node-list.ts";
@@ -14,18 +9,24 @@ import type { NodeId, NodeStore } from "./node-store.ts";
 interface Ephemerals {
   readonly sessionId: bigint;
   readonly nodes: NodeList;
-  /** What their paths take in the transaction that ends the session. */
+  /** The size of their paths in the closeSession transaction. */
   pathBytes: number;
 }
 
-/** The reaper is given paths of no more letters at a time; the others wait for its next round. */
+/** Limits the total length of the paths returned per reaper round. The remaining nodes wait for the next round. */
 const REAPED_LETTERS = 4 << 20;
 
-/** What a path takes in a transaction: its UTF-8 bytes and their length. */
+/** The serialized size of a path in a transaction, including its length prefix. */
 export function writtenPathBytes(pathLength: number): number {
   return 4 + pathLength;
 }
 
+/**
+ * Tracks the nodes that are deleted automatically: ephemeral nodes by session, and containers and TTL nodes for the
+ * reaper.
+ *
+ * @see ContainerManager
+ */
 export class OwnedNodes {
   readonly containers: NodeList;
   readonly ttls: NodeList;
@@ -56,7 +57,7 @@ export class OwnedNodes {
     return this.#ephemeralsOf(sessionId).nodes;
   }
 
-  /** Bytes that the paths of a session's ephemerals will take in the transaction that ends it. */
+  /** The size of a session's ephemeral paths in its closeSession transaction. */
   ephemeralPathBytes(sessionId: bigint): number {
     return this.#ephemeralsOf(sessionId).pathBytes;
   }
@@ -65,7 +66,7 @@ export class OwnedNodes {
     return this.#bySession.get(sessionId) ?? this.#nobodys;
   }
 
-  /** After a node got its owner. */
+  /** Call after a node's owner is set. */
   added(id: NodeId): void {
     switch (this.#nodes.kind(id)) {
       case Kind.ephemeral:
@@ -80,7 +81,7 @@ export class OwnedNodes {
     }
   }
 
-  /** Before a node goes away. */
+  /** Call before a node is removed. */
   removing(id: NodeId): void {
     switch (this.#nodes.kind(id)) {
       case Kind.ephemeral:
@@ -96,8 +97,8 @@ export class OwnedNodes {
   }
 
   /**
-   * Paths of the nodes that have outlived their use: containers that had children and have none now, or never had any
-   * for longer than `maxNeverUsedMs` (0: for ever), and TTL nodes without children that nobody changed for that long.
+   * Returns the paths of expired nodes without children: containers that once had a child, containers unused for longer
+   * than `maxNeverUsedMs` (0 disables this), and TTL nodes unmodified for longer than their TTL.
    */
   reapCandidates(nowMs: number, options: { maxNeverUsedMs: number }): string[] {
     const paths: string[] = [];

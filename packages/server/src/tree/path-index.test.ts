@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { InvariantError } from "@vivarium/core/base";
 import { extendHash, PathIndex } from "./path-index.ts";
 
-/** Paths by id, so that an id's path can be compared as the store does. */
+/** Stores paths by ID, to compare them as the node store does. */
 class Paths {
   readonly byId: Buffer[] = [];
   comparisons = 0;
@@ -16,7 +16,7 @@ class Paths {
   }
 }
 
-test("what was put in is found, what was taken out is not, however they follow each other", () => {
+test("lookups reflect any sequence of inserts and removals", () => {
   const paths = new Paths();
   const index = new PathIndex(paths);
   const present = new Set<number>();
@@ -39,7 +39,7 @@ test("what was put in is found, what was taken out is not, however they follow e
   }
 });
 
-test("to take out what is not there is a broken invariant, and ends", () => {
+test("removing an absent node throws InvariantError instead of looping forever", () => {
   const paths = new Paths();
   const index = new PathIndex(paths);
   paths.byId.push(Buffer.from("/a"), Buffer.from("/b"));
@@ -54,7 +54,7 @@ test("to take out what is not there is a broken invariant, and ends", () => {
   assert.throws(() => remove(0), InvariantError);
 });
 
-test("nodes that wait are found, before and after room was made, and none comes twice", () => {
+test("deferred inserts are found before and after reserving capacity, and duplicates are rejected", () => {
   const paths = new Paths();
   const index = new PathIndex(paths, 0x5eed);
   const insertLater = (id: number) => {
@@ -71,7 +71,7 @@ test("nodes that wait are found, before and after room was made, and none comes 
   const { bytes } = index;
   for (let id = 1000; id < 50_000; id++) insertLater(id);
   mustFind(50_000);
-  assert.equal(index.bytes, bytes, "there was room for as many");
+  assert.equal(index.bytes, bytes, "the reserved capacity was sufficient");
   for (let id = 50_000; id < 200_000; id++) insertLater(id);
   mustFind(200_000);
   const twin = paths.byId.push(paths.byId[77_777] as Buffer) - 1;

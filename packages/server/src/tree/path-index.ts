@@ -1,46 +1,45 @@
-/**
- * From the hash of a path to the node: 256 open-addressing tables chosen by the hash's top byte, each of which doubles
- * on its own when it is three quarters full. So growing is spread over many inserts and none has to move more than a
- * 256th of all entries.
- *
- * Nodes that are known to be new can wait until there are many: each finds its slot in memory that is in no cache, and
- * a loop that does nothing else waits for several of them at once.
- *
- * A slot is two ints: hash, and node id + 1 (0 = empty). Deleting moves later entries of the run back (linear probing
- * with backward shift), so there are no tombstones and lookups do not slow down with age.
- */
 import { invariant } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 
 const SEGMENTS = 256;
 const FIRST_SLOTS = 8;
-/** Stands for every table that has no entries yet; never written to. */
+/** The shared placeholder for empty tables. It is never written to. */
 const NO_SLOTS = new Int32Array(2);
 const NOT_FOUND = -1;
 const FNV_OFFSET = 0x811c9dc5;
 
-/** Says whether a node that the hash suggests is the one that was asked for. */
+/** Verifies that a node with a matching hash has the requested path. */
 export interface PathMatcher {
   isAt(id: number, bytes: Uint8Array, start: number, end: number): boolean;
-  /** Whether both have the same path. */
+  /** Whether two nodes have the same path. */
   isTwin(id: number, other: number): boolean;
 }
 
-/** How many nodes wait at most. */
+/** The maximum number of deferred inserts. */
 const WAITING = 64 * 1024;
 const FIRST_WAITING = 256;
 
+/**
+ * A hash index from path to node ID. The top byte of the hash selects one of 256 open-addressing tables. Each table
+ * doubles independently when it is three quarters full, so no insert moves more than 1/256 of the entries.
+ *
+ * Inserts of new nodes can be deferred and batched. Each insert is a CPU cache miss, and a tight loop lets several
+ * misses overlap.
+ *
+ * A slot is two ints: the hash, and the node ID + 1 (0 means empty). Deletion uses linear probing with backward shift,
+ * so there are no tombstones and lookups do not degrade over time.
+ */
 export class PathIndex {
   readonly #matcher: PathMatcher;
   /** The state of the hash before the first byte of a path. */
   readonly emptyPath: number;
   readonly #segments: Int32Array[] = new Array(SEGMENTS).fill(NO_SLOTS);
   readonly #counts = new Int32Array(SEGMENTS);
-  /** Hash and id of each node that waits. */
+  /** The hash and ID of each deferred insert. */
   #waiting = new Int32Array(0);
   #waits = 0;
 
-  /** @param seed any integer; a secret one keeps clients from choosing paths whose hashes are all the same */
+  /** @param seed any integer; a secret seed prevents hash flooding with chosen paths */
   constructor(matcher: PathMatcher, seed = 0) {
     this.#matcher = matcher;
     this.emptyPath = FNV_OFFSET ^ seed;
@@ -67,13 +66,13 @@ export class PathIndex {
   }
 
   /**
-   * Adds a node sooner or later, but before anything else is asked.
-   * @param state what {@link extendHash} makes of its path
-   * @throws ProtocolError if a node that waited has the path of another
+   * Defers an insert until the batch is full or another operation needs the index.
+   * @param state the result of {@link extendHash} for the node's path
+   * @throws ProtocolError if a deferred node has a duplicate path
    */
   insertLater(state: number, id: number): void {
     if (2 * this.#waits === this.#waiting.length) {
-      // Most trees are small, and need no room for so many.
+      // Grow on demand, because most trees are small.
       const grown = new Int32Array(2 * Math.max(FIRST_WAITING, 16 * this.#waits));
       grown.set(this.#waiting);
       this.#waiting = grown;
@@ -93,7 +92,10 @@ export class PathIndex {
     }
   }
 
-  /** The order in which those that wait go through each segment once, which is then in the processor's cache. */
+  /**
+   * Orders the deferred inserts by segment (a counting sort), so that each segment stays in the CPU cache while it is
+   * filled.
+   */
   #waitingBySegment(): Int32Array {
     const waiting = this.#waiting;
     const count = this.#waits;
@@ -127,7 +129,7 @@ export class PathIndex {
     slots[i + 1] = id + 1;
   }
 
-  /** Makes the tables as large as they will be with so many nodes, in place of doubling time and again. */
+  /** Sizes the tables for `nodes` entries in advance, to avoid repeated doubling. */
   makeRoom(nodes: number): void {
     const perSegment = nodes / SEGMENTS;
     if (perSegment < FIRST_SLOTS) return;
@@ -139,19 +141,19 @@ export class PathIndex {
     }
   }
 
-  /** A segment, in which there will be one entry more. */
+  /** Counts one more entry in a segment, grows the segment if necessary, and returns it. */
   #withRoom(segment: number): Int32Array {
     const slots = this.#segments[segment] as Int32Array;
     const count = (this.#counts[segment] as number) + 1;
     this.#counts[segment] = count;
-    // count entries in length / 2 slots: three quarters full.
+    // The table has length / 2 slots, and may be up to three quarters full.
     if (8 * count <= 3 * slots.length) return slots;
     const larger = resized(slots, slots === NO_SLOTS ? FIRST_SLOTS : slots.length);
     this.#segments[segment] = larger;
     return larger;
   }
 
-  /** Takes a node out that is in the index. */
+  /** Removes a node, which must be in the index. */
   remove(bytes: Uint8Array, start: number, end: number, id: number): void {
     if (this.#waits > 0) this.insertWaiting();
     const hash = hashOf(extendHash(this.emptyPath, bytes, start, end));
@@ -163,7 +165,7 @@ export class PathIndex {
     }
     for (let i = (hole + 2) & mask; slots[i + 1] !== 0; i = (i + 2) & mask) {
       const home = ((slots[i] as number) << 1) & mask;
-      // An entry may fill the hole unless its home lies after it.
+      // An entry may fill the hole unless its home slot is after the hole.
       if (((i - home) & mask) < ((i - hole) & mask)) continue;
       slots[hole] = slots[i] as number;
       slots[hole + 1] = slots[i + 1] as number;
@@ -172,12 +174,12 @@ export class PathIndex {
     slots[hole + 1] = 0;
     const count = (this.#counts[hash >>> 24] as number) - 1;
     this.#counts[hash >>> 24] = count;
-    // Less than an eighth full, it is halved: far from where it would double again.
+    // Halve a table that is less than one eighth full, which leaves it far below the threshold for doubling.
     if (16 * count >= slots.length || slots.length === 2 * FIRST_SLOTS) return;
     this.#segments[hash >>> 24] = resized(slots, slots.length / 4);
   }
 
-  /** Memory held, used or not. */
+  /** The allocated bytes, including empty slots. */
   get bytes(): number {
     return this.#segments.reduce((sum, slots) => sum + (slots === NO_SLOTS ? 0 : slots.byteLength), 0);
   }
@@ -199,14 +201,14 @@ function resized(slots: Int32Array, slotCount: number): Int32Array {
   return larger;
 }
 
-/** The state of the hash after some more bytes of a path, by FNV-1a. */
+/** Extends an FNV-1a hash state with more bytes of a path. */
 export function extendHash(state: number, bytes: Uint8Array, start: number, end: number): number {
   let hash = state;
   for (let i = start; i < end; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193);
   return hash;
 }
 
-// Murmur3's finish, so that both the top and the bottom bits depend on every byte.
+// The Murmur3 finalizer, which makes both the high and the low bits depend on every byte.
 function hashOf(state: number): number {
   let hash = Math.imul(state ^ (state >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PathMap } from "./path-map.ts";
 
-test("it holds what a Map holds, small and large, also while it is read and emptied", () => {
+test("behaves like a Map at any size, including deletion during iteration", () => {
   const map = new PathMap<number>();
   const model = new Map<string, number>();
   const pathOf = (i: number) => `/services/${i % 7}/member-${i}`.padStart(i % 400 < 2 ? 20_000 : 0, "/long");

@@ -1,18 +1,18 @@
-/**
- * A map by path that may get very large. A single Map moves all its entries at once whenever it grows or shrinks, which
- * takes tenths of a second with a million of them; a large one is therefore made of many, each of which does so on its own.
- * Very long paths, which a Map would compare one by one, are found by our own hash.
- */
 import { HASHED_LENGTH, hashOfText } from "./text-hash.ts";
 
-/** More entries than this are spread over many maps. */
+/** The map is sharded when it has more entries than this. */
 const SPLIT_ABOVE = 16 * 1024;
 const PART_BITS = 8;
 
+/**
+ * A map keyed by path that scales to millions of entries. A single Map rehashes all entries at once when it grows or
+ * shrinks, which takes hundreds of milliseconds at that size, so a large PathMap is sharded. Very long paths use a
+ * custom hash, because V8 hashes them by length alone.
+ */
 export class PathMap<V> {
   readonly #seed: number;
   #parts: Map<string, V>[] = [new Map()];
-  /** The parts of long paths, by their hash; none is empty. */
+  /** Buckets of long paths by hash. None is empty. */
   #longParts: Map<number, Map<string, V>> | undefined = undefined;
   #size = 0;
 
@@ -43,7 +43,7 @@ export class PathMap<V> {
     return isThere;
   }
 
-  /** Entries may be deleted meanwhile; whether one is met that is added meanwhile is open. */
+  /** Entries may be deleted during iteration. Entries added during iteration may or may not be visited. */
   *[Symbol.iterator](): Iterator<[path: string, value: V]> {
     for (const part of this.#allParts()) yield* part;
   }

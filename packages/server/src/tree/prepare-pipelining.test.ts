@@ -1,6 +1,6 @@
 /**
- * However many transactions are outstanding when a request is judged, the outcome is the same to the byte, and every
- * predicted digest comes true.
+ * Checks that prepared transactions are byte-identical regardless of how many are outstanding, and that every predicted
+ * digest is correct.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -82,7 +82,7 @@ function run(steps: readonly Step[], apply: (step: Step) => number): { bench: Wo
     assert.deepEqual(
       readTxn(new Reader(prepared.entry)),
       prepared.txn,
-      "nothing is in a transaction that is not in its bytes",
+      "a transaction round-trips through its serialized form",
     );
     entries.push(prepared.entry);
     bench.apply(apply(each));
@@ -91,7 +91,7 @@ function run(steps: readonly Step[], apply: (step: Step) => number): { bench: Wo
   return { bench, entries };
 }
 
-test("the depth of the pipeline changes nothing", () => {
+test("the result does not depend on the pipeline depth", () => {
   let succeeded = 0;
   fc.assert(
     fc.property(fc.array(step, { minLength: 25, maxLength: 60 }), (steps) => {
@@ -103,17 +103,17 @@ test("the depth of the pipeline changes nothing", () => {
       for (const [i, entry] of pipelined.entries.entries()) {
         const { body } = readTxn(new Reader(entry));
         if (body.type !== OpCode.error) succeeded++;
-        // The order in which a session's nodes go is open.
+        // The order in which a session's nodes are deleted is unspecified.
         if (body.type !== OpCode.closeSession) assert.deepEqual(entry, oneByOne.entries[i]);
       }
       replay(pipelined.entries, pipelined.bench.tree);
     }),
     { numRuns: 80 },
   );
-  assert.ok(succeeded > 500, "most requests must get somewhere for this to mean anything");
+  assert.ok(succeeded > 500, "enough requests must succeed for the test to be meaningful");
 });
 
-/** The log alone must lead to the same tree: nothing that counts is outside the transactions. */
+/** Asserts that replaying the log alone produces the same tree. */
 function replay(entries: readonly Uint8Array[], expected: DataTree): void {
   const tree = new DataTree({ extendedTypes: true, emulate353Ttl: false, digest: true });
   for (const entry of entries) {
@@ -125,7 +125,7 @@ function replay(entries: readonly Uint8Array[], expected: DataTree): void {
   assert.equal(tree.nodes.size, expected.nodes.size);
 }
 
-test("the memory of an entry is used again once its transaction is applied, and not before", () => {
+test("an entry's memory is reused only after its transaction is applied", () => {
   const bench = new Workbench({ releasesApplied: true });
   bench.do(OpCode.create, { path: "/n" });
   const writes = (count: number) =>

@@ -23,7 +23,7 @@ const bob: Id = { scheme: "digest", id: digestProvider.digest("bob:secret") };
 const bobOnly: ACL[] = [{ perms: Perms.ALL, id: bob }];
 const TTL = CreateMode.PERSISTENT_WITH_TTL;
 
-/** One node of each kind, and some that only bob may touch. */
+/** Creates a tree with one node of each kind, and some nodes that only bob can access. */
 function bench(options?: ConstructorParameters<typeof Workbench>[0]): Workbench {
   const it = new Workbench(options);
   it.do(create, { path: "/a", data: "a" });
@@ -36,7 +36,7 @@ function bench(options?: ConstructorParameters<typeof Workbench>[0]): Workbench 
   return it;
 }
 
-test("refusals, each for the first reason in Apache's order", () => {
+test("invalid requests fail with the first error in Apache's order of checks", () => {
   const cases: [number, Fields, number][] = [
     [create, { path: "/a" }, E.NODEEXISTS],
     [create, { path: "/" }, E.NODEEXISTS],
@@ -103,7 +103,7 @@ test("refusals, each for the first reason in Apache's order", () => {
   }
 });
 
-test("sessions are asked after the mode and before the path", () => {
+test("the session is checked after the create mode and before the path", () => {
   const it = bench();
   const asked: boolean[] = [];
   it.session = (_, ephemeral) => {
@@ -126,7 +126,7 @@ test("TTL nodes need extended types", () => {
   assert.equal(it.err(createTTL, { path: "/x", flags: TTL, ttl: -7n }), E.UNIMPLEMENTED);
 });
 
-test("the reaper's delete spares what was touched or replaced meanwhile", () => {
+test("deleteContainer keeps a node that was modified or replaced in the meantime", () => {
   const it = bench();
   it.timeMs += 2000;
   it.err(setData, { path: "/t" });
@@ -139,7 +139,7 @@ test("the reaper's delete spares what was touched or replaced meanwhile", () => 
   assert.equal(it.err(deleteContainer, { path: "/t" }), E.NONODE);
 });
 
-test("a record that cannot be decoded leaves nothing behind", () => {
+test("a request that cannot be decoded has no effect and uses no zxid", () => {
   const it = bench();
   const undecodable: [number, Uint8Array][] = [
     [create, encodeRequest(create, { path: "/x" }).subarray(0, 20)],
@@ -152,7 +152,7 @@ test("a record that cannot be decoded leaves nothing behind", () => {
   assert.equal(txn.header.zxid, it.tree.lastProcessedZxid + 1);
 });
 
-test("nonsense that can be decoded is a MARSHALLINGERROR with a zxid of its own", () => {
+test("a decodable but invalid request becomes a MARSHALLINGERROR transaction with its own zxid", () => {
   const nullPath = Uint8Array.of(255, 255, 255, 255);
   const nullId = [{ perms: 31, id: { scheme: "digest", id: null } }];
   const bad: [number, Uint8Array][] = [
@@ -187,7 +187,7 @@ test("nonsense that can be decoded is a MARSHALLINGERROR with a zxid of its own"
   assert.equal(it.err(create, { path: "/x" }), E.OK);
 });
 
-test("requests see what is decided but not applied", () => {
+test("requests see changes that are prepared but not applied", () => {
   const it = bench();
   assert.equal(it.err(create, { path: "/n", data: "1" }), E.OK);
   assert.equal(it.err(create, { path: "/n" }), E.NODEEXISTS);
@@ -201,7 +201,7 @@ test("requests see what is decided but not applied", () => {
   assert.equal(it.err(remove, { path: "/n", version: 1 }), E.OK);
   assert.equal(it.err(setData, { path: "/n" }, { authInfo: [bob] }), E.NONODE);
   assert.equal(it.err(create, { path: "/n" }), E.OK);
-  assert.equal(it.err(setData, { path: "/n", version: 0 }), E.OK, "a new node starts anew");
+  assert.equal(it.err(setData, { path: "/n", version: 0 }), E.OK, "a recreated node starts at version 0");
   it.apply();
   assert.deepEqual(it.digestMismatches, []);
   assert.equal(it.prepare.outstandingChanges, 0);
@@ -225,7 +225,7 @@ test("a reserved child name raises the parent's sequence counter, with ADMIN per
   }
 });
 
-test("sequence numbers count all creates, also those under way", () => {
+test("sequence numbers count all creates, including those in flight", () => {
   const it = bench();
   const paths = [2, 3, 2].map((flags) => {
     const { body } = it.decide(create, encodeRequest(create, { path: "/a/s", flags })).txn;
@@ -239,7 +239,7 @@ test("sequence numbers count all creates, also those under way", () => {
   assert.deepEqual(it.digestMismatches, []);
 });
 
-test("a multi is all or nothing, and what was outstanding before it stays", () => {
+test("a failed multi is rolled back and keeps earlier outstanding changes", () => {
   const it = bench();
   it.err(setData, { path: "/a", data: "outstanding" });
   const ops = [
@@ -284,7 +284,7 @@ test("in a multi the flags decide the kind of node", () => {
   }
 });
 
-test("what flags and op code make of a node outside a multi, the digest follows", () => {
+test("the predicted digest is correct for every combination of create op code and flags", () => {
   for (const type of [create, create2, createContainer]) {
     for (const flags of [0, 1, 2, 3, 4]) {
       const it = new Workbench();
@@ -294,7 +294,7 @@ test("what flags and op code make of a node outside a multi, the digest follows"
   }
 });
 
-test("closing a session takes its ephemerals, by the state to come", () => {
+test("closing a session deletes its ephemerals according to the pending state", () => {
   const it = bench();
   const other = { sessionId: 2n };
   const ephemeral = CreateMode.EPHEMERAL;
@@ -320,7 +320,7 @@ test("closing a session takes its ephemerals, by the state to come", () => {
   assert.deepEqual(it.digestMismatches, []);
 });
 
-test("a session's transactions", () => {
+test("createSession and closeSession add and remove the session", () => {
   const it = new Workbench();
   const { txn } = it.decide(OpCode.createSession, Uint8Array.of(0, 0, 0x27, 0x10), { sessionId: 77n });
   assert.deepEqual(txn.body, { type: OpCode.createSession, timeOut: 10000 });
@@ -331,7 +331,7 @@ test("a session's transactions", () => {
   assert.equal(it.tree.sessions.size, 0);
 });
 
-test("hard quotas refuse when they are enforced", () => {
+test("hard quotas reject writes only when enforced", () => {
   for (const enforceQuota of [true, false]) {
     const it = bench({ rules: { enforceQuota } });
     for (const path of ["/zookeeper/quota/a"]) it.do(create, { path });
@@ -351,7 +351,7 @@ test("hard quotas refuse when they are enforced", () => {
   }
 });
 
-test("a session's ephemerals are limited by what their paths take in its last transaction", () => {
+test("a session's ephemerals are limited by the size of their paths in its closeSession transaction", () => {
   const refused: bigint[] = [];
   const it = new Workbench({ rules: { ephemeralPathBytes: 30, onTooManyEphemerals: (id) => refused.push(id) } });
   const one = { sessionId: 1n };
@@ -378,7 +378,7 @@ test("a session's ephemerals are limited by what their paths take in its last tr
   assert.deepEqual(it.digestMismatches, []);
 });
 
-test("reconfig: disabled, session, the server's own reasons, ACL last", () => {
+test("reconfig checks the session, then the new configuration, then the ACL", () => {
   const config = new TextEncoder().encode("server.1=...");
   let answer: Uint8Array | number = E.NEWCONFIGNOQUORUM;
   const it = new Workbench({ reconfig: () => answer });
@@ -397,7 +397,7 @@ test("reconfig: disabled, session, the server's own reasons, ACL last", () => {
   assert.deepEqual(it.tree.acls.get(it.tree.nodes.aclId(node)), READ_ACL_UNSAFE);
 });
 
-test("the entry is the transaction, its data a window on it, and the request's memory is free again", () => {
+test("the entry matches the transaction, and neither references the request's memory", () => {
   const it = bench();
   const requests: [number, Fields][] = [
     [create, { path: "/x", data: "some data" }],
@@ -431,12 +431,12 @@ test("the entry is the transaction, its data a window on it, and the request's m
   assert.deepEqual(it.digestMismatches, []);
 });
 
-test("without digests none are written", () => {
+test("transactions have no digest when digests are disabled", () => {
   const it = bench({ digest: false });
   assert.equal(it.decide(create, encodeRequest(create, { path: "/x", data: "d" })).txn.digest, null);
 });
 
-test("a session's end takes its ephemerals from what others will find, though the tree still has them", () => {
+test("a pending closeSession hides the session's ephemerals from later requests", () => {
   const it = new Workbench();
   it.do(create, { path: "/p" });
   for (const path of ["/p/mine", "/p/changed", "/mine"]) it.do(create, { path, flags: 1 }, { sessionId: 7n });

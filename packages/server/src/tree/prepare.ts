@@ -1,17 +1,3 @@
-/**
- * From request to transaction: the first step of every write, on the leader only. Requests are judged in the order in
- * which they will be applied, by the tree as it will be when their turn comes; what comes out says what to do and needs
- * no more judging. A refused request becomes an error transaction, which takes a zxid like any other.
- *
- * Invariants: every request that can be decoded gets exactly one transaction and one zxid, and so does every multi;
- * `entry` is the transaction byte for byte as the log and the followers get it; the digest in it is the tree's after
- * applying it.
- *
- * It differs from Apache in one thing: there a request that cannot be decoded becomes an error transaction under the
- * zxid of the one before, which makes a log with the same zxid twice. Here it leaves nothing behind.
- *
- * Source: client protocol facts, section 10; disk format facts, section 4.1. @see PrepRequestProcessor
- */
 import { broken } from "@vivarium/core/base";
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import {
@@ -44,15 +30,31 @@ export interface PrepareOptions {
   /** The zxid of the next transaction: one more than the last. */
   nextZxid: () => Zxid;
   /**
-   * The text of the configuration that a reconfig leads to, whose version is `zxid`, or the ErrorCode with which it is
-   * refused. Without this every reconfig is RECONFIGDISABLED.
+   * Returns the text of the new configuration (with version `zxid`) for a reconfig request, or an ErrorCode to reject
+   * it. If omitted, every reconfig fails with RECONFIGDISABLED.
    */
   reconfig?: ((request: WriteRequest, zxid: Zxid) => Uint8Array | number) | undefined;
   crc32?: Crc32 | undefined;
-  /** Entries up to this zxid are looked at by nobody any more. Without this they are kept for as long as somebody does. */
+  /**
+   * Returns the zxid up to which entries are no longer referenced, so that their memory can be reused. If omitted,
+   * entries are garbage-collected.
+   */
   released?: Released | undefined;
 }
 
+/**
+ * Turns requests into transactions. This is the first step of every write, and runs only on the leader. Requests are
+ * validated in the order in which they will be applied, against the state after all earlier transactions. The resulting
+ * transaction needs no further validation. A rejected request becomes an error transaction, which also uses a zxid.
+ *
+ * Invariants: every decodable request, and every multi, gets exactly one transaction and one zxid. `entry` holds the
+ * exact bytes that the log and the followers receive. Its digest is the tree digest after the transaction.
+ *
+ * One difference from Apache: Apache logs an undecodable request as an error transaction with the previous zxid, so
+ * that zxid appears twice in its log. Here such a request produces no transaction.
+ *
+ * @see PrepRequestProcessor
+ */
 export class Prepare {
   readonly #tree: DataTree;
   readonly #rules: WriteRules;
@@ -73,14 +75,15 @@ export class Prepare {
     this.#judge = new WriteJudge({ tree, records: this.#records, auth, rules });
   }
 
-  /** Number of nodes with changes that are decided but not applied. */
+  /** The number of nodes with changes that are prepared but not applied. */
   get outstandingChanges(): number {
     return this.#records.size;
   }
 
   /**
-   * The request's transaction, or undefined if its record cannot be decoded: MARSHALLINGERROR, without a zxid.
-   * @param timeMs milliseconds since 1970: the time of all that it creates or changes
+   * Returns the request's transaction, or undefined if the request cannot be decoded (a MARSHALLINGERROR without a
+   * zxid).
+   * @param timeMs the transaction's timestamp, in milliseconds since 1970
    */
   prepare(request: WriteRequest, timeMs: number): Prepared | undefined {
     const { sessionId: clientId, cxid, type } = request;
@@ -96,8 +99,8 @@ export class Prepare {
   }
 
   /**
-   * The error transaction of a request that cannot even be decoded but was forwarded by another server, which waits for
-   * a transaction to answer it by.
+   * Creates an error transaction for an undecodable request that another server forwarded. That server needs a
+   * transaction in order to respond to its client.
    */
   refuse(request: WriteRequest, timeMs: number, err: number): Prepared {
     const { sessionId: clientId, cxid, type } = request;
@@ -133,8 +136,8 @@ export class Prepare {
   }
 
   /**
-   * All or nothing: the parts see each other's changes, and the first that is refused takes all of them back. What is
-   * nonsense in one part is nonsense as a whole.
+   * Prepares a multi atomically. Each operation sees the changes of the earlier ones, and the first failure rolls all
+   * of them back. A marshalling error in one operation fails the whole request.
    */
   #multi(ops: readonly WriteOp[], request: WriteRequest): TxnBody | number {
     const draft = this.#draft;
@@ -166,7 +169,7 @@ export class Prepare {
     return { type: OpCode.multi, txns };
   }
 
-  /** No check of the session: its expiry and its last request both end here, and a second one finds nothing to do. */
+  /** Does not check the session: both expiry and an explicit close arrive here, and a second close has no effect. */
   #closeSession(header: TxnHeader): TxnBody {
     const paths2Delete = this.#records.endSession(header.clientId, header.zxid);
     return this.#draft.write({ type: OpCode.closeSession, paths2Delete });
@@ -194,7 +197,7 @@ function decodable({ type, reader }: WriteRequest): WriteOp | undefined {
   }
 }
 
-/** Whether this is a record of that type; the reader stays where it is. */
+/** Whether the reader holds a valid ReconfigRequest. The reader's position is unchanged. */
 function isReconfig(reader: Reader): boolean {
   const at = reader.offset;
   try {
@@ -208,7 +211,7 @@ function isReconfig(reader: Reader): boolean {
   }
 }
 
-/** What a failed multi says: nothing wrong before the part that failed, nothing tried after it. */
+/** The results of a failed multi: OK before the failed operation, and RUNTIMEINCONSISTENCY after it. */
 function failedParts(count: number, failedAt: number, err: number): TxnBody[] {
   return Array.from({ length: count }, (_, i): TxnBody => {
     if (i === failedAt) return { type: OpCode.error, err };

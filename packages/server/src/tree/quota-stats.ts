@@ -1,9 +1,10 @@
 /**
- * Which subtrees have a quota, and the running count of what is in them. The limits node of a subtree registers it;
- * its stats node is rewritten in place at every change below, on every server alike and without a transaction.
+ * Tracks which subtrees have a quota, and their current usage. A subtree's limits node registers the quota. Every
+ * server rewrites the stats node in place after each change in the subtree, without a transaction.
  *
- * A change counts for the deepest registered prefix only. The root cannot have a quota.
- * @see client-protocol "Quota"; Quotas, DataTree.updateQuotaStat
+ * A change counts only toward the deepest registered prefix. The root cannot have a quota.
+ *
+ * @see Quotas, DataTree.updateQuotaStat
  */
 import {
   baseName,
@@ -43,7 +44,7 @@ export class QuotaStats {
     return undefined;
   }
 
-  /** Every quota, and what its subtree has. */
+  /** Yields every quota with its current usage. */
   *all(): Generator<{ path: string; limits: StatsTrack; stats: StatsTrack }, void, void> {
     for (const { top: path } of this.#prefixes) {
       yield { path, limits: this.#track(quotaLimitsPath(path)), stats: this.#track(quotaStatsPath(path)) };
@@ -55,24 +56,24 @@ export class QuotaStats {
     return StatsTrack.parse(node === NONE ? null : this.#nodes.data(node));
   }
 
-  /** After a node was created. */
+  /** Call after a node is created. */
   created(path: string, dataLength: number): void {
     if (path.startsWith(QUOTA_PATH)) this.#quotaNodeCreated(path);
     this.#add(path, 1, dataLength);
   }
 
-  /** After a node was deleted that had so much data. */
+  /** Call after a node is deleted. */
   deleted(path: string, dataLength: number): void {
     if (path.startsWith(QUOTA_PATH) && baseName(path) === LIMITS_NODE) this.#unregister(limitedPath(path));
     this.#add(path, -1, -dataLength);
   }
 
-  /** After the data of a node grew by so many bytes. */
+  /** Call after a node's data size changes by `byteDiff`. */
   resized(path: string, byteDiff: number): void {
     this.#add(path, 0, byteDiff);
   }
 
-  /** Registers what a loaded tree has under /zookeeper/quota and counts it all anew. */
+  /** Registers the quotas under /zookeeper/quota of a loaded tree, and recomputes their usage. */
   reload(): void {
     for (const { top } of [...this.#prefixes]) this.#unregister(top);
     const quota = this.#nodes.findPath(QUOTA_PATH);
@@ -125,7 +126,7 @@ export class QuotaStats {
   }
 }
 
-/** The subtree that a quota node is about: "/a" for "/zookeeper/quota/a/zookeeper_limits". */
+/** The subtree to which a quota node applies: "/a" for "/zookeeper/quota/a/zookeeper_limits". */
 function limitedPath(quotaNodePath: string): string {
   return parentPath(quotaNodePath).slice(QUOTA_PATH.length);
 }

@@ -5,14 +5,14 @@ import { quotaExceeded } from "./quota.ts";
 
 const parse = (text: string) => StatsTrack.parse(new TextEncoder().encode(text));
 
-test("the text of quotas survives reading and writing", () => {
+test("quota text round-trips through parsing and encoding", () => {
   const cases = [
     ["count=4,bytes=5", "count=4,bytes=5"],
     ["count=4,bytes=5=;byteHardLimit=10;countHardLimit=11", "count=4,bytes=5=;byteHardLimit=10;countHardLimit=11"],
     ["countHardLimit=11;bytes=5", "count=-1,bytes=5=;countHardLimit=11"],
     ["count=4,bytes=5=;future=9", "count=4,bytes=5=;future=9"],
     ["", "count=-1,bytes=-1"],
-    ["nonsense,count=x,,bytes=", "count=-1,bytes=-1=;nonsense=-1"],
+    ["garbage,count=x,,bytes=", "count=-1,bytes=-1=;garbage=-1"],
   ];
   for (const [text, expected] of cases) assert.equal(parse(text as string).toString(), expected);
   assert.equal(StatsTrack.parse(null).toString(), "count=-1,bytes=-1");

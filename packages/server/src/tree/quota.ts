@@ -1,7 +1,3 @@
-/**
- * Whether a write passes a quota. Soft limits are only worth a warning; hard ones refuse writes when the server is told to
- * enforce them. @see ZooKeeperServer.checkQuota
- */
 import { type StatsTrack, UNLIMITED } from "@vivarium/core/protocol";
 
 export interface QuotaChange {
@@ -11,7 +7,12 @@ export interface QuotaChange {
   readonly bytes: number;
 }
 
-/** Which limit a write passes, "hard" meaning that it must be refused. A hard limit hides the soft one beside it. */
+/**
+ * Returns the kind of limit that a write exceeds, if any. A soft limit only causes a warning. A hard limit rejects the
+ * write if quotas are enforced, and overrides the soft limit on the same quantity.
+ *
+ * @see ZooKeeperServer.checkQuota
+ */
 export function quotaExceeded(limits: StatsTrack, stats: StatsTrack, change: QuotaChange): "hard" | "soft" | undefined {
   const byCount = passes(stats.count, change.count, limits.countHardLimit, limits.count);
   const byBytes = passes(stats.bytes, change.bytes, limits.byteHardLimit, limits.bytes);

@@ -1,7 +1,3 @@
-/**
- * How much work a read would be now, without doing it. The unit is a byte of data that is copied into an answer; what is
- * done for each of many names, entries or paths counts for as many bytes as could be copied meanwhile, roughly.
- */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { MultiHeader, OpCode } from "@vivarium/core/protocol";
 import { bytesOfAcl, bytesOfIds } from "./auth/auth-registry.ts";
@@ -10,18 +6,22 @@ import { NONE } from "./node-store.ts";
 import type { Caller } from "./reads.ts";
 
 const CHILD_WEIGHT = 64;
-/** A byte that is part of a text or a record, and is decoded or encoded. */
+/** The weight of a byte that must be decoded or encoded rather than copied. */
 export const PARSED_BYTE_WEIGHT = 8;
 
 export interface ReadToWeigh {
   readonly type: number;
   readonly caller: Caller;
-  /** Stands at the request's record, and is left there. */
+  /** Positioned at the request record. Its position is restored afterwards. */
   readonly reader: Reader;
-  /** What each node that it asks for may have grown by when it is answered. */
+  /** How much each requested node may grow before the read is executed. */
   readonly growthBytes: number;
 }
 
+/**
+ * Estimates the cost of a read without executing it. The unit is one byte of data copied into a response. Work per
+ * child name, ACL entry or path is converted into a roughly equivalent number of bytes.
+ */
 export function readWeight(tree: DataTree, read: ReadToWeigh): number {
   const { reader } = read;
   const at = reader.offset;
@@ -35,7 +35,7 @@ export function readWeight(tree: DataTree, read: ReadToWeigh): number {
     }
     return weight;
   } catch (error) {
-    // Whoever answers it gets as far, and says so.
+    // Executing the read stops at the same point and reports the error.
     if (error instanceof ProtocolError) return weight;
     throw error;
   } finally {

@@ -70,7 +70,7 @@ function setup(authInfo: Id[] = [{ scheme: "ip", id: "127.0.0.1" }]) {
   const reads = new Reads({ tree, auth: new AuthRegistry([digest, new IpProvider()]) });
   const raw = (type: number, bytes: Uint8Array) => {
     const writer = new Writer(8);
-    writer.byte(7); // What lies before the body must stay.
+    writer.byte(7); // Bytes written before the body must be preserved.
     const err = reads.answer(type, caller, new Reader(bytes), writer);
     if (err !== ErrorCode.OK) assert.equal(writer.length, 1, "an error has no body");
     assert.equal(writer.bytes[0], 7);
@@ -121,14 +121,14 @@ test("errors of reads: missing node, no READ, unknown ACL, unreadable request", 
   }
 });
 
-test("who may read: owner of the ACL, super", () => {
+test("a user named in the ACL and the superuser can read", () => {
   for (const ids of [[bob], [{ scheme: "super", id: "" }]]) {
     const { ask } = setup(ids);
     assert.equal(text(ask(OpCode.getData, WatchedPathRequest, path("/secret"), GetDataResponse)), "s");
   }
 });
 
-test("watches: data for getData and exists, child for getChildren, exists also on what is not there", () => {
+test("getData and exists set data watches, getChildren sets child watches, and exists can watch a missing node", () => {
   const cases: [number, string, WatcherType, string][] = [
     [OpCode.getData, "/a", WatcherType.Data, "/a"],
     [OpCode.exists, "/a", WatcherType.Data, "/a"],
@@ -161,7 +161,7 @@ test("getChildren and getChildren2", () => {
   assert.deepEqual([two.children, two.stat.czxid], [[], 5]);
 });
 
-test("getACL hides hashes from whoever may not administer", () => {
+test("getACL hides hashes from callers without ADMIN", () => {
   const asked = (ids?: Id[]) =>
     setup(ids).ask(OpCode.getACL, PathRequest, { path: "/masked" }, GetACLResponse) as GetACLResponse;
   assert.deepEqual(asked([bob]).acl[0]?.id, bob);
@@ -199,7 +199,7 @@ test("getEphemerals filters by prefix", () => {
   }
 });
 
-test("multiRead answers part by part and sets no watch", () => {
+test("multiRead returns a result per operation and sets no watch", () => {
   const { ask, tree } = setup();
   const answer = ask(
     OpCode.multiRead,
@@ -229,7 +229,7 @@ test("multiRead answers part by part and sets no watch", () => {
 });
 type MultiResponseParts = [unknown, ...unknown[]];
 
-test("sync echoes, whoAmI lists", () => {
+test("sync echoes its path, and whoAmI lists the caller's identities", () => {
   const { ask, raw } = setup([{ scheme: "ip", id: "::1" }, bob]);
   assert.deepEqual(ask(OpCode.sync, PathRequest, { path: "/any where" }, SyncResponse), { path: "/any where" });
   const nullPath = Uint8Array.of(255, 255, 255, 255);
@@ -242,7 +242,7 @@ test("sync echoes, whoAmI lists", () => {
   ]);
 });
 
-test("setWatches tells what was missed and arms the rest", () => {
+test("setWatches replays missed events and restores the other watches", () => {
   const { raw, tree, events } = setup();
   const request = {
     relativeZxid: 7,
@@ -274,7 +274,7 @@ test("setWatches tells what was missed and arms the rest", () => {
   assert.deepEqual(armed(), ["/a", "/later", "/p", "/r", "/secret"]);
 });
 
-test("setWatches without one of its lists is refused whole, and one that ends before it begins is empty", () => {
+test("setWatches rejects a null list, and treats other negative lengths as empty", () => {
   const { raw, tree } = setup();
   const Lists = record({ relativeZxid: number, data: int, exist: int, child: int });
   const lists = (data: number, exist: number, child: number) => encode(Lists, { relativeZxid: 0, data, exist, child });

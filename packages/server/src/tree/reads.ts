@@ -1,13 +1,3 @@
-/**
- * Requests that change nothing in the tree: from the request record to the body of its reply. The reply is written
- * straight from the tree's memory into the connection's output; a path becomes a string only when a watch is set on it.
- *
- * `answer` returns an ErrorCode; unless it is OK nothing has been written. It calls `caller.watcher.process` only for
- * setWatches and setWatches2, which have no reply body: those events belong on the wire before the reply, so write the
- * ReplyHeader of these two after the call. Sessions are checked by the caller, before.
- *
- * Source: client protocol facts, sections 7, 8, 10. @see FinalRequestProcessor
- */
 import { ProtocolError, type Reader, utf8Read, type Writer } from "@vivarium/core/jute";
 import {
   ErrorCode,
@@ -28,14 +18,14 @@ import type { Watcher } from "./watch-index.ts";
 import { answerWatchRequest } from "./watch-requests.ts";
 import type { WatchTable } from "./watch-table.ts";
 
-/** Who asks: the server's end of a connection. */
+/** The connection that sent a request. */
 export interface Caller {
   readonly sessionId: bigint;
   readonly authInfo: readonly Id[];
   readonly watcher: Watcher;
 }
 
-/** What reads need of the tree. @see DataTree */
+/** The part of the tree that reads need. @see DataTree */
 export interface ReadableTree {
   readonly nodes: NodeStore;
   readonly watches: WatchTable;
@@ -44,13 +34,24 @@ export interface ReadableTree {
   ephemerals(sessionId: bigint): Iterable<string>;
 }
 
+/**
+ * Executes requests that do not change the tree. The response body is written directly from the tree's memory into the
+ * connection's send buffer, and a path is decoded to a string only to set a watch. The caller must check the session
+ * first.
+ *
+ * `execute` returns an ErrorCode, and writes nothing unless that is OK. It calls `caller.watcher.process` only for
+ * setWatches and setWatches2, which have no response body. Those events must precede the response, so write the
+ * ReplyHeader of these two after the call.
+ *
+ * @see FinalRequestProcessor
+ */
 export class Reads {
   readonly #tree: ReadableTree;
   readonly #nodes: NodeStore;
   readonly #auth: AuthRegistry;
   readonly #multiReadMaxBytes: number;
   readonly #getChildrenMaxBytes: number;
-  // Where the path of the request at hand lies in its frame; a pair to return would be an allocation per request.
+  // The position of the current request's path in its frame. Returning a pair would allocate for each request.
   #pathStart = 0;
   #pathEnd = 0;
 
@@ -67,7 +68,7 @@ export class Reads {
     this.#auth = options.auth;
   }
 
-  /** Answers the request whose record `reader` holds. A record that cannot be read is MARSHALLINGERROR. */
+  /** Executes the request in `reader` and returns an ErrorCode. An undecodable request gives MARSHALLINGERROR. */
   answer(type: number, caller: Caller, reader: Reader, writer: Writer): number {
     const start = writer.length;
     try {
@@ -120,7 +121,7 @@ export class Reads {
     return ErrorCode.OK;
   }
 
-  /** A watch on a node that does not exist yet is the point of exists: it is set even though the answer is NONODE. */
+  /** Sets the watch even if the result is NONODE, because exists can watch for a node's creation. */
   #exists(caller: Caller, reader: Reader, writer: Writer): number {
     this.#readPath(reader);
     const watch = reader.bool();
@@ -148,7 +149,7 @@ export class Reads {
 
   #checkListable(node: NodeId): void {
     const bytes = 4 * this.#nodes.numChildren(node) + this.#nodes.childNameBytes(node);
-    if (bytes > this.#getChildrenMaxBytes) throw new ProtocolError(`a list of children of ${bytes} bytes`);
+    if (bytes > this.#getChildrenMaxBytes) throw new ProtocolError(`the list of children is too large: ${bytes} bytes`);
   }
 
   #getACL(caller: Caller, reader: Reader, writer: Writer): number {
@@ -168,7 +169,7 @@ export class Reads {
     const node = this.#find(reader);
     const err = this.#check(node, Perms.READ, caller);
     if (err !== ErrorCode.OK) return err;
-    // Java keeps the root twice, as "" and as "/"; asked for "", it counts the other.
+    // Apache stores the root twice, as "" and as "/". A request for "" counts "/" as a descendant.
     const otherRoot = this.#pathStart === this.#pathEnd ? 1 : 0;
     writer.int(this.#nodes.descendants(node) + otherRoot);
     return ErrorCode.OK;
@@ -188,7 +189,10 @@ export class Reads {
     return ErrorCode.OK;
   }
 
-  /** Every part answers for itself; only what is too much, or no list of reads, fails as a whole. Sets no watches. */
+  /**
+   * Each operation succeeds or fails separately. The whole request fails only if it is malformed or its response is too
+   * large. Sets no watches.
+   */
   #multiRead(caller: Caller, reader: Reader, writer: Writer): number {
     const limit = writer.length + this.#multiReadMaxBytes;
     for (let header = MultiHeader.read(reader); !header.done; header = MultiHeader.read(reader)) {
@@ -222,7 +226,7 @@ export class Reads {
 
   #readPath(reader: Reader): void {
     const size = reader.size();
-    if (size === -1) throw new ProtocolError("a null path where one is required");
+    if (size === -1) throw new ProtocolError("the path is null, but a path is required");
     this.#pathStart = reader.skip(size);
     this.#pathEnd = this.#pathStart + size;
   }
@@ -253,7 +257,7 @@ export class Reads {
   }
 }
 
-/** Blanks around it do not count, and they are what Java's trim takes for blank: all up to U+0020, U+0000 included. */
+/** Ignores surrounding whitespace as Java's String.trim defines it: all characters from U+0000 to U+0020. */
 function isBlankOrRoot(prefix: string): boolean {
   let slashes = 0;
   for (let i = 0; i < prefix.length; i++) {
@@ -263,7 +267,7 @@ function isBlankOrRoot(prefix: string): boolean {
   return true;
 }
 
-/** The path comes back as it came, be it null; waiting for the leader is the pipeline's business. */
+/** Echoes the path, even if it is null. The request pipeline is responsible for waiting for the leader. */
 function sync(reader: Reader, writer: Writer): number {
   writer.ustring(reader.nullableUstring());
   return ErrorCode.OK;

@@ -1,4 +1,3 @@
-/** What the digest mismatches of a replay say about the log. */
 import type { Zxid } from "@vivarium/core/protocol";
 import type { DataTree } from "./data-tree.ts";
 

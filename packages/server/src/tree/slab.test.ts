@@ -22,14 +22,14 @@ function read(slab: Slab, pointer: number, length: number): Uint8Array {
   return slab.memory.bytes.slice(slab.at, slab.at + length);
 }
 
-test("values of all lengths keep apart", () => {
+test("values of all lengths do not overlap", () => {
   const slab = new Slab();
   const lengths = Array.from({ length: MAX_SLOT_BYTES + 10 }, (_, length) => length);
   const pointers = lengths.map((length) => put(slab, length));
   for (const length of lengths) assert.deepEqual(read(slab, pointers[length] as number, length), value(length));
 });
 
-test("freed slots are used again, before any new memory is", () => {
+test("freed slots are reused before new memory is allocated", () => {
   const slab = new Slab();
   for (const length of [8, 100, 4096, 5000]) {
     const pointers = Array.from({ length: 3000 }, () => put(slab, length));
@@ -42,7 +42,7 @@ test("freed slots are used again, before any new memory is", () => {
   }
 });
 
-test("memory that nobody needs any more is given back, and what remains stays where it is", () => {
+test("unused memory is released, and live values stay in place", () => {
   const slab = new Slab();
   const lengths = [24, 100, 500, 1000, 4000];
   const kept = lengths.map((length) => [put(slab, length), length] as const);
@@ -55,12 +55,12 @@ test("memory that nobody needs any more is given back, and what remains stays wh
   };
   for (let round = 0; round < 3; round++) {
     assert.ok(full() > 110e6);
-    // A chunk with a value in it, and an empty one, for each length; and what waits for all of them.
+    // Allow one used and one empty chunk per length, plus the shared buffer pool.
     assert.ok(slab.bytes < 2 * 5 * (2 << 20) + (16 << 20), `${slab.bytes} bytes for five values`);
     for (const [pointer, length] of kept) assert.deepEqual(read(slab, pointer, length), value(length));
   }
   for (const [pointer, length] of kept) slab.free(pointer, length);
-  assert.ok(slab.bytes < 17 << 20, `${slab.bytes} bytes for nothing`);
+  assert.ok(slab.bytes < 17 << 20, `${slab.bytes} bytes for an empty slab`);
   for (const [pointer, length] of kept) assert.throws(() => slab.free(pointer, length), /freed once/);
 });
 
@@ -76,7 +76,7 @@ test("no more than an eighth and seven bytes of a slot are wasted", () => {
   }
 });
 
-test("a large value's place is as good for another one of about its size, and no other", () => {
+test("a large value's allocation fits only values of about the same size", () => {
   const slab = new Slab();
   for (const [length, other, fits] of [
     [10_000, 10_001, true],

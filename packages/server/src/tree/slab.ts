@@ -1,24 +1,15 @@
-/**
- * Byte strings outside the garbage collector's heap (a slab allocator): slots of equal size in chunks of one or two
- * megabytes, one row of chunks per size class. The class follows from the length, so a value is named by one integer
- * and its length, and both must be kept by the caller. How slots are given out and chunks given back is the business of
- * {@link SlotPool}.
- *
- * Classes have eight steps per doubling, so at most an eighth of a slot is lost. Values too large for them are ordinary
- * arrays of their own.
- */
 import { freed, invariant } from "@vivarium/core/base";
 import { SpareMemory, spareSize } from "@vivarium/core/jute";
 import { SlotPool } from "./slot-pool.ts";
 
-/** Longest value in bytes that shares a chunk with others. */
+/** The size in bytes of the largest value that is stored in a shared chunk. */
 export const MAX_SLOT_BYTES = 4096;
 const CHUNK_BYTES = 2 * 1024 * 1024;
-/** Memory that waits for the next ones, at most. */
+/** The maximum total size of the buffers kept for reuse. */
 const SPARE_BYTES = 16 << 20;
 const FIRST_SLOTS = 8;
 
-/** Bytes, and a view of the same. */
+/** A byte array and a DataView of the same memory. */
 interface Memory {
   readonly bytes: Uint8Array;
   readonly view: DataView;
@@ -68,25 +59,32 @@ class SizeClass extends SlotPool {
   }
 }
 
+/**
+ * A slab allocator for byte strings outside the garbage-collected heap. Each size class has equal-sized slots in chunks
+ * of one to two megabytes, managed by a {@link SlotPool}. The length determines the class, so a value is identified by
+ * an integer pointer and its length. The caller must keep both.
+ *
+ * There are eight classes per doubling, so at most an eighth of a slot is wasted. Larger values get separate arrays.
+ */
 export class Slab {
-  /** Where the value lies that was located last: from `at` on in this memory. It must not be kept beyond the value's life. */
+  /** The most recently located value starts at offset `at` of this memory. Do not use it after the value is freed. */
   memory: Memory = EMPTY;
   at = 0;
-  /** Chunks and large values that were given back wait here for the next ones. */
+  /** Freed chunks and large values, kept for reuse. */
   readonly #spare = new SpareMemory(SPARE_BYTES);
   readonly #classes: SizeClass[] = sizeClasses(this.#spare);
   readonly #large: (Memory | undefined)[] = [];
   readonly #freeLarge: number[] = [];
   #largeBytes = 0;
 
-  /** A place for a value of this length, which may hold anything yet. */
+  /** Allocates uninitialized space for a value of this length, and returns its pointer. */
   allocate(length: number): number {
     if (length === 0) return 0;
     if (length > MAX_SLOT_BYTES) return this.#addLarge(memoryOf(this.#spare.take(length)));
     return (this.#classes[classIndex(length)] as SizeClass).allocate();
   }
 
-  /** Whether the place of a value of one length is as good for one of the other. */
+  /** Whether the space allocated for `length` bytes can be reused for a value of `other` bytes. */
   fits(length: number, other: number): boolean {
     if (length === other) return true;
     if (length === 0 || other === 0) return false;
@@ -109,7 +107,7 @@ export class Slab {
     }
   }
 
-  /** Finds the place of a value: {@link memory} and {@link at} say it until the next one is located. */
+  /** Points {@link memory} and {@link at} to a value, until the next call. */
   locate(pointer: number, length: number): void {
     if (length === 0 || length > MAX_SLOT_BYTES) {
       this.memory = length === 0 ? EMPTY : (this.#large[pointer] as Memory);
@@ -121,7 +119,7 @@ export class Slab {
     }
   }
 
-  /** Memory held, used or not. */
+  /** The allocated bytes, including free slots. */
   get bytes(): number {
     return this.#classes.reduce((sum, sizeClass) => sum + sizeClass.bytes, this.#largeBytes + this.#spare.bytes);
   }
@@ -138,10 +136,13 @@ function memoryOf(bytes: Uint8Array): Memory {
   return { bytes, view: new DataView(bytes.buffer) };
 }
 
-/** Up to so many bytes {@link copyWords} is faster than copyBytes of jute. */
+/** Up to this size, {@link copyWords} is faster than jute's copyBytes. */
 export const WORDS_MAX_BYTES = 256;
 
-/** As copyBytes of jute, but between views, four bytes at a step: for lengths at which a window object costs more than the copy. */
+/**
+ * Copies between views, four bytes at a time. Use it for short lengths, where creating a subarray costs more than the
+ * copy.
+ */
 export function copyWords(from: DataView, start: number, length: number, target: DataView, at: number): void {
   let i = 0;
   for (; i + 4 <= length; i += 4) target.setInt32(at + i, from.getInt32(start + i, true), true);

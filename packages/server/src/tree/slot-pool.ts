@@ -1,27 +1,15 @@
-/**
- * Slots of equal size in chunks, with a free list in each: a slot is named by a small integer, which is used again
- * after `free`. What the memory is made of is the subclass's business; a free slot says in its first four bytes which
- * one is free after it.
- *
- * The first chunk begins small and is replaced by larger copies until it is as large as the others, so that a small
- * tree costs little. A chunk without a taken slot is given back. One such chunk is kept while others are in use:
- * whoever creates and deletes by turns would make and drop it each time.
- *
- * Invariants: a chunk is in the list of open ones exactly while it could have another slot; one that was given back is
- * there, without memory, and gets new memory when its turn comes.
- */
 import { invariant } from "@vivarium/core/base";
 
 const NO_SLOT = -1;
 
 class Chunk {
   readonly number: number;
-  /** For how many slots it has memory. */
+  /** The number of slots for which it has memory. */
   slots = 0;
   taken = 0;
-  /** Slots from here on were never taken. */
+  /** The index of the first slot that has never been allocated. */
   fresh = 0;
-  /** The first of the slots that were freed. */
+  /** The head of the free list. */
   firstFree = NO_SLOT;
   nextOpen: Chunk | undefined = undefined;
 
@@ -30,8 +18,19 @@ class Chunk {
   }
 }
 
+/**
+ * Allocates equal-sized slots in chunks, with a free list per chunk. A slot is identified by a small integer, which is
+ * reused after `free`. Subclasses provide the memory. The first four bytes of a free slot hold the next free slot.
+ *
+ * The first chunk starts small and doubles until it reaches full size, so that a small tree is cheap. An empty chunk is
+ * released, but one is kept while others are in use, so that alternating creates and deletes do not allocate and
+ * release it each time.
+ *
+ * Invariant: a chunk is in the open list exactly when it is not full. A released chunk stays in the list without
+ * memory, and gets new memory when it is next used.
+ */
 export abstract class SlotPool {
-  /** A slot's chunk is `slot >>> shift`, its place in there `slot & mask`. */
+  /** A slot's chunk is `slot >>> shift`, and its index in the chunk is `slot & mask`. */
   readonly shift: number;
   readonly mask: number;
   readonly #slotBytes: number;
@@ -42,7 +41,7 @@ export abstract class SlotPool {
   #taken = 0;
   #slots = 0;
 
-  /** @param shift so many bits count the slots of a chunk */
+  /** @param shift log2 of the number of slots per chunk */
   constructor({ slotBytes, shift, firstSlots }: { slotBytes: number; shift: number; firstSlots: number }) {
     this.#slotBytes = slotBytes;
     this.#firstSlots = firstSlots;
@@ -50,14 +49,14 @@ export abstract class SlotPool {
     this.mask = (1 << shift) - 1;
   }
 
-  /** Gives a chunk memory for so many slots; what is in the memory that it has stays in its place. */
+  /** Allocates or grows a chunk's memory to hold `slots` slots, preserving its content. */
   protected abstract makeChunk(number: number, slots: number): void;
   protected abstract dropChunk(number: number): void;
   protected abstract nextFree(slot: number): number;
-  /** The slot is free; it says from now on which one is free after it. */
+  /** Stores the free-list link in a freed slot. */
   protected abstract setNextFree(slot: number, next: number): void;
 
-  /** A slot that may hold anything. */
+  /** Returns an uninitialized slot. */
   allocate(): number {
     const chunk = this.#open ?? this.#addChunk();
     if (chunk.taken === chunk.slots) this.#enlarge(chunk);
@@ -85,7 +84,7 @@ export abstract class SlotPool {
     if (chunk.taken === 0) this.#emptied(chunk);
   }
 
-  /** Memory held, used or not. */
+  /** The allocated bytes, including free slots. */
   get bytes(): number {
     return this.#slots * this.#slotBytes;
   }
@@ -116,7 +115,7 @@ export abstract class SlotPool {
     this.#keptEmpty = undefined;
   }
 
-  /** One that is still small is not worth it. */
+  /** Releases a chunk's memory, unless the chunk has not reached full size. */
   #giveBack(chunk: Chunk): void {
     if (chunk.slots <= this.mask) return;
     this.dropChunk(chunk.number);

@@ -1,7 +1,8 @@
 /**
- * Builds a tree from a snapshot's records. Children, owners' lists, quotas and digest are not in the file; they follow
- * from the nodes. Make a fresh loader for every attempt: a half-read snapshot must leave nothing behind.
- * @see disk-format 3 and 4; DataTree.deserialize
+ * Builds a tree from a snapshot's records. Child lists, owner lists, quotas and the digest are derived from the nodes.
+ * Create a new loader for each attempt, so that a partly read snapshot leaves no state behind.
+ *
+ * @see Apache's DataTree.deserialize
  */
 import { ProtocolError } from "@vivarium/core/jute";
 import type { ACL, SnapshotNode, SnapshotSink, Zxid, ZxidDigest } from "@vivarium/core/protocol";
@@ -12,7 +13,7 @@ export class SnapshotLoader implements SnapshotSink {
   #digest: ZxidDigest | undefined;
   #hasRoot = false;
 
-  /** @param zxid the snapshot's own, from its name or from the leader that sent it */
+  /** @param zxid the snapshot's zxid, from its file name or from the leader that sent it */
   constructor(options: DataTreeOptions, zxid: Zxid) {
     this.#tree = new DataTree(options);
     this.#tree.clear();
@@ -31,7 +32,7 @@ export class SnapshotLoader implements SnapshotSink {
     this.#tree.acls.load(aclId, acl);
   }
 
-  /** @throws ProtocolError when the node's parent was not before it */
+  /** @throws ProtocolError if the node's parent has not been loaded */
   node(node: SnapshotNode): void {
     if (node.pathAt === node.pathEnd) this.#hasRoot = true;
     this.#tree.restoreNode(node);
@@ -42,12 +43,12 @@ export class SnapshotLoader implements SnapshotSink {
   }
 
   /**
-   * The tree, once every record has been given.
-   * @param zxid of its last transaction, where only the snapshot's end could tell it
+   * Returns the tree. Call it after the last record.
+   * @param zxid the zxid of the last transaction, if it is known only at the end of the snapshot
    */
   finish(zxid: Zxid = this.#tree.lastProcessedZxid): DataTree {
     this.#tree.lastProcessedZxid = zxid;
-    if (!this.#hasRoot) throw new ProtocolError("the snapshot has no root node: it is not a whole snapshot");
+    if (!this.#hasRoot) throw new ProtocolError("the snapshot has no root node, so it is incomplete");
     this.#tree.finishLoading(this.#digest);
     return this.#tree;
   }

@@ -1,13 +1,3 @@
-/**
- * Reads the tree into a snapshot, a slice at a time, while transactions go on being applied. One cursor walks depth
- * first: a node is written as it is when the cursor comes by, and new nodes are left out, because the log after the
- * snapshot's zxid brings them. So it ends, however quickly nodes are created in front of it.
- *
- * Invariants: a node is written only after its parent, and with an ACL that is in the table, which was copied when the
- * walk began. For that, a node whose ACL changes meanwhile keeps its old one here, and a new node with a new ACL is
- * left to the log.
- * @see disk-format 3; DataTree.serializeNode
- */
 import type { Writer } from "@vivarium/core/jute";
 import type { ACL, SnapshotSource, Zxid, ZxidDigest } from "@vivarium/core/protocol";
 import type { AclTable } from "./acl-table.ts";
@@ -15,10 +5,10 @@ import type { DigestHistory } from "./digest-history.ts";
 import { NONE, type NodeId, type NodeStore, ROOT } from "./node-store.ts";
 
 const PERSISTED_STAT_BYTES = 60;
-/** Nodes that are passed by in one slice, at most. */
+/** The maximum number of nodes skipped in one slice. */
 const MAX_LEFT_OUT = 4096;
 
-/** What a walk needs of its tree. */
+/** The part of the tree that a walk needs. */
 interface WalkedTree {
   readonly nodes: NodeStore;
   readonly acls: AclTable;
@@ -30,17 +20,28 @@ interface WalkedTree {
   endWalk(walk: SnapshotWalk): void;
 }
 
+/**
+ * Serializes the tree into a fuzzy snapshot, one slice at a time, while transactions continue to be applied. A
+ * depth-first cursor writes each node in its state at that time. Nodes created after the walk began are skipped,
+ * because log replay recreates them. The walk therefore terminates however quickly nodes are created.
+ *
+ * Invariants: a node is written after its parent, and its ACL is in the table that was copied when the walk began. To
+ * ensure this, a node whose ACL changes during the walk is written with its old ACL, and a new node with a new ACL is
+ * left to log replay.
+ *
+ * @see Apache's DataTree.serializeNode
+ */
 export class SnapshotWalk implements SnapshotSource {
   readonly zxid: Zxid;
   readonly sessions: readonly (readonly [sessionId: bigint, timeoutMs: number])[];
   readonly acls: readonly (readonly [aclId: number, acl: readonly ACL[]])[];
   readonly #tree: WalkedTree;
   readonly #lastAclId: number;
-  /** Nodes created later than this are new. */
+  /** Nodes with a later czxid are skipped. */
   readonly #lastCzxid: Zxid;
   readonly #formerAcls = new Map<NodeId, number>();
   #cursor: NodeId = ROOT;
-  /** The parent of the node that was written last, and where in the writer its path lies, with the slash behind it. */
+  /** The parent of the last written node, and the position in the writer of its path with the trailing slash. */
   #parent: NodeId = NONE;
   #prefixAt = 0;
   #prefixLength = 0;
@@ -51,7 +52,7 @@ export class SnapshotWalk implements SnapshotSource {
     this.sessions = [...tree.sessions];
     this.acls = tree.acls.entries();
     this.#lastAclId = tree.acls.lastId;
-    // A tree that was loaded may be ahead of its zxid, by nodes that perhaps no log brings any more.
+    // A tree loaded from a fuzzy snapshot may contain nodes newer than its zxid that no remaining log can recreate.
     const { isUnsettled, awaited } = tree.digests;
     this.#lastCzxid = isUnsettled ? Number.POSITIVE_INFINITY : Math.max(this.zxid, awaited?.zxid ?? 0);
   }
@@ -66,7 +67,7 @@ export class SnapshotWalk implements SnapshotSource {
 
   writeNodes(writer: Writer, untilBytes: number): boolean {
     const { nodes } = this.#tree;
-    // Between two calls the tree changes, and the id may be another's.
+    // The tree may have changed since the last call, and the cached ID may have been reused.
     this.#parent = NONE;
     let leftOut = 0;
     while (this.#cursor !== NONE) {
@@ -98,7 +99,7 @@ export class SnapshotWalk implements SnapshotSource {
     nodes.copyPersistedStat(id, writer.view, statAt);
   }
 
-  /** Siblings mostly follow each other, and what is before their names is the same. */
+  /** Siblings are usually consecutive, so the previous node's path prefix is copied when possible. */
   #writePath(writer: Writer, id: NodeId): void {
     const { nodes } = this.#tree;
     const parent = id === ROOT ? NONE : nodes.parent(id);
@@ -123,7 +124,7 @@ export class SnapshotWalk implements SnapshotSource {
 
   digest(): ZxidDigest | null {
     if (!this.#tree.digestEnabled) return null;
-    // Zeros are for "none": the digest of a state that never was would be missed later.
+    // Zeros mean "no digest". Replay could never match the digest of an inconsistent state.
     if (this.#tree.digests.isUnsettled) return { zxid: 0, treeDigest: 0n };
     const { awaited } = this.#tree.digests;
     return awaited ?? { zxid: this.#tree.lastProcessedZxid, treeDigest: this.#tree.digest() };
@@ -138,13 +139,13 @@ export class SnapshotWalk implements SnapshotSource {
     this.#tree.endWalk(this);
   }
 
-  /** For the tree: before a node without children goes away. */
+  /** Called by the tree before a node without children is removed. */
   removing(id: NodeId): void {
     if (id === this.#cursor) this.#cursor = this.#tree.nodes.nextBeside(id, ROOT);
     this.#formerAcls.delete(id);
   }
 
-  /** For the tree: before a node gets another ACL. */
+  /** Called by the tree before a node's ACL changes. */
   changingAcl(id: NodeId): void {
     if (!this.#formerAcls.has(id)) this.#formerAcls.set(id, this.#tree.nodes.aclId(id));
   }

@@ -4,7 +4,7 @@ import { SubtreeMap } from "./subtree-map.ts";
 import { hashOfText } from "./text-hash.ts";
 import { WatchIndex, WatchMode } from "./watch-index.ts";
 
-test("a node is in the subtrees of itself and its ancestors, the smallest first", () => {
+test("a node is in its own subtree and those of its ancestors, deepest first", () => {
   const map = new SubtreeMap<true>(7);
   for (const top of ["", "/", "/a", "/a/", "/ab", "/a/b", "/a/b/c", "/gone"]) map.set(top, true);
   map.delete("/gone");
@@ -16,7 +16,7 @@ test("a node is in the subtrees of itself and its ancestors, the smallest first"
     );
 });
 
-test("two paths with one hash are watched apart", () => {
+test("watches on two paths with the same hash stay separate", () => {
   const [one, other] = collision();
   const index = new WatchIndex(0);
   const [first, second] = [
@@ -30,7 +30,7 @@ test("two paths with one hash are watched apart", () => {
   assert.deepEqual([index.take(`${one}/x`), index.take(`${other}/x`)], [[], [second]]);
 });
 
-/** The birthday paradox finds one within some 100,000. */
+/** Finds two paths with the same hash. By the birthday paradox this takes about 100,000 attempts. */
 function collision(): [string, string] {
   const seen = new Map<number, string>();
   for (let i = 0; ; i++) {

@@ -1,7 +1,3 @@
-/**
- * What is said about whole subtrees, by the path of their top: quotas, recursive watches. Those that a node is in are found
- * in one pass over its path (a rolling hash); to look up each ancestor would cost the square of its depth. @see PathTrie
- */
 import { HashMap } from "./hash-map.ts";
 import { hashOfText, mixed } from "./text-hash.ts";
 
@@ -12,9 +8,16 @@ export interface Subtree<V> {
 
 const SLASH = 0x2f;
 
+/**
+ * Maps the root path of a subtree to a value, for quotas and recursive watches. All subtrees that contain a node are
+ * found in one pass over its path with an incremental hash. Looking up each ancestor separately would be quadratic in
+ * the depth.
+ *
+ * @see PathTrie
+ */
 export class SubtreeMap<V> {
   readonly #seed: number;
-  /** No list is empty, and hardly one has two. */
+  /** Buckets are never empty, and almost always have one entry. */
   readonly #byHash = new HashMap<Subtree<V>[]>();
 
   constructor(hashSeed = 0) {
@@ -50,8 +53,8 @@ export class SubtreeMap<V> {
   }
 
   /**
-   * All subtrees that the node is in, the smallest first, and very rarely another one: `path.startsWith(top)` tells. That is
-   * left to the caller, for those that matter to it.
+   * Returns the subtrees that contain the node, deepest first. A hash collision can add a false positive, so the caller
+   * must verify `path.startsWith(top)` for the results that it uses.
    */
   candidates(path: string): Subtree<V>[] {
     const found: Subtree<V>[] = [];

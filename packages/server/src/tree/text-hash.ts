@@ -1,18 +1,21 @@
 /**
- * A hash of texts that clients choose, for where that of a Map will not do: V8 hashes a long text by its length alone, and
- * cannot go on from the hash of a prefix. It begins with a secret seed, against hash flooding.
+ * A seeded hash for client-supplied strings, which resists hash flooding. A Map's own hash is not always usable: V8
+ * hashes a long string by its length alone, and cannot continue from the hash of a prefix.
  */
 
-/** The longest text of which V8 hashes the letters (String::kMaxHashCalcLength). */
+/** The longest string whose content V8 hashes (String::kMaxHashCalcLength). */
 export const HASHED_LENGTH = 16_383;
 
-/** The hash after one more letter, or any other 32 bits. */
+/** Extends a hash with one character code or any other 32-bit value. */
 export function mixed(hash: number, code: number): number {
   const product = Math.imul(hash ^ code, 0x85ebca6b);
   return Math.imul(product ^ (product >>> 15), 0xc2b2ae35);
 }
 
-/** A signed 32-bit integer, whose upper bits are the best. @param seed or the hash of what stands before the text */
+/**
+ * Returns a signed 32-bit hash whose upper bits are the best distributed.
+ * @param seed the secret seed, or the hash of the preceding text
+ */
 export function hashOfText(seed: number, text: string): number {
   let hash = seed | 0;
   for (let i = 0; i < text.length; i++) hash = mixed(hash, text.charCodeAt(i));

@@ -1,13 +1,14 @@
-/**
- * The digest of a tree: the sum of its nodes' digests modulo 2^64, so that a change costs one subtraction and one
- * addition. Kept as two halves, because a bigint per write would be an allocation per write.
- * @see disk-format 4.1; AdHash, DigestCalculator
- */
 const TWO_POW_32 = 0x1_0000_0000;
 
-/** Bytes of the fixed part of what a node's digest is made of, after path and data. */
+/** The size of the Stat fields that follow path and data in a node's digest. */
 export const DIGEST_STAT_BYTES = 60;
 
+/**
+ * The digest of a tree: the sum of its nodes' digests modulo 2^64, so that a change costs one subtraction and one
+ * addition. It is stored as two 32-bit halves to avoid allocating a bigint per write.
+ *
+ * @see AdHash, DigestCalculator
+ */
 export class TreeDigest {
   /** Upper and lower half, unsigned. */
   high = 0;
@@ -29,7 +30,7 @@ export class TreeDigest {
     this.high = (this.high - 1) >>> 0;
   }
 
-  /** Whether a transaction's digest says the same. */
+  /** Whether it equals a transaction's digest. */
   equals(digest: { high: number; low: number }): boolean {
     return (this.high | 0) === digest.high && (this.low | 0) === digest.low;
   }
@@ -41,7 +42,7 @@ export class TreeDigest {
 
   /** As the signed 64-bit integer that transactions and snapshots carry. */
   toBigInt(): bigint {
-    // Nearly every tree's digest fits one exact number, which spares the wide arithmetic.
+    // Most digests fit in a safe integer, which avoids bigint arithmetic.
     if (this.high < 0x20_0000) return BigInt(this.high * TWO_POW_32 + this.low);
     return BigInt.asIntN(64, (BigInt(this.high) << 32n) | BigInt(this.low));
   }

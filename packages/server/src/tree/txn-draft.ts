@@ -1,7 +1,3 @@
-/**
- * The transaction that is being made: its entry as far as it is written, and what was found out on the way. There is one
- * at a time; it ends `finished` or `refused`, and the next one begins behind it in the same memory.
- */
 import type { Writer } from "@vivarium/core/jute";
 import {
   DIGEST_VERSION,
@@ -20,22 +16,26 @@ import type { TreeDigest } from "./tree-digest.ts";
 
 export interface Prepared {
   readonly txn: Txn;
-  /** The whole log entry. Not to be changed; `txn`'s data lies in it. Good until it is released. */
+  /** The complete log entry, valid until it is released. Do not modify it, because `txn`'s data references it. */
   readonly entry: Uint8Array;
-  /** For whoever applies the transaction in this process. */
+  /** Passed to `DataTree.apply` in this process. */
   readonly hints: Hints | undefined;
-  /** Why the request was refused: the error transaction's code, or that of the part of a multi that failed. */
+  /** OK, the code of the error transaction, or the code of the failed operation of a multi. */
   readonly err: number;
 }
 
-/** What an entry is longer than its request at most, not counting lists that grow: those make its memory grow. */
+/** The most by which an entry exceeds its request, excluding expanded lists, for which the writer grows. */
 const MARGIN_BYTES = 64 + TXN_HEADER_BYTES + TXN_DIGEST_BYTES;
 
+/**
+ * Builds one transaction at a time: its serialized entry and its hints. Each draft ends with `finished` or `refused`,
+ * and the next entry follows it in the same memory.
+ */
 export class TxnDraft {
   header: TxnHeader = { clientId: 0n, cxid: 0, zxid: 0, time: 0, type: 0 };
-  /** About the body, or the part of a multi, that was written last. */
+  /** The hints for the most recently written body or multi operation. */
   hints: Hints | undefined = undefined;
-  /** Of the ACLs that it has so far, other than the open one. */
+  /** The total size of the ACLs written so far, excluding the open ACL. */
   aclBytes = 0;
   readonly #memory: EntryMemory;
   #start = 0;
@@ -63,7 +63,7 @@ export class TxnDraft {
     return body;
   }
 
-  /** In place of all that was written, an error transaction. */
+  /** Replaces everything written so far with an error transaction. */
   refused(err: number): Prepared {
     const { header, writer } = this;
     writer.truncate(this.#start);
@@ -74,8 +74,8 @@ export class TxnDraft {
   }
 
   /**
-   * @param treeDigest the tree's digest after this transaction, unless digests are off
-   * @param err the error of the part that failed, for a multi of which nothing is done
+   * @param treeDigest the tree digest after this transaction; null if digests are disabled
+   * @param err the error of the failed operation, for a multi that failed
    */
   finished(body: TxnBody, treeDigest: TreeDigest | null, err: number): Prepared {
     const { header, hints } = this;

@@ -1,16 +1,9 @@
-/**
- * One table of watches: which watchers wait on which path, and how. Both ways round, so that a change finds the
- * watchers of a path and a closing connection finds its paths without a search.
- *
- * Invariants: a watcher is listed under a path exactly when its modes there are not zero; a path without watchers is
- * not listed. A path with one watcher, by far the most common, needs no set of its own: a million watches stay small.
- */
 import { invariant } from "@vivarium/core/base";
 import { heapOfPath, heapOfSubtree } from "./heap-size.ts";
 import { PathMap } from "./path-map.ts";
 import { SubtreeMap } from "./subtree-map.ts";
 
-/** Someone who waits for events: the server's end of one connection. */
+/** A receiver of watch events, normally a client connection. */
 export interface Watcher {
   readonly id: number;
   process(event: WatchEvent): void;
@@ -20,31 +13,38 @@ export interface WatchEvent {
   /** One of EventType. */
   readonly type: number;
   readonly path: string;
-  /** The transaction that fired it; -1 for events made up when a client re-arms its watches. */
+  /** The transaction that triggered it; -1 for events replayed when a client restores its watches. */
   readonly zxid: number;
-  /** The ACL that says who may hear of it; OPEN_ACL_ID when everyone may. */
+  /** The ACL that a watcher must satisfy to receive the event; OPEN_ACL_ID if it is unrestricted. */
   readonly aclId: number;
-  /** The serialised event, kept here by the first watcher that needs it: the same bytes go to everyone. */
+  /** The serialized event, cached by the first watcher that needs it and shared with all others. */
   packet?: Uint8Array;
 }
 
-/** How a watcher waits. Modes coexist on one path; an event takes away only STANDARD. */
+/** Bit flags for the kind of watch. Modes can coexist on one path, and an event removes only STANDARD. */
 export const WatchMode = { STANDARD: 1, PERSISTENT: 2, RECURSIVE: 4, ANY: 7 } as const;
 export type WatchMode = (typeof WatchMode)[keyof typeof WatchMode];
 
-/** A thousand watches, or fewer with long paths. */
+/** The size of one removal batch: about a thousand watches, or fewer if their paths are long. */
 const REMOVED_AT_A_TIME_BYTES = 1024 * heapOfPath(16);
 
-/** The modes in which one watcher waits, by path. */
+/** One watcher's modes, by path. */
 class Watched extends PathMap<number> {
   heapBytes = 0;
 }
 
+/**
+ * One table of watches, indexed both by path and by watcher. A change finds the watchers of a path, and a closing
+ * connection finds its paths, without a scan.
+ *
+ * Invariants: a watcher is listed under a path exactly when it has at least one mode there, and a path without watchers
+ * is not listed. A path with a single watcher (by far the most common case) has no Set, which saves memory.
+ */
 export class WatchIndex {
   readonly #hashSeed: number;
   readonly #watchers: PathMap<Watcher | Set<Watcher>>;
   readonly #modes = new Map<Watcher, Watched>();
-  /** The recursive ones once more. */
+  /** A second index of the recursive watches. */
   readonly #recursive: SubtreeMap<Set<Watcher>>;
   #watches = 0;
   #heapBytes = 0;
@@ -63,7 +63,7 @@ export class WatchIndex {
     return this.#modes.get(watcher)?.heapBytes ?? 0;
   }
 
-  /** Number of watches, counting a path and watcher once whatever the modes. */
+  /** The number of watches, counting each pair of path and watcher once regardless of its modes. */
   get size(): number {
     return this.#watches;
   }
@@ -95,7 +95,7 @@ export class WatchIndex {
     return ((this.#modes.get(watcher)?.get(path) ?? 0) & mode) !== 0;
   }
 
-  /** Takes the modes away; false when the watcher had none of them. */
+  /** Removes the given modes. Returns false if the watcher had none of them. */
   remove(path: string, watcher: Watcher, mode: WatchMode): boolean {
     const paths = this.#modes.get(watcher);
     const before = paths?.get(path) ?? 0;
@@ -111,7 +111,7 @@ export class WatchIndex {
     return true;
   }
 
-  /** Takes away all that a watcher has, a thousand watches at each step; what is left in between is as it was. */
+  /** Removes all watches of a watcher, yielding after each batch. The remaining watches stay active between batches. */
   *removal(watcher: Watcher): Generator<void, void, void> {
     let removedBytes = 0;
     for (const path of this.#modes.get(watcher)?.keys() ?? []) {
@@ -121,13 +121,13 @@ export class WatchIndex {
       removedBytes = 0;
       yield;
     }
-    // What was added meanwhile is left to the next removal.
+    // Watches added in the meantime are left to the next removal.
     if (this.#modes.get(watcher)?.size === 0) this.#modes.delete(watcher);
   }
 
   /**
-   * Takes out, each once, the watchers that an event on `path` concerns: all on the path itself, whose standard
-   * watches are thereby used up, and the recursive ones above it.
+   * Returns the distinct watchers for an event on `path`: those on the path itself, whose standard watches are
+   * consumed, and the recursive watchers on its ancestors.
    */
   take(path: string): Watcher[] {
     const taken: Watcher[] = [];
@@ -148,7 +148,7 @@ export class WatchIndex {
       this.remove(path, watchers, WatchMode.STANDARD);
       return;
     }
-    // Nearly always they all go, so the set goes as a whole and not one by one.
+    // Usually every watch is consumed, so drop the whole set instead of deleting from it one by one.
     const staying: Watcher[] = [];
     for (const watcher of watchers) {
       taken.push(watcher);
@@ -159,7 +159,10 @@ export class WatchIndex {
     for (const watcher of staying) this.#list(path, watcher);
   }
 
-  /** Takes the standard watch away, and leaves it to the caller to unlist the watcher: true if it has no other here. */
+  /**
+   * Consumes the standard watch. Returns true if the watcher has no other mode on the path; the caller must then unlist
+   * it.
+   */
   #useUp(path: string, watcher: Watcher): boolean {
     const paths = this.#pathsOf(watcher);
     const before = paths.get(path) ?? 0;
@@ -231,7 +234,7 @@ export class WatchIndex {
   #unlist(path: string, watcher: Watcher): void {
     const others = this.#watchers.get(path);
     const isListed = others instanceof Set ? others.delete(watcher) : others === watcher;
-    invariant(isListed, "who watches a path is listed under it");
+    invariant(isListed, "a watcher of a path is listed under that path");
     if (!(others instanceof Set) || others.size === 0) this.#watchers.delete(path);
   }
 }

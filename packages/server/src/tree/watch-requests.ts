@@ -101,19 +101,19 @@ function replay(watcher: Watcher, path: string, type: EventType, aclId: number):
 function addWatch(tree: WatchableTree, watcher: Watcher, reader: Reader, writer: Writer): number {
   const { path, mode } = AddWatchRequest.read(reader);
   if (mode !== AddWatchMode.PERSISTENT && mode !== AddWatchMode.PERSISTENT_RECURSIVE) {
-    throw new ProtocolError(`${mode} is no mode of addWatch: 0 is persistent, 1 persistent and recursive`);
+    throw new ProtocolError(`invalid addWatch mode ${mode}: expected 0 (persistent) or 1 (persistent recursive)`);
   }
   tree.watches.addPersistent(path, watcher, mode);
   writer.int(ErrorCode.OK);
   return ErrorCode.OK;
 }
 
-/** A null path is one that nobody watches. */
+/** A null path is accepted and matches no watch. */
 function readWatcherRequest(reader: Reader): { path: string | null; type: WatcherType } {
   const path = reader.nullableUstring();
   const type = reader.int();
   if (type < WatcherType.Children || type > WatcherType.PersistentRecursive) {
-    throw new ProtocolError(`${type} is no type of watch: they are 1 to 5`);
+    throw new ProtocolError(`invalid watcher type ${type}: expected 1 to 5`);
   }
   return { path, type: type as WatcherType };
 }

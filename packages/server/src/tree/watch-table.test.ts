@@ -31,7 +31,7 @@ function setup() {
   return { table, ear, fire };
 }
 
-test("a standard watch hears one event and is gone", () => {
+test("a standard watch fires once and is removed", () => {
   const { table, ear, fire } = setup();
   table.addData("/a", ear);
   table.addChild("/a", ear);
@@ -43,7 +43,7 @@ test("a standard watch hears one event and is gone", () => {
   assert.ok(table.isEmpty);
 });
 
-test("a deleted node tells a connection once, and uses up its watches in both tables", () => {
+test("deleting a node notifies a connection once and consumes its watches in both tables", () => {
   const { table, ear, fire } = setup();
   table.addData("/a", ear);
   table.addChild("/a", ear);
@@ -53,7 +53,7 @@ test("a deleted node tells a connection once, and uses up its watches in both ta
   assert.deepEqual(fire("/a", EventType.NodeDeleted), ["NodeDeleted /a"]);
 });
 
-test("a persistent watch hears everything about its node and nothing below it", () => {
+test("a persistent watch fires for every event on its node, but not for descendants", () => {
   const { table, ear, fire } = setup();
   table.addPersistent("/a", ear, AddWatchMode.PERSISTENT);
   table.addData("/a", ear);
@@ -66,7 +66,7 @@ test("a persistent watch hears everything about its node and nothing below it", 
   assert.equal(table.size, 2);
 });
 
-test("a recursive watch hears of all descendants, but never that children changed", () => {
+test("a recursive watch fires for all descendants, but never with NodeChildrenChanged", () => {
   const { table, ear, fire } = setup();
   table.addPersistent("/a", ear, AddWatchMode.PERSISTENT_RECURSIVE);
   assert.deepEqual(fire("/a", EventType.NodeDataChanged), ["NodeDataChanged /a"]);
@@ -82,7 +82,7 @@ test("a recursive watch hears of all descendants, but never that children change
   assert.deepEqual(fire("/z", EventType.NodeCreated), []);
 });
 
-test("the root is told of as /, whatever the tree calls it; who watches the empty path waits for nothing", () => {
+test("events on the root have the path /, and a watch on the empty path never fires", () => {
   const { table, ear, fire } = setup();
   table.addChild("", ear);
   table.addChild("/", ear);
@@ -114,7 +114,7 @@ test("has and remove by type of watcher", () => {
   }
 });
 
-test("a closed connection leaves nothing behind, and nobody else is disturbed", () => {
+test("removing a watcher removes all its watches and no others", () => {
   const { table, ear, fire } = setup();
   const other = new Ear(2);
   for (const watcher of [ear, other]) {
@@ -139,7 +139,7 @@ test("a closed connection leaves nothing behind, and nobody else is disturbed", 
   assert.deepEqual(other.take(), []);
 });
 
-test("very many watches of a closed connection go step by step, and events between two steps find them in order", () => {
+test("many watches are removed in batches, and events between batches are handled correctly", () => {
   const { table, ear } = setup();
   const other = new Ear(2);
   const pathOf = (i: number) => `/n${i % 100}/${i}`;
@@ -158,7 +158,7 @@ test("very many watches of a closed connection go step by step, and events betwe
   assert.deepEqual(other.take(), ["NodeDataChanged /n7/7"]);
 });
 
-test("a watcher that goes away while it hears an event disturbs nobody", () => {
+test("a watcher that removes itself during an event does not affect other watchers", () => {
   const table = new WatchTable();
   const ear = new Ear(2);
   const leaver: Watcher = { id: 1, process: () => table.removeWatcher(leaver) };
@@ -168,7 +168,7 @@ test("a watcher that goes away while it hears an event disturbs nobody", () => {
   assert.equal(table.data.watcherCount, 1);
 });
 
-test("all watchers of one event share it, so that its packet is serialised once", () => {
+test("all watchers share one event object, so that its packet is serialized once", () => {
   const table = new WatchTable();
   const events = new Set<WatchEvent>();
   for (let id = 0; id < 3; id++) table.addData("/a", { id, process: (event) => events.add(event) });
@@ -176,7 +176,7 @@ test("all watchers of one event share it, so that its packet is serialised once"
   assert.deepEqual([...events], [{ type: EventType.NodeDataChanged, path: "/a", zxid: 9, aclId: 4 }]);
 });
 
-test("a watcher that is removed in the middle of its setWatches, and again after it, leaves nothing", () => {
+test("removing a watcher during its setWatches and again afterwards leaves no watches", () => {
   const table = new WatchTable();
   const watcher = { id: 1, process() {} };
   const removals = ["before", "after"].map((name) => {

@@ -1,15 +1,15 @@
 /**
- * The watches of one server, and who hears of what. Watches belong to a connection and live only here: they are not
- * replicated, not logged, and gone when the connection closes.
+ * The watches of one server. Watches belong to a connection: they are not replicated or logged, and are removed when
+ * the connection closes.
  *
- * There are two tables. *Data* watches (getData, exists, and both persistent kinds) hear that a node was created,
- * deleted or changed; *child* watches (getChildren, and persistent) hear that children came or went, or that the node
- * itself was deleted. Recursive watches are data watches only, so they never hear "children changed".
+ * There are two tables. Data watches (getData, exists, and both persistent kinds) fire when a node is created, deleted
+ * or changed. Child watches (getChildren, and persistent) fire when a child is created or deleted, or the node itself
+ * is deleted. Recursive watches are only in the data table, so they never receive NodeChildrenChanged.
  *
- * Whether a watcher may read the node is for the watcher to decide: the event carries the ACL. A watch that was used
- * up by an event its watcher may not see stays used up.
+ * Each watcher checks its read permission against the ACL in the event. A one-time watch is consumed even if that check
+ * fails.
  *
- * Source: client protocol facts, section 12. @see WatchManager, DataTree
+ * @see WatchManager, DataTree
  */
 import { AddWatchMode, EventType, WatcherType } from "@vivarium/core/protocol";
 import { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watch-index.ts";
@@ -17,7 +17,7 @@ import { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watch-in
 export class WatchTable {
   readonly data: WatchIndex;
   readonly child: WatchIndex;
-  /** Hears how many watchers a change had, in each of the tables where it had any. */
+  /** Called with the number of watchers that an event triggered, once for each table that had any. */
   onWatched: ((type: EventType, watchers: number) => void) | undefined = undefined;
 
   constructor(hashSeed = 0) {
@@ -25,7 +25,7 @@ export class WatchTable {
     this.child = new WatchIndex(hashSeed);
   }
 
-  /** About what all watches take. */
+  /** The approximate heap usage of all watches. */
   get heapBytes(): number {
     return this.data.heapBytes + this.child.heapBytes;
   }
@@ -34,7 +34,7 @@ export class WatchTable {
     return this.data.heapBytesOf(watcher) + this.child.heapBytesOf(watcher);
   }
 
-  /** Whose watches take most. */
+  /** Returns the watcher whose watches use the most memory. */
   largestWatcher(): Watcher | undefined {
     let largest: Watcher | undefined;
     for (const [watcher] of [...this.data.byWatcher(), ...this.child.byWatcher()]) {
@@ -43,7 +43,7 @@ export class WatchTable {
     return largest;
   }
 
-  /** True when nobody watches anything, so that a write need not even name its paths. */
+  /** True if there are no watches, in which case a write can skip building its event paths. */
   get isEmpty(): boolean {
     return this.data.size === 0 && this.child.size === 0;
   }
@@ -62,7 +62,7 @@ export class WatchTable {
     this.child.add(path, watcher, WatchMode.STANDARD);
   }
 
-  /** The lasting watches of addWatch. */
+  /** The persistent watches of addWatch. */
   addPersistent(path: string, watcher: Watcher, mode: AddWatchMode): void {
     if (mode === AddWatchMode.PERSISTENT_RECURSIVE) {
       this.data.add(path, watcher, WatchMode.RECURSIVE);
@@ -78,7 +78,7 @@ export class WatchTable {
     return this.data.has(path, watcher, data) || this.child.has(path, watcher, child);
   }
 
-  /** Takes those watches away without an event; false when there was none. */
+  /** Removes matching watches without an event. Returns false if there were none. */
   remove(path: string, watcher: Watcher, type: WatcherType): boolean {
     const [data, child] = modesOf(type);
     const fromData = this.data.remove(path, watcher, data);
@@ -87,8 +87,8 @@ export class WatchTable {
   }
 
   /**
-   * Forgets a watcher whose connection has closed. It may have had a million watches, too many for one turn: then the
-   * caller gets the work that is left, and goes on with it until it is done. Until then the watcher hears of events.
+   * Removes a watcher whose connection has closed. If it has too many watches for one event-loop turn, returns an
+   * iterator that the caller must run to completion. Until then the watcher can still receive events.
    */
   removeWatcher(watcher: Watcher): Iterator<void> | undefined {
     const removal = this.#removal(watcher);
@@ -101,8 +101,8 @@ export class WatchTable {
   }
 
   /**
-   * Tells of one change: created, deleted, data changed, or children changed of the node at `path`.
-   * `aclId` is that node's; of a deleted node, its last one. Returns the number of watchers told.
+   * Notifies the watchers of one change to the node at `path`, and returns their number. `aclId` is the node's ACL, or
+   * its last ACL if it was deleted.
    */
   trigger(path: string, type: EventType, zxid: number, aclId: number): number {
     if (this.isEmpty) return 0;
@@ -125,12 +125,12 @@ export class WatchTable {
   }
 }
 
-/** The tree calls the root ""; clients know it as "/". Who watches "" waits for nothing, as in Apache. */
+/** The tree calls the root "", and clients call it "/". A watch on "" never fires, as in Apache. */
 function named(path: string): string {
   return path === "" ? "/" : path;
 }
 
-/** A deleted node concerns both tables, but a watcher in both hears of it once. */
+/** A deletion triggers both tables, but a watcher that is in both is notified once. */
 function addMissing(watchers: Watcher[], more: readonly Watcher[]): void {
   if (more.length === 0) return;
   const told = new Set(watchers);

@@ -1,6 +1,6 @@
 /**
- * Everything that Apache 3.9.5 answered in the recorded conversation, answered by this room: requests are prepared,
- * applied and read, and the replies and notifications must be the recorded bytes.
+ * Replays a conversation recorded from Apache 3.9.5 against this module. Requests are prepared, applied and read, and
+ * the responses and notifications must equal the recorded bytes.
  */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -45,13 +45,13 @@ interface Entry {
 
 const file = new URL("../../../core/src/protocol/testdata/wire-3.9.5.json", import.meta.url);
 const recorded = JSON.parse(readFileSync(file, "utf8")) as Entry[];
-// What follows was recorded from an ensemble, whose configuration is the server's business.
+// The later entries were recorded from an ensemble, whose configuration is outside this module.
 const entries = recorded.slice(
   0,
   recorded.findIndex((entry) => entry.name === "connect to an ensemble"),
 );
 
-/** When each transaction happened, as far as any Stat tells; the times of the others show nowhere. */
+/** Collects the transaction times that appear in a Stat. The times of other transactions are not observable. */
 function recordedTimes(value: unknown, times = new Map<number, number>()): Map<number, number> {
   if (value === null || typeof value !== "object") return times;
   const { czxid, ctime, mzxid, mtime } = value as Record<string, string>;
@@ -61,7 +61,7 @@ function recordedTimes(value: unknown, times = new Map<number, number>()): Map<n
   return times;
 }
 
-/** Replies whose lists have no order of their own: Java's is that of its hash tables. */
+/** Responses whose lists are unordered. Apache returns them in hash table order. */
 const unordered: Record<string, Codec<unknown>> = {
   getChildren: GetChildrenResponse as Codec<unknown>,
   getChildren2: GetChildren2Response as Codec<unknown>,
@@ -183,7 +183,7 @@ class Connection {
   }
 }
 
-/** What the second connection of the recording did, whose own frames are not in it. */
+/** The requests of the recording's second connection, whose frames were not recorded. */
 const others: Record<string, [number, Uint8Array][]> = {
   "notifications created and children changed": [
     [OpCode.create, encode(CreateRequest, { path: "/w", data: new Uint8Array(0), acl: OPEN_ACL_UNSAFE, flags: 0 })],
@@ -200,7 +200,7 @@ const others: Record<string, [number, Uint8Array][]> = {
   ],
 };
 
-test("the recorded conversation, byte for byte", () => {
+test("reproduces the recorded conversation byte for byte", () => {
   const server = new MiniServer();
   const first = BigInt(entries[1]?.value["sessionId"] as string);
   const client = new Connection(server, first);
@@ -229,6 +229,6 @@ test("the recorded conversation, byte for byte", () => {
     compared++;
   }
   assert.deepEqual(client.arrived, []);
-  assert.deepEqual(server.mismatches, [], "every digest came true");
+  assert.deepEqual(server.mismatches, [], "every predicted digest was correct");
   assert.ok(compared > 90);
 });

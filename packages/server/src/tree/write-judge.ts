@@ -1,10 +1,3 @@
-/**
- * Judges one write operation by the tree as it will be: either it is refused with an ErrorCode and leaves no trace, or
- * its transaction body is appended to the entry and the records show the change. The order of the checks is part of
- * the protocol: a client with several mistakes must hear of the same one as from Apache.
- *
- * Source: client protocol facts, section 10. @see PrepRequestProcessor.pRequest2Txn
- */
 import type { Writer } from "@vivarium/core/jute";
 import {
   type ACL,
@@ -52,6 +45,15 @@ export interface WriteJudgeOptions {
   rules: WriteRules;
 }
 
+/**
+ * Validates one write operation against the pending state of the tree. A rejected operation returns an ErrorCode and
+ * changes nothing. An accepted one appends its transaction body to the entry and updates the change records.
+ *
+ * The order of the checks is part of the protocol: a request with several errors must fail with the same code as in
+ * Apache.
+ *
+ * @see PrepRequestProcessor.pRequest2Txn
+ */
 export class WriteJudge {
   readonly pendingRoles = new PendingRoles();
   readonly #tree: DataTree;
@@ -68,7 +70,7 @@ export class WriteJudge {
     this.#limits = new WriteLimits(options);
   }
 
-  /** The body of the transaction, or the ErrorCode with which the operation is refused. */
+  /** Returns the transaction body, or the ErrorCode with which the operation is rejected. */
   perform(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
     return op.path === ROLES_PATH ? this.#performOnRoles(op, request, draft) : this.#perform(op, request, draft);
   }
@@ -136,14 +138,16 @@ export class WriteJudge {
     return body;
   }
 
-  /** The parent's sequence counter after this create: one more, unless the name asks for a higher value. */
+  /**
+   * The parent's sequence counter after this create: incremented by one, unless the node name requests a higher value.
+   */
   #nextCVersion(parent: ChangeRecord, path: string, request: WriteRequest): number {
     const requested = requestedSequence(path);
     if (requested > parent.cversion && this.may(parent, Perms.ADMIN, request)) return requested;
     return (parent.cversion + 1) | 0;
   }
 
-  /** As the tree does it: after 2147483647 creates the count starts over and the tree no longer follows. */
+  /** Mirrors the tree: after 2147483647 creates the counter overflows, and the tree ignores the lower value. */
   #growCVersion(parent: ChangeRecord, cversion: number, header: TxnHeader): void {
     if (cversion > parent.cversion) {
       parent.cversion = cversion;
@@ -176,8 +180,8 @@ export class WriteJudge {
   }
 
   /**
-   * The reaper's delete. It chose its candidate a while ago, so the node may be another one by now, or have been
-   * used: then it stays.
+   * Validates a delete by the reaper. The node may have been replaced or used since the reaper chose it, in which case
+   * it is kept.
    */
   #deleteContainer(op: WriteOp, draft: TxnDraft): TxnBody | number {
     if (!hasParent(op.path) || isSpecialPath(op.path)) return ErrorCode.BADARGUMENTS;
@@ -210,7 +214,7 @@ export class WriteJudge {
     const refused = this.#rules.checkSession(request, false);
     if (refused !== ErrorCode.OK) return refused;
     const node = this.#records.find(op.path, op);
-    // The path of a node that exists is well formed, but for the root's other name.
+    // The path of an existing node is always valid, except for "" as an alias of the root.
     if (node === undefined || op.path === "") {
       return pathProblem(op.path) === undefined ? ErrorCode.NONODE : ErrorCode.BADARGUMENTS;
     }
@@ -223,7 +227,7 @@ export class WriteJudge {
     return this.writeData(OpCode.setData, node, { data: op.data, version }, draft);
   }
 
-  /** The change of setData, and of reconfig, which gives the version itself. */
+  /** Records a data change with the given version, for setData and reconfig. */
   writeData(
     type: typeof OpCode.setData | typeof OpCode.reconfig,
     node: ChangeRecord,
@@ -265,7 +269,7 @@ export class WriteJudge {
     return body;
   }
 
-  /** The ACL to store, or why not. */
+  /** Returns the ACL to store, or an ErrorCode. */
   #aclOf(op: WriteOp, request: WriteRequest, draft: TxnDraft): ACL[] | number {
     const acl = this.#auth.fixupACL(op.acl, request.authInfo);
     if (typeof acl === "number") return acl;
@@ -293,14 +297,17 @@ export class WriteJudge {
     return roles === null || this.#auth.checkRoles(roles, node.path, perms, authInfo);
   }
 
-  /** Roles are changed by the super user alone, for their parent's ACL lets others delete them; and never to nonsense. */
+  /**
+   * Only the superuser may change the roles, because the parent's ACL would let other users delete them. The new
+   * definition must be valid.
+   */
   #refuseRoles({ type, flags, data }: WriteOp, request: WriteRequest): number {
     if (type === OpCode.check) return ErrorCode.OK;
     const refused = this.#rules.checkSession(request, false);
     if (refused !== ErrorCode.OK) return refused;
     if (!this.#auth.isUnlimited(request.authInfo)) return ErrorCode.NOAUTH;
     if (type === OpCode.delete || type === OpCode.setACL) return ErrorCode.OK;
-    // They do not go by themselves.
+    // The roles node must be a plain persistent node, so that it is never deleted automatically.
     if (type !== OpCode.setData && flags !== 0) return ErrorCode.BADARGUMENTS;
     try {
       Roles.parse(data);
@@ -312,12 +319,15 @@ export class WriteJudge {
     }
   }
 
-  /** The body's data becomes a window on the entry, in which it was written at `start`; the checksum is brought up to it. */
+  /**
+   * Points the body's data at its copy in the entry (the body was written at `start`), and updates the node's prefix
+   * checksum.
+   */
   #takeData(body: { data: Uint8Array | null }, node: ChangeRecord, writer: Writer, start: number): void {
     const { bytes, view } = writer;
     const pathAt = start + 4;
     const pathEnd = pathAt + view.getInt32(start);
-    // The root's path is "" to the digest.
+    // The digest uses "" as the root's path.
     const pathCrc = node.path === "/" ? 0 : this.#records.crc(bytes, pathAt, pathEnd, 0);
     const size = view.getInt32(pathEnd);
     const data = size === -1 ? null : bytes.subarray(pathEnd + 4, pathEnd + 4 + size);
@@ -327,9 +337,9 @@ export class WriteJudge {
 }
 
 /**
- * What applying a change need not find out again.
- * @param known the node to begin from, as the tree has it now
- * @param node the one that changes, as it will be
+ * Builds the hints that save work when the change is applied.
+ * @param known the record of the node to start from, in the current tree
+ * @param node the pending state of the changed node
  */
 function hintsOf(known: ChangeRecord, node: ChangeRecord, parentDigest: number): Hints {
   return {
@@ -355,7 +365,7 @@ function createBody(
   return { type: plainType, path, data, acl, ephemeral: isEphemeral(op.flags), parentCVersion };
 }
 
-/** What applying the body will make of it, which follows the op and not the flags. */
+/** The owner that applying the body will assign. The op code takes precedence over the flags. */
 function ownerOf(op: WriteOp, request: WriteRequest): bigint {
   if (op.type === OpCode.createContainer) return CONTAINER_OWNER;
   if (op.type === OpCode.createTTL) return ttlOwner(op.ttlMs);
@@ -366,7 +376,7 @@ function isExpected(version: number, expected: number): boolean {
   return expected === -1 || expected === version;
 }
 
-/** The cheap check of creates and deletes: there is a slash, and no NUL. */
+/** A cheap path check for creates and deletes: the path contains a slash and no NUL. */
 function hasParent(path: string): boolean {
   return path.includes("/") && !path.includes("\0");
 }

@@ -1,4 +1,7 @@
-/** Whether there is room for a write: in its quota, in its session, in memory. Who finds none gets QUOTAEXCEEDED. */
+/**
+ * Checks a write against quotas, the per-session ephemeral limit and memory limits. A write that exceeds any of them
+ * fails with QUOTAEXCEEDED.
+ */
 import { type ACL, QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack } from "@vivarium/core/protocol";
 import type { ChangeRecords } from "./change-records.ts";
 import type { DataTree } from "./data-tree.ts";
@@ -19,7 +22,7 @@ export class WriteLimits {
     this.#rules = rules;
   }
 
-  /** Of a create or setACL. Nodes with an ACL that another one has need none. */
+  /** Checks a create or setACL. Reusing an ACL that is already stored needs no heap. */
   isOutOfHeap({ path }: WriteOp, acl: readonly ACL[]): boolean {
     const limit = this.#rules.heapBytes;
     if (limit === undefined || this.#tree.heapBytes <= limit) return false;
@@ -41,7 +44,7 @@ export class WriteLimits {
     return isTooMuch;
   }
 
-  /** Judged by what is committed, as in Apache: a burst of writes may pass a limit by what is still under way. */
+  /** Uses committed usage, as Apache does, so a burst of in-flight writes can exceed a limit. */
   isOverQuota(path: string, count: number, bytes: number): boolean {
     if (!this.#rules.enforceQuota) return false;
     const prefix = this.#tree.quotas.prefixOf(path);

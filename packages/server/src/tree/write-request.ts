@@ -1,4 +1,4 @@
-/** Write requests as the wire brings them, in one shape for all ops so that what judges them stays fast. */
+/** Decodes write requests from the wire format. */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import {
   type ACL,
@@ -13,11 +13,11 @@ import {
   readAcl,
 } from "@vivarium/core/protocol";
 
-/** A write as the pipeline hands it over. `reader` holds the request record. */
+/** A write from the request pipeline. `reader` holds the request record. */
 export interface WriteRequest {
-  /** 0 for the server's own. */
+  /** 0 for requests that the server itself issues. */
   readonly sessionId: bigint;
-  /** The client's xid; 0 for the server's own. */
+  /** The client's xid; 0 for requests that the server itself issues. */
   readonly cxid: number;
   /** One of OpCode. */
   readonly type: number;
@@ -25,17 +25,17 @@ export interface WriteRequest {
   readonly reader: Reader;
 }
 
-/** One operation, alone or as part of a multi. What its type does not have is 0, null or empty. */
+/** One operation, alone or in a multi. Fields that do not apply to its type are 0, null or empty. */
 export interface WriteOp {
   readonly type: number;
   readonly path: string;
-  /** The path was null, which is a record all the same; then `path` is empty. */
+  /** True if the path was null, which still decodes. `path` is then empty. */
   readonly nullPath: boolean;
-  /** The path as it came: bytes[pathAt, pathEnd). */
+  /** The encoded path is bytes[pathAt, pathEnd). */
   readonly bytes: Uint8Array;
   readonly pathAt: number;
   readonly pathEnd: number;
-  /** A window on the request's memory. */
+  /** Borrowed from the request's memory (zero-copy). */
   readonly data: Uint8Array | null;
   readonly acl: ACL[];
   readonly flags: number;
@@ -47,7 +47,7 @@ export interface WriteOp {
 const LENGTH_BYTES = 4;
 const NO_ACL: ACL[] = [];
 const NO_DATA: Uint8Array | null = null;
-/** What a create has in place of a TTL when its record carries none. */
+/** The TTL of a create whose record has none. */
 const NO_TTL = -1;
 
 /** Whether a request of this type is one operation, which `readWriteOp` reads. */
@@ -73,7 +73,7 @@ export function readWriteOp(type: number, reader: Reader): WriteOp {
   const pathAt = reader.offset + LENGTH_BYTES;
   const given = reader.nullableUstring();
   const pathEnd = reader.offset;
-  // Of one shape for all types, so that what judges them stays fast.
+  // All types share one object shape, which keeps the validation code monomorphic.
   const op = {
     type,
     path: given ?? "",
@@ -117,7 +117,10 @@ export function readWriteOp(type: number, reader: Reader): WriteOp {
   }
 }
 
-/** The parts of a multi. @throws ProtocolError also for parts that a multi cannot have */
+/**
+ * Reads the operations of a multi.
+ * @throws ProtocolError if the request is malformed or has an operation that a multi does not allow
+ */
 export function readMultiOps(reader: Reader): WriteOp[] {
   const ops: WriteOp[] = [];
   for (let header = MultiHeader.read(reader); !header.done; header = MultiHeader.read(reader)) {
@@ -150,7 +153,7 @@ function readMultiOp(type: number, reader: Reader): WriteOp {
   }
 }
 
-/** In a multi the flags decide what a createTTL is, not the op code. @see Op.create */
+/** In a multi, the flags rather than the op code determine the type of a createTTL. @see Op.create */
 function flavoured(op: WriteOp): WriteOp {
   if (isTtl(op.flags)) return op;
   const type = op.flags === CreateMode.CONTAINER ? OpCode.createContainer : OpCode.create;
@@ -158,8 +161,8 @@ function flavoured(op: WriteOp): WriteOp {
 }
 
 /**
- * Whether this asks for an ephemeral node, alone or in a multi; a record that cannot be read does not. The reader stays
- * where it is.
+ * Whether the request creates an ephemeral node, alone or in a multi. Returns false if it cannot be decoded. The
+ * reader's position is unchanged.
  */
 export function createsEphemeral(type: number, reader: Reader): boolean {
   if (!isPlainCreate(type) && type !== OpCode.multi) return false;

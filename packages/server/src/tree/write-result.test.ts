@@ -41,7 +41,7 @@ test("the parts of a multi show each node as it was at that step", () => {
   assert.deepEqual(seen, [[OpCode.create2, 0, 1], [OpCode.setData, 1, 2], [OpCode.create2, 0, 0], [OpCode.delete]]);
 });
 
-test("a session that moved is no reply, also when only a part of a multi says so", () => {
+test("SESSIONMOVED produces no response body, even for one operation of a multi", () => {
   const bench = new Workbench();
   bench.session = () => ErrorCode.SESSIONMOVED;
   const { err, body } = multi(bench, [{ type: OpCode.create, path: "/x" }]);

@@ -1,6 +1,8 @@
 /**
- * The reply to a write, once its transaction is applied. Must be written before the next transaction is applied:
- * outside a multi the Stat is taken from the node as it is now. @see FinalRequestProcessor
+ * Writes the response to an applied write. It must be written before the next transaction is applied, because outside a
+ * multi the Stat is read from the current node.
+ *
+ * @see FinalRequestProcessor
  */
 import { broken } from "@vivarium/core/base";
 import type { Writer } from "@vivarium/core/jute";
@@ -8,7 +10,7 @@ import { ErrorCode, MultiHeader, OpCode } from "@vivarium/core/protocol";
 import { writeData, writeStat } from "./node-reply.ts";
 import { NONE, type NodeId, type NodeStore } from "./node-store.ts";
 
-/** What applying a transaction gave. @see TxnResult */
+/** The result of applying a transaction. @see TxnResult */
 export interface AppliedTxn {
   /** Type of the transaction; `error` for the parts of a multi that failed. */
   readonly type: number;
@@ -16,14 +18,14 @@ export interface AppliedTxn {
   readonly path?: string | undefined;
   /** The node created or changed. */
   readonly node: NodeId;
-  /** Their Stat, for those that have changed again since: parts of a multi, and the node of a quota's counts. */
+  /** A copy of the Stat, for nodes that may have changed again: those in a multi, and quota stats nodes. */
   readonly stat?: Uint8Array | undefined;
   readonly results?: readonly AppliedTxn[] | undefined;
 }
 
 /**
- * Appends the reply's body and returns the ErrorCode of its header; unless it is OK there is no body. SESSIONMOVED is
- * no reply at all: the connection must be closed.
+ * Appends the response body and returns the ErrorCode for its header. There is a body only for OK. For SESSIONMOVED,
+ * the caller must close the connection instead of responding.
  */
 export function writeResult(writer: Writer, nodes: NodeStore, requestType: number, result: AppliedTxn): number {
   if (requestType === OpCode.multi && result.results !== undefined) return writeMulti(writer, nodes, result.results);
@@ -50,7 +52,7 @@ export function writeResult(writer: Writer, nodes: NodeStore, requestType: numbe
   return ErrorCode.OK;
 }
 
-/** A multi that failed is still a reply without error: what failed is said part by part. */
+/** A failed multi has OK in its header, and reports an error code for each operation. */
 function writeMulti(writer: Writer, nodes: NodeStore, results: readonly AppliedTxn[]): number {
   if (results.some((part) => part.err === ErrorCode.SESSIONMOVED)) return ErrorCode.SESSIONMOVED;
   for (const part of results) writePart(writer, nodes, part);
@@ -73,7 +75,7 @@ function writeStatOf(writer: Writer, nodes: NodeStore, { node, stat }: AppliedTx
   else writeStat(writer, nodes, node);
 }
 
-/** Containers and TTL nodes answer like create2. */
+/** Creates of containers and TTL nodes have the same response as create2. */
 function resultType(type: number): number {
   return type === OpCode.createContainer || type === OpCode.createTTL ? OpCode.create2 : type;
 }

@@ -1,4 +1,4 @@
-/** What a server adds to the rules by which writes are judged: its limits, its sessions, and whom it tells of refusals. */
+/** The server-specific inputs to write validation: limits, session checks, and callbacks for rejected writes. */
 import type { OwnerRules } from "@vivarium/core/protocol";
 import type { WriteRequest } from "./write-request.ts";
 
@@ -6,25 +6,30 @@ export interface WriteRules extends OwnerRules {
   /** Whether hard quotas refuse writes: `zookeeper.enforceQuota`. */
   enforceQuota: boolean;
   /**
-   * How many bytes the paths of one session's ephemerals may take in the transaction that ends it; left out: any number.
-   * That transaction is carried out at one go, and nobody else gets a turn meanwhile.
+   * The maximum total size of one session's ephemeral paths in its closeSession transaction, which blocks the event
+   * loop while it is applied. Default: no limit.
    */
   ephemeralPathBytes?: number | undefined;
-  /** Told of an ephemeral beyond that limit, which is refused. */
+  /** Called when an ephemeral node is rejected because of that limit. */
   onTooManyEphemerals?: (sessionId: bigint) => void;
   /**
-   * How large the ACLs of one transaction may be together; left out: as one may be. They alone can be larger than in its request,
-   * and followers hang up on a leader whose proposal is too large.
+   * The maximum total size of the ACLs in one transaction. Default: the limit for a single ACL. Only ACLs can grow
+   * between request and transaction, and followers disconnect from a leader whose proposal is too large.
    */
   aclBytes?: number;
-  /** Told what is wrong with roles that somebody wants to write. */
+  /** Called with the reason when an invalid role definition is rejected. */
   onBadRoles?: (problem: string) => void;
-  /** Whether there is no memory for a write by which the tree grows by so many bytes: it is refused like one over a quota. */
+  /** Whether there is too little memory for the tree to grow by `bytes`. Such a write fails with QUOTAEXCEEDED. */
   isOutOfMemory?: (bytes: number) => boolean;
-  /** While `DataTree.heapBytes` is above this, writes that would add to it are refused likewise; left out: never. */
+  /**
+   * While `DataTree.heapBytes` exceeds this, writes that would increase it fail with QUOTAEXCEEDED. Default: no limit.
+   */
   heapBytes?: number;
   onOutOfHeap?: () => void;
-  /** Told of a write beyond a quota of the subtree at `prefix`: "soft" lets it pass, "hard" refuses it. */
+  /**
+   * Called when a write exceeds the quota of the subtree at `prefix`. A "soft" limit allows the write, and a "hard"
+   * limit rejects it.
+   */
   onQuotaExceeded?: (prefix: string, kind: "soft" | "hard") => void;
   /**
    * Whether the session may write: OK, SESSIONEXPIRED or SESSIONMOVED. With `ephemeral` the session must be a global

@@ -1,11 +1,3 @@
-/**
- * The nodes and all that must change along with one: the parent's counts, uses of ACLs, lists of owners, quotas,
- * snapshots being read, watches. Every change is one that a transaction asks for; DataTree is what reads transactions.
- *
- * Replay from a fuzzy snapshot meets nodes that are already there or already gone. Those are not errors of the tree:
- * the result says what was found, and what is left is what the transactions say.
- * @see disk-format 4, idempotence rules
- */
 import { invariant } from "@vivarium/core/base";
 import { asciiWrite, utf8Length, utf8Write } from "@vivarium/core/jute";
 import {
@@ -39,39 +31,51 @@ import { QuotaStats } from "./quota-stats.ts";
 import { WatchTable } from "./watch-table.ts";
 
 export interface TxnResult {
-  /** One of ErrorCode: of a live transaction only what it carries itself, in replay also NONODE and NODEEXISTS. */
+  /**
+   * An ErrorCode. A live transaction reports only the error that it carries; replay can also report NONODE and
+   * NODEEXISTS.
+   */
   err: number;
-  /** The transaction's type; of the parts of a failed multi always `error`. */
+  /** The transaction's type; always `error` for the operations of a failed multi. */
   type: number;
   path?: string;
-  /** The node that was created or changed, otherwise NONE. Good until the next transaction. */
+  /** The created or changed node, or NONE. Valid until the next transaction. */
   node: NodeId;
-  /** The 68 bytes of its Stat at this step, of nodes that change again: in a multi, and when a quota counts anew. */
+  /** A copy of the 68-byte Stat, for nodes that may change again: those in a multi, and quota stats nodes. */
   stat?: Uint8Array;
-  /** What became of the parts of a multi. */
+  /** The results of the operations of a multi. */
   results?: TxnResult[];
 }
 
-/** Someone who reads all nodes in turn while they change. */
+/** A traversal of all nodes that must be notified of concurrent changes. */
 export interface NodeWalk {
-  /** Before a node without children goes away. */
+  /** Called before a node without children is removed. */
   removing(id: NodeId): void;
-  /** Before a node gets another ACL. */
+  /** Called before a node's ACL changes. */
   changingAcl(id: NodeId): void;
 }
 
-/** Told of the roles that hold from now on, null for none, and of what is wrong with their text. */
+/** Called with the new roles (null for none), and with the parse error if their definition is invalid. */
 export type OnRoles = (roles: Roles | null, problem: string | undefined) => void;
 
 const SLASH = 0x2f;
 
+/**
+ * Changes znodes together with everything that depends on them: parent counters, ACL reference counts, owner lists,
+ * quotas, snapshot walks and watches. DataTree interprets transactions and calls this class.
+ *
+ * Replay on top of a fuzzy snapshot can find nodes that already exist or are already deleted. The result then reports
+ * NODEEXISTS or NONODE, but the tree still converges to the state that the transactions describe.
+ *
+ * @see Apache's DataTree.processTxn
+ */
 export class Znodes {
   readonly nodes: NodeStore;
   readonly acls: AclTable;
   readonly watches: WatchTable;
   readonly owned: OwnedNodes;
   readonly quotas: QuotaStats;
-  /** Null where the tree has none. */
+  /** Null if the tree has no roles. */
   roles: Roles | null = null;
   readonly walks = new Set<NodeWalk>();
   readonly #parts: NodeParts;
@@ -119,10 +123,11 @@ export class Znodes {
     const parent = known === NONE ? nodes.find(this.#path, 0, Math.max(0, nameStart - 1)) : known;
     if (parent === NONE) return { type, err: ErrorCode.NONODE, path, node: NONE };
     const aclId = acls.acquire(body.acl);
-    // Where it was decided, it was decided that there is none.
+    // Hints mean that this server prepared the transaction and verified that the node does not exist.
     const existing = hints === undefined ? nodes.find(this.#path, 0, pathEnd) : NONE;
     if (existing !== NONE) {
-      // It is in the place of a later one of this name, or replay has taken others behind it. A walk would meet it twice.
+      // Restore creation order: the node may stand in for a later one of the same name, or replay may have moved
+      // siblings after it. Skip this during a walk, which would visit the node twice.
       if (this.walks.size === 0) this.#changes.moveBehind(existing);
       this.#replaceAcl(existing, aclId, nodes.aversion(existing));
       this.#childCreated(parent, body.parentCVersion, zxid);
@@ -145,12 +150,12 @@ export class Znodes {
     return result;
   }
 
-  /** The node whose id whoever decided the transaction has found, if that still names it. */
+  /** Returns the node ID from the hints if it is still valid, and NONE otherwise. */
   #known(hints: Hints | undefined): NodeId {
     return hints !== undefined && hints.removals === this.nodes.removals ? hints.node : NONE;
   }
 
-  /** The 68 bytes of its Stat. */
+  /** Returns a copy of the node's 68-byte Stat. */
   statOf(id: NodeId): Uint8Array {
     this.nodes.copyStat(id, this.#statView, 0);
     const stat = new Uint8Array(STAT_BYTES);
@@ -158,7 +163,7 @@ export class Znodes {
     return stat;
   }
 
-  /** The parent's counts only ever grow: in replay it may already know of creates later than this one. */
+  /** The parent's cversion never decreases, because during replay it may already include later creates. */
   #childCreated(parent: NodeId, parentCVersion: number, zxid: Zxid, digest?: number): void {
     const before = this.nodes.cversion(parent);
     const cversion = parentCVersion === -1 ? (before + 1) | 0 : parentCVersion;
@@ -167,7 +172,7 @@ export class Znodes {
 
   /**
    * Returns an ErrorCode.
-   * @param guess a node that may be the one: to compare its path is less work than to find it
+   * @param guess a likely candidate for the node; comparing its path is cheaper than a lookup
    */
   delete(path: string, zxid: Zxid, guess: NodeId = NONE): number {
     const { nodes } = this;
@@ -177,7 +182,8 @@ export class Znodes {
     const node = isGuessed ? guess : nodes.find(this.#path, 0, pathEnd);
     const parent = node === NONE ? this.#findParent(pathEnd) : nodes.parent(node);
     if (parent === NONE) return ErrorCode.NONODE;
-    // Even of a child that is gone already: the deletion may have come into a snapshot and this not.
+    // Update pzxid even if the child is already gone: a fuzzy snapshot may include the deletion but not the parent's
+    // update.
     if (zxid > nodes.pzxid(parent)) this.#changes.setChildrenChanged(parent, nodes.cversion(parent), zxid);
     if (node === NONE) return ErrorCode.NONODE;
     const aclId = nodes.aclId(node);
@@ -190,20 +196,20 @@ export class Znodes {
       this.watches.trigger(path, EventType.NodeDeleted, zxid, aclId);
       this.watches.trigger(parentPath(path), EventType.NodeChildrenChanged, zxid, nodes.aclId(parent));
     }
-    // Only now, so that watchers could still be judged by it.
+    // Release the ACL last, because watchers check their permissions against it.
     this.acls.release(aclId);
     return ErrorCode.OK;
   }
 
-  /** Of the path that was written last. */
+  /** Finds the parent of the path in the scratch buffer. */
   #findParent(pathEnd: number): NodeId {
     const nameStart = this.#path.lastIndexOf(SLASH, pathEnd - 1) + 1;
     return this.nodes.find(this.#path, 0, Math.max(0, nameStart - 1));
   }
 
   /**
-   * Only in replay can a node be deleted that still has children: they were created again later, and the transactions
-   * that do so are still to come.
+   * A deleted node can have children only during replay. They were created later, and the transactions that recreate
+   * them are still to be replayed.
    */
   removeDescendants(node: NodeId): void {
     const { nodes } = this;
@@ -255,7 +261,7 @@ export class Znodes {
     this.acls.release(before);
   }
 
-  /** A text that makes no sense lets in nobody but the super user, who can mend it. */
+  /** An invalid definition denies access to all but the superuser, who can fix it. */
   #readRoles(): void {
     const node = this.nodes.findPath(ROLES_PATH);
     if (node === NONE && this.roles === null) return;
@@ -272,14 +278,14 @@ export class Znodes {
 
   // Loading a snapshot
 
-  /** About so many nodes will be loaded. */
+  /** Reserves capacity for about `nodeCount` nodes. */
   expect(nodeCount: number): void {
     this.#parts.index.makeRoom(nodeCount);
   }
 
   /**
-   * A node as it was written, parents first.
-   * @throws ProtocolError when its parent is not there, or when it is there already: that may show later
+   * Adds a node from a snapshot, parents first.
+   * @throws ProtocolError if its parent is missing, or if its path is a duplicate (which may be detected only later)
    */
   restore(given: SnapshotNode): void {
     const { nodes, acls } = this;
@@ -295,7 +301,10 @@ export class Znodes {
     if (aclId !== OPEN_ACL_ID) acls.use(aclId);
   }
 
-  /** All are there. @throws ProtocolError if a node was restored twice */
+  /**
+   * Call after all nodes are restored.
+   * @throws ProtocolError if a path occurs twice
+   */
   finishLoading(): void {
     this.#parts.index.insertWaiting();
     this.#loader = undefined;
@@ -304,7 +313,7 @@ export class Znodes {
     this.acls.dropUnused();
   }
 
-  /** Puts a path into this tree's scratch memory and returns its length. */
+  /** Encodes a path into the scratch buffer and returns its length in bytes. */
   #writePath(path: string): number {
     if (asciiWrite(path, this.#path, 0)) return path.length;
     const length = utf8Length(path);

@@ -13,7 +13,7 @@ export async function writeAll(world: World, life: Life, zxids: readonly Zxid[])
   await world.settle(life.storage.drained());
 }
 
-/** As a SNAP sync does it. */
+/** Simulates a SNAP sync. */
 export async function receiveSnapshot(world: World, life: Life, zxid: Zxid): Promise<void> {
   life.state.lastZxid = zxid;
   await world.settle(life.storage.replace(life.state.source()));

@@ -1,4 +1,6 @@
-/** A Storage on a MemoryDisk, with what it reported; the power can be taken away at any moment. */
+/**
+ * Test harness that runs Storage on a MemoryDisk, records its callbacks, and can simulate a power failure at any time.
+ */
 import { dirname } from "node:path";
 import { Reader } from "@vivarium/core/jute";
 import { readTxn, type Zxid } from "@vivarium/core/protocol";
@@ -10,7 +12,7 @@ export interface World {
   clock: VirtualClock;
   disk: MemoryDisk;
   random: SeededRandom;
-  /** The one whose process runs now. */
+  /** The currently running server, if any. */
   life: Life | null;
   settle<T>(promise: Promise<T>): Promise<T>;
 }
@@ -37,7 +39,10 @@ export interface Life {
 export const DATA_DIR = "/data";
 export const VERSION_DIR = "/data/version-2";
 
-/** One life of a server, the one before it being over: opens and recovers. Snapshots that are due are taken. */
+/**
+ * Starts a new server run: stops the previous run's timers, opens the storage and recovers. Takes snapshots when they
+ * are due.
+ */
 export async function start(world: World, config: Partial<StorageConfig> = {}): Promise<Life> {
   if (world.life !== null) world.life.clock.isOver = true;
   const clock = new LifeClock(world.clock);

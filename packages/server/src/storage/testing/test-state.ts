@@ -1,4 +1,3 @@
-/** A small replicated state for tests of storage: nodes, sessions and ACLs in maps, without any of a tree's rules. */
 import { Writer } from "@vivarium/core/jute";
 import {
   type ACL,
@@ -20,6 +19,9 @@ export interface TestNode {
   stat: StatPersisted;
 }
 
+/**
+ * A minimal replicated state for storage tests. It keeps nodes, sessions and ACLs in maps and enforces no tree rules.
+ */
 export class TestState {
   readonly nodes = new Map<string, TestNode>();
   readonly sessions = new Map<bigint, number>();
@@ -41,7 +43,7 @@ export class TestState {
     }
   }
 
-  /** The paths that `createEntry` made. */
+  /** Returns the zxids encoded in the paths that `createEntry` created. */
   createdZxids(): Zxid[] {
     return [...this.nodes.keys()].filter((path) => path !== "").map((path) => Number(path.slice(2)));
   }
@@ -108,7 +110,7 @@ function statOf(zxid: Zxid): StatPersisted {
   };
 }
 
-/** An entry that creates the node /n<zxid> with data that a torn sector cannot imitate. */
+/** Returns an entry that creates /n<zxid>. Its data has no zero bytes, so it cannot be confused with a lost sector. */
 export function createEntry(zxid: Zxid, dataBytes = 20): Uint8Array {
   const writer = new Writer();
   const data = new Uint8Array(dataBytes);

@@ -1,59 +1,62 @@
-/**
- * A scheme of ACLs: how its ids are proven, and which of them an ACL's entry means. `AuthRegistry` asks the providers; what
- * they answer depends on nothing but their input and their settings, so that each server of an ensemble judges alike.
- */
 import type { Id } from "@vivarium/core/protocol";
 
-/** What a provider may know about the connection that presents itself. */
+/** Information about the connection that is authenticating. */
 export interface AuthContext {
   readonly remoteAddress: string;
-  /** That the other end has proven to hold, by TLS. */
+  /** The client certificate, verified by TLS. */
   readonly certificate?: CertificateNames | null;
-  /** What a node holds, for keys that are kept in the tree; undefined where there is none. */
+  /** Returns a node's data, for keys stored in the tree; undefined if the node does not exist. */
   dataOf?(path: string): Uint8Array | null | undefined;
 }
 
 export interface CertificateNames {
-  /** The subject's name as RFC 2253 writes it: "CN=bob,O=Example". */
+  /** The subject name in RFC 2253 format, such as "CN=bob,O=Example". */
   readonly subject: string;
-  /** Each with its kind: 1 mail address, 2 DNS name, 6 URI, 7 IP address. */
+  /**
+   * Subject alternative names. `kind` is 1 for an email address, 2 for a DNS name, 6 for a URI and 7 for an IP address.
+   */
   readonly alternativeNames: readonly { readonly kind: number; readonly name: string }[];
 }
 
-/** Identities that are proven, perhaps for less than the life of their connection. */
+/** Authenticated identities, which may expire before their connection closes. */
 export interface Proof {
   readonly ids: readonly Id[];
-  /** When they end, in milliseconds since 1970; then their connection is closed, unless they are proven anew before. */
+  /** The expiry time in milliseconds since 1970. The connection is then closed unless it has authenticated again. */
   readonly untilMs?: number;
 }
 
 /**
- * A way to prove who one is, and the meaning of its ids in ACLs. Anyone may write one. What `matches` says is
- * remembered, so it must say the same whenever it is asked the same. @see AuthenticationProvider, ServerAuthenticationProvider
+ * An authentication scheme: how clients obtain its IDs, and how ACL entries match them. Applications can implement
+ * their own.
+ *
+ * `matches` must depend only on its arguments and the provider's settings, because its results are cached and all
+ * servers of an ensemble must agree.
+ *
+ * @see AuthenticationProvider, ServerAuthenticationProvider
  */
 export interface AuthProvider {
-  /** The scheme of its ids, in ACLs and in auth packets. */
+  /** The scheme name used in ACLs and auth packets. */
   readonly scheme: string;
-  /** Whether an id of this scheme was proven by a secret, so that ACLs of the scheme "auth" stand for it. */
+  /** Whether IDs of this scheme are backed by a secret. The ACL scheme "auth" expands only to such IDs. */
   readonly isAuthenticated: boolean;
-  /** True: `matches` is equality, so that an id can be looked up in a long ACL. */
+  /** True if `matches` is string equality, which allows indexed lookups in long ACLs. */
   readonly isLiteral?: boolean;
-  /** The identities that an auth packet proves; none of them when it proves nothing: undefined. */
+  /** Returns the identities that an auth packet establishes, or undefined if authentication fails. */
   authenticate(auth: Uint8Array, context: AuthContext): Id[] | undefined;
   /**
-   * Asked instead by who has it: for proofs that take time, while the client's further requests wait, or that end. What it
-   * rejects with is logged, and the client is refused.
+   * If defined, it is called instead of `authenticate`. Use it for authentication that is asynchronous or expires. The
+   * client's later requests wait for the result. A rejection is logged, and authentication fails.
    */
   prove?(auth: Uint8Array, context: AuthContext): Promise<Proof | undefined>;
   /**
-   * Whether whoever sends this has come to the wrong server: its connection is closed without an answer, so that it tries
-   * another one, where AUTHFAILED would end its session. Left out: never.
+   * Whether this auth packet shows that the client has connected to the wrong server. The connection is then closed
+   * without a response, so that the client tries another server; AUTHFAILED would end its session. Default: false.
    */
   turnsAway?(auth: Uint8Array): boolean;
-  /** Whether `expression` may stand in an ACL. */
+  /** Whether `expression` is a valid ID in an ACL entry. */
   isValid(expression: string): boolean;
-  /** Whether a connection with identity `id` is meant by an ACL's `expression`. */
+  /** Whether the identity `id` matches the `expression` of an ACL entry. */
   matches(id: string, expression: string): boolean;
-  /** The name to show to people. */
+  /** Returns the user name to display for an ID. */
   userName(id: string): string;
 }

@@ -19,7 +19,7 @@ const acl = (perms: number, scheme: string | null, id: string | null): ACL => ({
 const here: Id = { scheme: "ip", id: "127.0.0.1" };
 const bob: Id = { scheme: "digest", id: digest.digest("bob:secret") };
 
-test("digest: known hashes, super user, users without a list", () => {
+test("digest: produces known hashes, recognizes the superuser, and accepts any user name", () => {
   assert.deepEqual(registry.authenticate("digest", bytes("super:test"), context), [
     { scheme: "super", id: "" },
     { scheme: "digest", id: SUPER },
@@ -31,7 +31,7 @@ test("digest: known hashes, super user, users without a list", () => {
   assert.equal(registry.authenticate("nosuch", bytes("x"), context), undefined);
 });
 
-test("sasl: its ids are names, super is everybody, and no auth packet proves one", () => {
+test("sasl: matches by name, super matches every entry, and auth packets cannot authenticate", () => {
   const sasl = new SaslProvider({ isName: (text) => text !== "a@b@c", anyUserId: "users" });
   const cases: [id: string, expression: string, expected: boolean][] = [
     ["bob", "bob", true],
@@ -91,7 +91,7 @@ test("ip networks", () => {
   }
 });
 
-test("ip expressions that no ACL may hold", () => {
+test("ip: validates ACL expressions", () => {
   const provider = new IpProvider();
   for (const bad of ["", "localhost", "1.2.3", "1.2.3.4.5", "1.2.3.256", "1.2.3.x", "1.2.3.4/33", "1.2.3.4/-1"]) {
     assert.equal(provider.isValid(bad), false, bad);
@@ -104,7 +104,7 @@ test("ip expressions that no ACL may hold", () => {
   }
 });
 
-test("addresses as the system gives them", () => {
+test("ip: normalizes addresses reported by the operating system", () => {
   assert.deepEqual(ipId("::ffff:10.0.0.1"), { scheme: "ip", id: "10.0.0.1" });
   assert.deepEqual(ipId("fe80::1%eth0"), { scheme: "ip", id: "fe80:0:0:0:0:0:0:1" });
   assert.deepEqual(ipId("10.0.0.1"), { scheme: "ip", id: "10.0.0.1" });
@@ -118,8 +118,8 @@ test("checkACL", () => {
     ["bob reads", true, bobReads, Perms.READ, [here, bob]],
     ["bob does not write", false, bobReads, Perms.WRITE, [here, bob]],
     ["one of two permissions is enough", true, bobReads, Perms.READ | Perms.ADMIN, [bob]],
-    ["a stranger does not read", false, bobReads, Perms.READ, [here]],
-    ["super may", true, bobReads, Perms.ADMIN, [{ scheme: "super", id: "" }]],
+    ["an unauthenticated client cannot read", false, bobReads, Perms.READ, [here]],
+    ["super has all permissions", true, bobReads, Perms.ADMIN, [{ scheme: "super", id: "" }]],
     ["a network", true, [acl(Perms.ALL, "ip", "127.0.0.0/8")], Perms.WRITE, [here]],
     ["a scheme without provider", false, [acl(Perms.ALL, "x509", "me")], Perms.READ, [{ scheme: "x509", id: "me" }]],
     [
@@ -139,20 +139,25 @@ test("checkACL", () => {
 test("fixupACL", () => {
   const world = OPEN_ACL_UNSAFE[0] as ACL;
   const cases: [string, ACL[] | number, ACL[], Id[]][] = [
-    ["open stays", [world], [world], [here]],
-    ["duplicates go", [world], [world, { ...world, id: { ...world.id } }], [here]],
-    ["other permissions are no duplicate", [world, acl(1, "world", "anyone")], [world, acl(1, "world", "anyone")], []],
+    ["the open ACL is unchanged", [world], [world], [here]],
+    ["duplicates are removed", [world], [world, { ...world, id: { ...world.id } }], [here]],
+    [
+      "entries with different permissions are not duplicates",
+      [world, acl(1, "world", "anyone")],
+      [world, acl(1, "world", "anyone")],
+      [],
+    ],
     ["empty", ErrorCode.INVALIDACL, [], [here]],
-    ["auth is all that is proven", [acl(31, "digest", bob.id)], CREATOR_ALL_ACL, [here, bob]],
-    ["auth with nothing proven", ErrorCode.INVALIDACL, CREATOR_ALL_ACL, [here]],
+    ["auth expands to the authenticated ids", [acl(31, "digest", bob.id)], CREATOR_ALL_ACL, [here, bob]],
+    ["auth without an authenticated id", ErrorCode.INVALIDACL, CREATOR_ALL_ACL, [here]],
     ["world has one id", ErrorCode.INVALIDACL, [acl(31, "world", "everyone")], [here]],
     ["super cannot be named", ErrorCode.INVALIDACL, [acl(31, "super", "")], [{ scheme: "super", id: "" }]],
     ["unknown scheme", ErrorCode.INVALIDACL, [acl(31, "sasl", "bob")], [here]],
     ["null scheme", ErrorCode.INVALIDACL, [acl(31, null, "bob")], [here]],
     ["null id", ErrorCode.MARSHALLINGERROR, [acl(31, "digest", null)], [here]],
-    ["null id of the world", ErrorCode.MARSHALLINGERROR, [acl(31, "world", null)], [here]],
-    ["null id that nobody would judge", ErrorCode.INVALIDACL, [acl(31, "sasl", null)], [here]],
-    ["null id that stands for whoever asks", [acl(31, "digest", bob.id)], [acl(31, "auth", null)], [here, bob]],
+    ["null id in the world scheme", ErrorCode.MARSHALLINGERROR, [acl(31, "world", null)], [here]],
+    ["null id in an unknown scheme", ErrorCode.INVALIDACL, [acl(31, "sasl", null)], [here]],
+    ["null id in the auth scheme", [acl(31, "digest", bob.id)], [acl(31, "auth", null)], [here, bob]],
     ["bad digest", ErrorCode.INVALIDACL, [acl(31, "digest", "bob")], [here]],
     ["bad ip after a good entry", ErrorCode.INVALIDACL, [world, acl(31, "ip", "1.2.3")], [here]],
   ];
@@ -179,7 +184,7 @@ test("auth in an ACL cannot make a small request into a huge transaction", () =>
   assert.equal(registry.fixupACL(many, [long]), ErrorCode.INVALIDACL);
 });
 
-test("a long ACL is compared with an address once, though each forwarded write brings its ids anew", () => {
+test("a long ACL is matched against an address once, even though each forwarded write has a new list of ids", () => {
   let compared = 0;
   class Counting extends IpProvider {
     override matches(id: string, expression: string): boolean {

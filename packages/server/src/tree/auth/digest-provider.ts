@@ -1,19 +1,21 @@
-/**
- * "digest": who knows "user:password" is "user:base64(SHA1(user:password))". There is no list of users: anyone may
- * claim any pair, and an ACL names the one that counts. @see DigestAuthenticationProvider
- */
 import { utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
 import type { Id } from "@vivarium/core/protocol";
 import type { AuthProvider } from "./auth-provider.ts";
 import { base64 } from "./base64.ts";
 
 export interface DigestProviderOptions {
-  /** SHA-1, or what `zookeeper.DigestAuthenticationProvider.digestAlg` names. */
+  /** SHA-1, or the algorithm in `zookeeper.DigestAuthenticationProvider.digestAlg`. */
   hash: (bytes: Uint8Array) => Uint8Array;
-  /** The id "user:hash" of whoever may do everything: `zookeeper.DigestAuthenticationProvider.superDigest`. */
+  /** The superuser's ID, "user:hash" (`zookeeper.DigestAuthenticationProvider.superDigest`). */
   superDigest?: string | undefined;
 }
 
+/**
+ * The "digest" scheme: a client that sends "user:password" gets the ID "user:base64(SHA1(user:password))". There is no
+ * user database. Any pair authenticates, and ACLs name the IDs that have access.
+ *
+ * @see DigestAuthenticationProvider
+ */
 export class DigestProvider implements AuthProvider {
   readonly scheme = "digest";
   readonly isAuthenticated = true;
@@ -39,7 +41,7 @@ export class DigestProvider implements AuthProvider {
     return `${this.userName(userAndPassword)}:${base64(this.#hash(bytes))}`;
   }
 
-  /** Exactly two parts; colons at the very end do not count, as in Java's split. */
+  /** Requires exactly two parts. Trailing colons are ignored, as in Java's String.split. */
   isValid(expression: string): boolean {
     return /^[^:]*:[^:]+:*$/.test(expression);
   }
@@ -54,7 +56,7 @@ export class DigestProvider implements AuthProvider {
   }
 }
 
-/** Takes as long for a hash that begins right as for any other, so that nobody finds it out letter by letter. */
+/** Compares in constant time, so that an attacker cannot recover a hash through a timing attack. */
 function isSame(id: string, wanted: string): boolean {
   if (id.length !== wanted.length) return false;
   let difference = 0;

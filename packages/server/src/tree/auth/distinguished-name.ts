@@ -1,8 +1,3 @@
-/**
- * Whether a text is the name of a certificate's subject, "CN=bob,O=Example", by the grammar of Java's X500Principal, which
- * is wider than that of RFC 2253. Texts come from clients and may be long, so each character is looked at once.
- */
-
 const TYPE =
   /^\s*(?:CN|C|L|S|ST|O|OU|T|IP|STREET|DC|DNQUALIFIER|DNQ|SURNAME|GIVENNAME|INITIALS|GENERATION|EMAILADDRESS|EMAIL|UID|SERIALNUMBER|(?:OID\.)?[0-2](?:\.[0-9]{1,9}){1,30})\s*$/i;
 const QUOTED = /^"(?:[^"\\]|\\.)*"\s*$/s;
@@ -10,6 +5,10 @@ const BYTES = /^#(?:[0-9A-F]{2})+\s*$/i;
 const PLAIN = /^(?:[^<>"\\]|\\(?:[0-9A-F]{2}|[,=+<>#;"\\ ]))*$/i;
 const MAX_TYPE_CHARACTERS = 400;
 
+/**
+ * Whether `text` is a distinguished name, such as "CN=bob,O=Example", in the grammar of Java's X500Principal (a
+ * superset of RFC 2253). It runs in linear time, because the input comes from clients and may be long.
+ */
 export function isDistinguishedName(text: string): boolean {
   if (text.trim() === "") return true;
   let start = 0;

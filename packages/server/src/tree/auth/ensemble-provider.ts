@@ -1,6 +1,8 @@
 /**
- * "ensemble": a client says which ensemble it looks for, and one that has come to another is turned away, to try the next
- * address. It proves nothing, and no ACL can name it. @see EnsembleAuthenticationProvider
+ * The "ensemble" scheme: a client names the ensemble that it expects, and is disconnected if this is a different one,
+ * so that it tries its next address. It grants no identity and cannot appear in an ACL.
+ *
+ * @see EnsembleAuthenticationProvider
  */
 import { utf8Read } from "@vivarium/core/jute";
 import type { Id } from "@vivarium/core/protocol";
@@ -11,7 +13,7 @@ export class EnsembleProvider implements AuthProvider {
   readonly isAuthenticated = false;
   readonly #names: ReadonlySet<string>;
 
-  /** `names`: this ensemble's own, `zookeeper.ensembleAuthName`; with none, everybody is welcome. */
+  /** @param names the names of this ensemble (`zookeeper.ensembleAuthName`). If empty, every client is accepted. */
   constructor(names: Iterable<string>) {
     this.#names = new Set(names);
   }

@@ -1,29 +1,19 @@
-/**
- * Which permissions an ACL gives to a list of ids. Anybody can make up 35,000 entries and 1,000 digests, and ask 50,000 times
- * in one multi, so nothing here compares each with each:
- *
- *   asked before, of the same two lists ─► remembered
- *   ids that are meant only by themselves (digests, tokens) ─► the shorter list is looked up in the longer one
- *   the others (addresses, logins), of which nobody has many ─► compared with the entries, once for a long ACL
- *
- * Invariants: neither list changes, and providers judge by their input alone; what is remembered has a bound.
- */
 import type { ACL, Id } from "@vivarium/core/protocol";
 import type { AuthProvider } from "./auth-provider.ts";
 
-/** An ACL with more entries keeps its index for as long as it lives. */
+/** An ACL with more entries than this keeps its index for its lifetime. */
 export const LONG_ACL_ENTRIES = 16;
-/** After so many answers all are forgotten. */
+/** The cache is cleared after this many results. */
 const REMEMBERED = 1 << 16;
 const ALL_BITS = -1;
 
-/** Entries, or the ids of who asks, by how they are found. Keys are "scheme:id". */
+/** An index of ACL entries or of a caller's IDs. Keys are "scheme:id". */
 interface Index {
-  /** What is given to everybody. */
+  /** The permissions granted to world:anyone. */
   anyone: number;
   readonly literal: Map<string, number>;
   readonly others: ACL[];
-  /** What those others give to the ids that have asked lately. */
+  /** Caches the permissions that `others` grants to recently checked IDs. */
   matched: Map<string, number> | undefined;
 }
 
@@ -32,6 +22,17 @@ interface Asker {
   readonly answers: WeakMap<readonly ACL[], number>;
 }
 
+/**
+ * Computes the permissions that an ACL grants to a list of IDs. An attacker can create 35,000 ACL entries and 1,000
+ * digest IDs and trigger 50,000 checks in one multi, so pairwise comparison is avoided:
+ *
+ * - Results are cached per pair of lists.
+ * - For literal IDs (digests, tokens), the shorter list is looked up in an index of the longer one.
+ * - Other IDs (addresses, SASL logins) are few per client. They are compared with each entry, and the result is cached
+ *   for long ACLs.
+ *
+ * Invariants: both lists are immutable, providers are deterministic, and the caches are bounded.
+ */
 export class Grants {
   readonly #providers: ReadonlyMap<string, AuthProvider>;
   readonly #ofLongAcls = new WeakMap<readonly ACL[], Index>();
@@ -42,7 +43,7 @@ export class Grants {
     this.#providers = providers;
   }
 
-  /** A sum of Perms bits. */
+  /** Returns a bitmask of Perms. */
   of(acl: readonly ACL[], ids: readonly Id[]): number {
     const asker = this.#askers.get(ids) ?? this.#newAsker(ids);
     const known = asker.answers.get(acl);

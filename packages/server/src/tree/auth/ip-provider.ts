@@ -1,6 +1,8 @@
 /**
- * "ip": a connection is where it comes from. In an ACL the id is an address or a network, "10.0.0.0/8" or
- * "2001:db8::/32". Being somewhere proves nothing, so "auth" does not stand for it. @see IPAuthenticationProvider
+ * The "ip" scheme: a connection's ID is its remote address. In an ACL the ID is an address or a network, such as
+ * "10.0.0.0/8" or "2001:db8::/32". An address is not a credential, so "auth" does not expand to it.
+ *
+ * @see IPAuthenticationProvider
  */
 import type { Id } from "@vivarium/core/protocol";
 import type { AuthContext, AuthProvider } from "./auth-provider.ts";
@@ -30,8 +32,8 @@ export class IpProvider implements AuthProvider {
 }
 
 /**
- * The id of a connection from this address: IPv4 inside IPv6 is IPv4, the zone of a local address is left out, and no
- * zeros are, because Java leaves out none and clients compare what they read.
+ * Returns the ID for a remote address. IPv4-mapped addresses become IPv4, and the IPv6 zone is dropped. Zero groups are
+ * not compressed, because Java does not compress them and clients compare the strings.
  */
 export function ipId(remoteAddress: string): Id {
   const withoutZone = remoteAddress.replace(/%.*$/, "");
@@ -62,7 +64,7 @@ function parseNetwork(expression: string): IpNetwork | undefined {
   return bits === undefined ? undefined : { address, bits };
 }
 
-/** The bytes of an address, 4 or 16 of them. */
+/** Returns the 4 or 16 bytes of an address. */
 function parseAddress(text: string): number[] | undefined {
   return text.includes(":") ? parseV6(text) : parseV4(text);
 }
@@ -76,7 +78,7 @@ function parseV6(text: string): number[] | undefined {
   const halves = text.split("::").map((half) => (half === "" ? [] : half.split(":")));
   const [head = [], tail = []] = halves;
   const written = head.length + tail.length;
-  // "::" stands for at least one group, and may stand only once.
+  // "::" replaces at least one group, and may appear only once.
   if (halves.length === 1 ? written !== 8 : halves.length > 2 || written > 7) return undefined;
   const groups = [...head, ...Array<string>(8 - written).fill("0"), ...tail];
   const bytes: number[] = [];
@@ -96,7 +98,7 @@ function decimal(text: string, max: number): number | undefined {
 function samePrefix(a: readonly number[], b: readonly number[], bits: number): boolean {
   for (let i = 0; i * 8 < bits; i++) {
     const difference = (a[i] as number) ^ (b[i] as number);
-    // The last byte may count only in its upper bits.
+    // The prefix may cover only the upper bits of the last byte.
     if (difference >> Math.max(0, 8 - (bits - i * 8)) !== 0) return false;
   }
   return true;

@@ -1,8 +1,3 @@
-/**
- * "key": Apache's sample of a scheme that looks into the tree, kept for ensembles that name it. The node /key holds a number;
- * who shows a multiple of it has that number as his id. Without the node anybody may, so that somebody can make it. It
- * protects nothing. @see KeyAuthenticationProvider
- */
 import { utf8Read } from "@vivarium/core/jute";
 import type { Id } from "@vivarium/core/protocol";
 import type { AuthContext, AuthProvider } from "./auth-provider.ts";
@@ -10,6 +5,13 @@ import type { AuthContext, AuthProvider } from "./auth-provider.ts";
 const KEY_PATH = "/key";
 const MAX = 2 ** 31;
 
+/**
+ * The "key" scheme: Apache's sample of a provider that reads the tree, kept for compatibility. It offers no security.
+ * The node /key holds a number, and a client that sends a multiple of it gets that number as its ID. While the node
+ * does not exist, every client authenticates, so that it can be created.
+ *
+ * @see KeyAuthenticationProvider
+ */
 export class KeyProvider implements AuthProvider {
   readonly scheme = "key";
   readonly isAuthenticated = true;
@@ -37,7 +39,7 @@ export class KeyProvider implements AuthProvider {
   }
 }
 
-/** As Java's Integer.parseInt reads it. */
+/** Parses like Java's Integer.parseInt. */
 function readInt(text: string): number | undefined {
   const value = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN;
   return value >= -MAX && value < MAX ? value : undefined;

@@ -1,4 +1,4 @@
-/** Roles: which paths they are about, which texts are refused, and that a request needs both a role and the ACL. */
+/** Tests the path matching of roles and the rejection of invalid role definitions. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Perms, permsText } from "@vivarium/core/protocol";
@@ -19,14 +19,14 @@ const about: readonly (readonly [rule: string, yes: string[], no: string[]])[] =
 ];
 
 for (const [path, yes, no] of about) {
-  test(`a role for ${path} is about ${yes[0]}, and not about ${no[0] ?? "nothing"}`, () => {
+  test(`a role for ${path} matches ${yes[0]}, but not ${no[0] ?? "any other path"}`, () => {
     const roles = Roles.parse(bytes({ r: role({ [path]: "r" }) }));
     for (const one of yes) assert.equal(roles.about(one).length, 1, one);
     for (const one of no) assert.equal(roles.about(one).length, 0, one);
   });
 }
 
-test("a node has the rules of all roles that are about it, each with its permissions", () => {
+test("returns the matching rules of all roles, each with its permissions", () => {
   const roles = Roles.parse(
     bytes({
       admins: role({ "/**": "cdrwa" }, ["x509:CN=a,O=b", "ip:10.0.0.0/8"]),
@@ -49,7 +49,7 @@ test("a node has the rules of all roles that are about it, each with its permiss
   assert.equal(roles.size, 2);
 });
 
-test("no path is too deep to be asked about", () => {
+test("matches very deep paths", () => {
   const path = "/a".repeat(50_000);
   assert.equal(Roles.parse(bytes({ r: role({ [path]: "r" }) })).about(path).length, 1);
 });
@@ -61,18 +61,18 @@ const refused: readonly (readonly [text: unknown, why: RegExp])[] = [
   ["null", /an object of roles/],
   [{ r: 5 }, /role r: "members" must be a list/],
   [{ r: { members: [] } }, /"paths" must be an object/],
-  [{ r: { ...role({}), path: {} } }, /"path" means nothing/],
+  [{ r: { ...role({}), path: {} } }, /unknown key "path"/],
   [{ r: role({ "a/b": "r" }) }, /path "a\/b": a path must start with/],
   [{ r: role({ "/a/": "r" }) }, /must not end with/],
   [{ r: role({ "/**/a": "r" }) }, /one star/],
   [{ r: role({ "/a*b*": "r" }) }, /one star/],
   [{ r: role({ "/a": "rx" }) }, /letters of "cdrwa"/],
   [{ r: role({ "/a": 1 }) }, /letters of "cdrwa"/],
-  [{ r: role({}, ["alice"]) }, /member "alice" is no identity/],
-  [{ r: role({}, ["auth:"]) }, /is no identity/],
-  [{ r: role({}, ["super:x"]) }, /is no identity/],
-  [{ r: role({}, [{ toString: 1 }]) }, /is no identity/],
-  [{ r: role({}, [7]) }, /is no identity/],
+  [{ r: role({}, ["alice"]) }, /member "alice" is not a valid identity/],
+  [{ r: role({}, ["auth:"]) }, /is not a valid identity/],
+  [{ r: role({}, ["super:x"]) }, /is not a valid identity/],
+  [{ r: role({}, [{ toString: 1 }]) }, /is not a valid identity/],
+  [{ r: role({}, [7]) }, /is not a valid identity/],
 ];
 
 for (const [text, why] of refused) {

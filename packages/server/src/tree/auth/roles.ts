@@ -1,15 +1,3 @@
-/**
- * Roles: who may do what in which parts of the tree. They are the data of one node, /zookeeper/roles, so every server of an
- * ensemble has the same ones; where it does not exist there are none. A request needs the permission twice, by the ACL of
- * the node and by a role: what no role allows is refused, whatever the ACL says.
- *
- *   { "developers": { "members": ["sasl:alice", "token:groups=dev"],
- *                     "paths": { "/": "r", "/apps/dev-*": "r", "/apps/web/**": "cdrwa" } } }
- *
- * A path is that of one node. A name in it may have one star, which stands for any letters; with a last name of two stars it
- * is about the node before them and all below. Invariant: the cost of a question grows with the depth of its path, not with
- * the number of roles.
- */
 import { utf8Read } from "@vivarium/core/jute";
 import { type ACL, type Id, Perms, pathProblem, permsOf } from "@vivarium/core/protocol";
 
@@ -17,23 +5,36 @@ import { type ACL, type Id, Perms, pathProblem, permsOf } from "@vivarium/core/p
 export interface Rule {
   readonly role: string;
   readonly path: string;
-  /** Sum of Perms bits. */
+  /** A bitmask of Perms. */
   readonly perms: number;
   readonly members: readonly Id[];
-  /** The same, as an ACL that lets them in; one for all rules of a role. */
+  /** The members as an ACL, shared by all rules of a role. */
   readonly acl: readonly ACL[];
 }
 
-/** What is said about nodes at one place of the tree. */
+/** A node in the trie of rule paths. */
 interface Branch {
-  /** About this node alone, and about it and all below. */
+  /** Rules for this node alone (`here`), and for this node and its descendants (`below`). */
   readonly here: Rule[];
   readonly below: Rule[];
   readonly named: Map<string, Branch>;
-  /** Names with a star: what is before it and behind it. */
+  /** Wildcard segments, with the text before and after the `*`. */
   readonly starred: { readonly start: string; readonly end: string; readonly branch: Branch }[];
 }
 
+/**
+ * Role-based access control by path. Roles are stored in the node /zookeeper/roles, so all servers of an ensemble share
+ * them; without that node there are no roles. With roles, a request needs its permission from both the node's ACL and a
+ * role.
+ *
+ *   { "developers": { "members": ["sasl:alice", "token:groups=dev"],
+ *                     "paths": { "/": "r", "/apps/dev-*": "r", "/apps/web/**": "cdrwa" } } }
+ *
+ * A path matches a single node. Each segment may contain one `*`, which matches any characters. A final `**` segment
+ * matches the preceding node and all its descendants.
+ *
+ * Invariant: the cost of a lookup grows with the depth of the path, not with the number of roles.
+ */
 export class Roles {
   readonly #top = newBranch();
   readonly size: number;
@@ -43,15 +44,15 @@ export class Roles {
     for (const rules of roles.values()) for (const rule of rules) this.#add(rule);
   }
 
-  /** Nobody has a role: the way out when a text cannot be read. */
+  /** Grants nothing. It is the fallback when the stored definition cannot be parsed. */
   static readonly none = new Roles(new Map());
 
-  /** @throws RolesError that says what is wrong and where */
+  /** @throws RolesError describing the problem and its location */
   static parse(data: Uint8Array | null): Roles {
     return new Roles(readRoles(data === null ? "" : utf8Read(data, 0, data.length)));
   }
 
-  /** All that is said about the node. */
+  /** Returns all rules that match a path. */
   about(path: string): Rule[] {
     const found: Rule[] = [];
     let branches = [this.#top];
@@ -73,7 +74,7 @@ export class Roles {
   }
 }
 
-/** What is wrong with a text of roles. */
+/** An invalid role definition. */
 export class RolesError extends Error {
   override readonly name = "RolesError";
 }
@@ -102,7 +103,7 @@ function childOf({ named, starred }: Branch, name: string): Branch {
   return branch;
 }
 
-/** The branches below this one that are about a child of that name. */
+/** Returns the child branches that match a path segment. */
 function fitting({ named, starred }: Branch, name: string): Branch[] {
   const exact = named.get(name);
   const found = exact === undefined ? [] : [exact];
@@ -112,7 +113,7 @@ function fitting({ named, starred }: Branch, name: string): Branch[] {
   return found;
 }
 
-// Their text
+// Parsing
 
 function readRoles(text: string): Map<string, Rule[]> {
   let roles: unknown;
@@ -129,7 +130,7 @@ function readRoles(text: string): Map<string, Rule[]> {
 function readRole(role: string, entry: unknown): Rule[] {
   const { members, paths, ...others } = isObject(entry) ? entry : {};
   const [stray] = Object.keys(others);
-  if (stray !== undefined) throw new RolesError(`role ${role}: "${stray}" means nothing; it has members and paths`);
+  if (stray !== undefined) throw new RolesError(`role ${role}: unknown key "${stray}"; expected "members" and "paths"`);
   if (!Array.isArray(members)) throw new RolesError(`role ${role}: "members" must be a list, such as ["sasl:alice"]`);
   if (!isObject(paths)) throw new RolesError(`role ${role}: "paths" must be an object, such as {"/app/**": "rw"}`);
   const ids = members.map((member) => readMember(role, member));
@@ -144,11 +145,12 @@ function readRole(role: string, entry: unknown): Rule[] {
 }
 
 function readMember(role: string, member: unknown): Id {
-  if (typeof member !== "string") throw new RolesError(`role ${role}: a member is no identity; write "sasl:alice"`);
+  if (typeof member !== "string")
+    throw new RolesError(`role ${role}: a member is not a valid identity; use a string such as "sasl:alice"`);
   const [, scheme, id] = /^(\w+):(.+)$/s.exec(member) ?? [];
   if (scheme === undefined || id === undefined || scheme === "auth" || scheme === "super") {
     throw new RolesError(
-      `role ${role}: member "${member}" is no identity; write it as in an ACL: sasl:alice, world:anyone`,
+      `role ${role}: member "${member}" is not a valid identity; write it as in an ACL: sasl:alice, world:anyone`,
     );
   }
   return { scheme, id };

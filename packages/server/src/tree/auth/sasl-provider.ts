@@ -1,19 +1,21 @@
-/**
- * "sasl": who has logged in by SASL, a user of the JAAS file or a Kerberos principal. Auth packets prove none of its ids.
- * @see SASLAuthenticationProvider
- */
 import type { AuthProvider } from "./auth-provider.ts";
 
 export interface SaslProviderOptions {
-  /** Whether text is a name as SASL makes them. */
+  /** Whether `text` is a valid SASL user name. */
   isName: (text: string) => boolean;
-  /** An id that stands for every user: `zookeeper.letAnySaslUserDoX`. */
+  /** An ACL ID that matches every SASL user (`zookeeper.letAnySaslUserDoX`). */
   anyUserId?: string | undefined;
 }
 
-/** Whoever has this id is meant by every ACL entry of the scheme. */
+/** This ID matches every ACL entry of the scheme. */
 const SUPER = "super";
 
+/**
+ * The "sasl" scheme: the ID is the JAAS user or Kerberos principal that authenticated through SASL. Auth packets cannot
+ * establish these IDs.
+ *
+ * @see SASLAuthenticationProvider
+ */
 export class SaslProvider implements AuthProvider {
   readonly scheme = "sasl";
   readonly isAuthenticated = true;

@@ -82,7 +82,7 @@ test("ACLs whose hashes collide are not confused", () => {
   }
 });
 
-test("an expired session is refused before its permission to change the roles is looked at", () => {
+test("an expired session is rejected before its permission to change the roles is checked", () => {
   const bench = new Workbench();
   bench.session = () => ErrorCode.SESSIONEXPIRED;
   assert.equal(bench.err(OpCode.create, { path: ROLES_PATH, data: "{}" }), ErrorCode.SESSIONEXPIRED);

@@ -1,29 +1,31 @@
-/**
- * "x509": who has shown a certificate on a port with TLS is its subject, "CN=bob,O=Example", or one of its alternative
- * names, where the configuration says so. @see X509AuthenticationProvider
- */
 import type { Id } from "@vivarium/core/protocol";
 import type { AuthContext, AuthProvider, CertificateNames } from "./auth-provider.ts";
 import { isDistinguishedName } from "./distinguished-name.ts";
 
-/** Which alternative name is the id, and which part of it. */
+/** Selects the subject alternative name, and the part of it, to use as the ID. */
 export interface AlternativeNameRule {
-  /** The number of its kind, 6 for URIs. */
+  /** The GeneralName type, such as 6 for a URI. */
   readonly kind: number;
   /** Exactly one name must match. */
   readonly match: RegExp;
   readonly extract: RegExp;
-  /** The group of `extract` that is the id; 0 for all that it finds. */
+  /** The capture group of `extract` that is the ID; 0 for the entire match. */
   readonly group: number;
 }
 
 export interface X509ProviderOptions {
-  /** The id of whoever may do everything: `zookeeper.X509AuthenticationProvider.superUser`. */
+  /** The superuser's ID (`zookeeper.X509AuthenticationProvider.superUser`). */
   readonly superUser: string | undefined;
-  /** Null: the subject's name is the id. */
+  /** Null to use the subject name as the ID. */
   readonly alternativeName: AlternativeNameRule | null;
 }
 
+/**
+ * The "x509" scheme: the ID is the subject of the TLS client certificate, such as "CN=bob,O=Example", or one of its
+ * subject alternative names if so configured.
+ *
+ * @see X509AuthenticationProvider
+ */
 export class X509Provider implements AuthProvider {
   readonly scheme = "x509";
   readonly isAuthenticated = true;

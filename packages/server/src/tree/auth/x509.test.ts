@@ -5,7 +5,7 @@ import { X509Provider } from "./x509-provider.ts";
 
 const NO_DATA = new Uint8Array(0);
 
-// What Java 17's X500Principal takes, and what it refuses.
+// Names that Java 17's X500Principal accepts and rejects.
 const good = [
   "CN=bob,O=Example",
   'CN="a,b\\\\c=d+e;f<g>#h",O=x',
@@ -49,12 +49,12 @@ const bad = [
   "1=a",
 ];
 
-test("an id of an ACL is the name of a subject, by Java's grammar", () => {
+test("an ACL id must be a distinguished name in Java's grammar", () => {
   for (const text of good) assert.ok(isDistinguishedName(text), text);
   for (const text of bad) assert.ok(!isDistinguishedName(text), text);
 });
 
-test("a name of a million spaces, quotes or escapes is judged at once", () => {
+test("a name with a million spaces, quotes or escapes is validated quickly", () => {
   for (const filling of [" ", '"', "\\,", "=", "+", 'CN="a",', "CN=a \\20 "]) {
     const started = performance.now();
     isDistinguishedName(`CN=${filling.repeat(1_000_000 / filling.length)}<`);
@@ -72,7 +72,7 @@ const bob = {
 };
 const rule = { kind: 6, match: /^spiffe:/, extract: /team\/(.+)$/, group: 1 };
 
-test("who shows a certificate is its subject, or the alternative name that the rule picks", () => {
+test("the id is the certificate's subject, or the alternative name that the rule selects", () => {
   const context = { remoteAddress: "10.0.0.9", certificate: bob };
   const ids = (superUser: string | undefined, alternativeName: typeof rule | null) =>
     new X509Provider({ superUser, alternativeName }).authenticate(NO_DATA, context);
@@ -83,11 +83,11 @@ test("who shows a certificate is its subject, or the alternative name that the r
   assert.deepEqual(ids(undefined, { ...rule, kind: 2, match: /.*/, extract: /.*/, group: 0 }), [
     { scheme: "x509", id: "bob.example" },
   ]);
-  assert.equal(ids(undefined, { ...rule, match: /.*/ }), undefined, "two names match, and nobody says which counts");
+  assert.equal(ids(undefined, { ...rule, match: /.*/ }), undefined, "two names match, so the id is ambiguous");
   assert.equal(ids(undefined, { ...rule, extract: /nothing/ }), undefined);
 });
 
-test("without a certificate nothing is proven", () => {
+test("authentication fails without a certificate", () => {
   const provider = new X509Provider({ superUser: undefined, alternativeName: null });
   assert.equal(provider.authenticate(NO_DATA, { remoteAddress: "10.0.0.9" }), undefined);
   assert.equal(provider.authenticate(NO_DATA, { remoteAddress: "10.0.0.9", certificate: null }), undefined);

@@ -1,4 +1,6 @@
-/** A bare reader of Apache's log and snapshot files for tests: no checksums, no torn tails, no snappy. */
+/**
+ * A minimal reader of Apache's log and snapshot files for tests. It does not handle checksums, torn tails or snappy.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { Reader, vector } from "@vivarium/core/jute";
@@ -69,14 +71,14 @@ export class ApacheDirectory {
   }
 }
 
-/** Sessions, ACL table and nodes up to and with the "/" behind the last. */
+/** Reads the sessions, the ACL table and the nodes, including the terminating "/". */
 function readSnapshotBody(reader: Reader, sink: SnapshotSink): void {
   for (let left = reader.int(); left > 0; left--) sink.session(reader.long(), reader.int());
   for (let left = reader.int(); left > 0; left--) sink.acl(reader.number(), AclList.read(reader));
   readNodes(reader, sink);
 }
 
-/** Node records until a path is "/" or nothing is left. */
+/** Reads node records until the path "/" or the end of the input. */
 export function readNodes(reader: Reader, sink: SnapshotSink): void {
   while (reader.remaining > 0) {
     const path = reader.bufferView() ?? new Uint8Array();

@@ -1,5 +1,5 @@
 /**
- * What single requests cost that have much to do with the tree, in milliseconds of processor time: they must not hold up others.
+ * Measures the CPU time of single requests that touch many nodes, which must not block other clients for long.
  *
  *   node packages/server/dist/tree/testing/measure-long-steps.js [nodes] [ephemerals] [watches]
  */
@@ -46,7 +46,7 @@ console.log(`  ${Buffer.from(stats ?? []).toString()}`);
 create("/services");
 const name = "n".repeat(80);
 for (let i = 0; i < ephemerals; i++) create(`/services/${name}${i}`, { flags: 1 }, SESSION);
-measure(`deciding the end of a session with ${ephemerals} ephemerals`, () =>
+measure(`preparing closeSession with ${ephemerals} ephemerals`, () =>
   bench.decide(OpCode.closeSession, new Uint8Array(0), { sessionId: SESSION }),
 );
 measure("applying it", () => bench.apply());
@@ -63,4 +63,4 @@ for (let isDone = left === undefined; !isDone; ) {
   isDone = left?.next().done === true;
   longest = Math.max(longest, process.cpuUsage(start).user);
 }
-console.log(`  the longest step ${longest / 1000} ms, all together ${process.cpuUsage(before).user / 1000} ms`);
+console.log(`  longest step ${longest / 1000} ms, total ${process.cpuUsage(before).user / 1000} ms`);

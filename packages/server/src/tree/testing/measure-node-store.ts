@@ -1,5 +1,5 @@
 /**
- * What a million nodes of 100 bytes cost: memory, speed of inserting, finding and copying, and the longest pause.
+ * Measures a million nodes of 100 bytes: memory use, the speed of inserts, lookups and copies, and the longest pause.
  *
  *   node --expose-gc packages/server/dist/tree/testing/measure-node-store.js [nodes]
  */
@@ -30,7 +30,7 @@ function create(path: string, zxid: number): Txn {
   return { header, body, digest: null };
 }
 
-/** Runs `step` so often and reports its mean CPU time, and the longest that sixteen took by the clock. */
+/** Runs `step` repeatedly. Prints its mean CPU time and the longest wall-clock time of a batch of sixteen. */
 function measure(what: string, times: number, step: (i: number) => void): void {
   let longest = 0;
   const cpu = process.cpuUsage();
@@ -44,7 +44,7 @@ function measure(what: string, times: number, step: (i: number) => void): void {
   }
   const { user, system } = process.cpuUsage(cpu);
   const perStep = ((user + system) * 1000) / times;
-  console.log(`${what}: ${perStep.toFixed(0)} ns each, longest 16 together ${longest.toFixed(2)} ms`);
+  console.log(`${what}: ${perStep.toFixed(0)} ns each, longest batch of 16: ${longest.toFixed(2)} ms`);
 }
 
 const pathOf = (i: number) => `/p${i % 1000}/node-${`${i}`.padStart(10, "0")}`;

@@ -1,4 +1,4 @@
-/** `node packages/server/dist/tree/testing/measure-prepare.js` prints what preparing, applying and reading cost. */
+/** `node packages/server/dist/tree/testing/measure-prepare.js` prints the cost of preparing, applying and reading. */
 import { Reader, Writer } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import { AuthRegistry } from "../auth/auth-registry.ts";
@@ -14,7 +14,7 @@ const DEPTH = 64;
 function measure(name: string, digest: boolean, request: (i: number) => [type: number, bytes: Uint8Array]): void {
   const bench = new Workbench({ digest });
   for (let i = 0; i < 1000; i++) bench.do(OpCode.create, { path: `/n${i}`, data: "x".repeat(100) });
-  // In one piece of memory, as they lie in a connection's buffer.
+  // Store the requests contiguously, as in a connection's receive buffer.
   const frames = new Writer(1 << 20);
   const types: number[] = [];
   const starts = [0];

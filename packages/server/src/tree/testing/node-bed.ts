@@ -1,10 +1,10 @@
-/** Znodes without a tree around them. */
 import { NodeChanges } from "../node-changes.ts";
 import { type NodeOptions, NodeParts } from "../node-parts.ts";
 import type { NodeId, NodeStore } from "../node-store.ts";
 
 const encoder = new TextEncoder();
 
+/** A test fixture for node storage without a DataTree. */
 export class NodeBed {
   readonly parts: NodeParts;
   readonly nodes: NodeStore;

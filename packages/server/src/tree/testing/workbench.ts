@@ -1,4 +1,3 @@
-/** A tree with the prepare step before it, and requests written as plain objects. */
 import { createHash } from "node:crypto";
 import { type Codec, encode, Reader } from "@vivarium/core/jute";
 import {
@@ -29,7 +28,7 @@ export const digestProvider = new DigestProvider({
   hash: (bytes) => createHash("sha1").update(bytes).digest(),
 });
 
-/** What a request says; left out are empty data, the open ACL, flags 0, version -1. */
+/** The fields of a request. Defaults: no data, the open ACL, flags 0 and version -1. */
 // biome-ignore lint/suspicious/noExplicitAny: tests write requests of every shape, also wrong ones.
 export type Fields = Record<string, any>;
 
@@ -63,11 +62,12 @@ export interface Asker {
   authInfo?: readonly Id[];
 }
 
+/** A test fixture that combines a DataTree with Prepare and accepts requests as plain objects. */
 export class Workbench {
   readonly tree: DataTree;
   readonly prepare: Prepare;
   readonly digestMismatches: number[] = [];
-  /** What the next session checks answer. */
+  /** Decides the result of session checks. */
   session: (request: WriteRequest, ephemeral: boolean) => number = () => ErrorCode.OK;
   timeMs = 1000;
   readonly #undone: Prepared[] = [];
@@ -102,7 +102,7 @@ export class Workbench {
     });
   }
 
-  /** Prepares and leaves it at that: the change stays outstanding. */
+  /** Prepares a request without applying it, so that its change stays outstanding. */
   decide(type: number, bytes: Uint8Array, asker: Asker = {}): Prepared {
     return this.decideFrom(new Reader(bytes), type, asker);
   }
@@ -113,7 +113,7 @@ export class Workbench {
     return prepared;
   }
 
-  /** As `decide`; undefined for a request that cannot be decoded. */
+  /** Like `submit`, but returns undefined for a request that cannot be decoded. */
   tryToDecide(type: number, bytes: Uint8Array, asker: Asker = {}): Prepared | undefined {
     return this.#prepare(new Reader(bytes), type, asker);
   }
@@ -124,7 +124,7 @@ export class Workbench {
     return prepared;
   }
 
-  /** Applies what is outstanding, oldest first. */
+  /** Applies outstanding transactions, oldest first. */
   apply(count: number = this.#undone.length): TxnResult[] {
     return this.#undone.splice(0, count).map(({ txn, hints }) => {
       const result = this.tree.apply(txn, hints);
@@ -133,12 +133,12 @@ export class Workbench {
     });
   }
 
-  /** The error of a request, decided after all that is outstanding. */
+  /** Prepares a request after all outstanding ones, and returns its ErrorCode. */
   err(type: number, fields: Fields, asker: Asker = {}): number {
     return this.decide(type, encodeRequest(type, fields), asker).err;
   }
 
-  /** Decides and applies. @throws when the request is refused */
+  /** Prepares and applies a request. @throws if the request is rejected */
   do(type: number, fields: Fields, asker: Asker = {}): TxnResult {
     const err = this.err(type, fields, asker);
     if (err !== ErrorCode.OK) throw new Error(`refused with ${err}: ${type} ${fields["path"]}`);
