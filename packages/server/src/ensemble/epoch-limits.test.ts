@@ -93,7 +93,7 @@ for (const epoch of [-1, MAX_EPOCH + 1]) {
     const member = ensemble.member(1);
     await member.stop();
     await setEpochs(member, ["acceptedEpoch", "currentEpoch"], epoch);
-    await assert.rejects(member.start(), /Epoch: an epoch from 0 to 2097151 expected/);
+    await assert.rejects(member.start(), /Epoch: expected an epoch from 0 to 2097151/);
     await ensemble.end();
   });
 }

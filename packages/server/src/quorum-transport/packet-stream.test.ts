@@ -161,10 +161,10 @@ test("a malformed snapshot closes the connection and rejects receiveSnapshot", a
   const told = heard(stream);
   raw.connection.write(joined([bytesOf(packet("SNAP", 7)), Uint8Array.of(255, 0, 0, 0)]));
   await bed.settle();
-  const reading = assert.rejects(stream.receiveSnapshot(new SmallState()), /a count of -\d+ sessions/);
+  const reading = assert.rejects(stream.receiveSnapshot(new SmallState()), /invalid count of sessions: -\d+/);
   await bed.settle();
   await reading;
-  assert.match(told.at(-1) ?? "", /^closed: a count of/);
+  assert.match(told.at(-1) ?? "", /^closed: invalid count of/);
   assert.deepEqual(bed.warnings, ["closed the connection of a server"]);
 });
 

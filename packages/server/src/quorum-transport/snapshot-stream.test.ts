@@ -58,8 +58,8 @@ const bad: [what: string, bytes: Uint8Array, problem: RegExp][] = [
   ["a wrong signature", ending((w) => w.ustring("BenWasHerf")), /ends with "BenWasHerf"/],
   ["a signature of the wrong length", ending((w) => w.ustring("Ben")), /does not end with BenWasHere/],
   ["a truncated signature", ending((w) => w.int(10)), /the rest was cut off/],
-  ["a negative count of sessions", Uint8Array.of(255, 255, 255, 255), /a count of -1 sessions/],
-  ["a negative count of ACLs", Uint8Array.of(0, 0, 0, 0, 255, 255, 255, 254), /a count of -2 acls/],
+  ["a negative count of sessions", Uint8Array.of(255, 255, 255, 255), /invalid count of sessions: -1/],
+  ["a negative count of ACLs", Uint8Array.of(0, 0, 0, 0, 255, 255, 255, 254), /invalid count of acls: -2/],
 ];
 for (const [what, bytes, problem] of bad) {
   test(`${what} is refused`, () => {

@@ -104,7 +104,7 @@ test("roles that make no sense, or would go by themselves, are refused and chang
   await root.call(create(ROLES, { data: roles }));
   assert.equal(await root.outcome(setData(ROLES, '{"r":{"members":["alice"],"paths":{}}}')), "BADARGUMENTS");
   const problems = bed.logs.records.map(({ fields }) => String(fields["problem"]));
-  assert.ok(problems.some((problem) => problem.includes('member "alice" is no identity')));
+  assert.ok(problems.some((problem) => problem.includes('member "alice" is not a valid identity')));
   assert.equal(await outcomes(other, getData("/else"), getData("/app/a/open")), "NOAUTH OK");
   await bed.stop();
 });

@@ -80,7 +80,7 @@ test("roles are loaded, changed and explained; a file that makes no sense change
 
   const bad = await acl("load", await file("bad.json", text("bob")));
   assert.equal(bad.code, 2);
-  assert.match(bad.err, /bad\.json: role bobs: member "bob" is no identity/);
+  assert.match(bad.err, /bad\.json: role bobs: member "bob" is not a valid identity/);
   await zk.setData("/app/own", "y");
   assert.equal((await acl("load", await file("none.json", "{}"))).code, 0);
   await assert.rejects(zk.setData("/app/own", "z"), NoAuthError);
