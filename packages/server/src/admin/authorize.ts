@@ -142,7 +142,7 @@ async function authenticate(
 ): Promise<readonly Id[] | undefined> {
   const context = { remoteAddress: address, certificate };
   const bytes = auth !== undefined || certificate !== null ? new TextEncoder().encode(auth) : null;
-  const pending = server.auth.prove(scheme, bytes, context)?.catch(() => undefined);
+  const pending = server.auth.authenticateAsync(scheme, bytes, context)?.catch(() => undefined);
   const ids = pending === undefined ? server.auth.authenticate(scheme, bytes, context) : (await pending)?.ids;
   return ids === undefined || ids.length === 0 ? undefined : ids;
 }

@@ -71,7 +71,10 @@ test("a provider that fails, or answers later than it is asked, proves nothing a
       .join();
   const text = (body: string, more = "") =>
     `export const createAuthProvider = () => ({ scheme: "x", isAuthenticated: true, ${more} ${methods(body)} });`;
-  await writeFile(join(directory, "throws.mjs"), text("JSON.parse(auth);", "async prove(auth) { JSON.parse(auth); },"));
+  await writeFile(
+    join(directory, "throws.mjs"),
+    text("JSON.parse(auth);", "async authenticateAsync(auth) { JSON.parse(auth); },"),
+  );
   await writeFile(join(directory, "late.mjs"), text("return Promise.resolve(true);"));
   const { records, logger } = collectLogs();
   for (const module of ["./throws.mjs", "./late.mjs"]) {
@@ -81,7 +84,7 @@ test("a provider that fails, or answers later than it is asked, proves nothing a
     const auth = new TextEncoder().encode("hush");
     const answers = [x.authenticate(auth, { remoteAddress: "" }), x.isValid("hush"), x.matches("hush", "hush")];
     assert.deepEqual(answers, [undefined, false, false], module);
-    assert.equal(await x.prove?.(auth, { remoteAddress: "" }), undefined);
+    assert.equal(await x.authenticateAsync?.(auth, { remoteAddress: "" }), undefined);
   }
   assert.equal(records.length, 4);
   assert.match(JSON.stringify(records[0]?.fields), /"scheme":"x","error":"SyntaxError","at":".*"/);

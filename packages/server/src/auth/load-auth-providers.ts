@@ -120,13 +120,15 @@ function guarded(provider: AuthProvider, logger: Logger): AuthProvider {
     scheme,
     isAuthenticated: provider.isAuthenticated === true,
     authenticate: (auth, context) => listOf(safely(() => provider.authenticate(auth, context))),
-    ...(provider.prove && {
-      async prove(auth, context) {
-        const proof = await provider.prove?.(auth, context).catch(failed);
+    ...(provider.authenticateAsync && {
+      async authenticateAsync(auth, context) {
+        const proof = await provider.authenticateAsync?.(auth, context).catch(failed);
         return listOf(proof?.ids) && proof;
       },
     }),
-    ...(provider.turnsAway && { turnsAway: (auth) => safely(() => provider.turnsAway?.(auth)) === true }),
+    ...(provider.shouldDisconnect && {
+      shouldDisconnect: (auth) => safely(() => provider.shouldDisconnect?.(auth)) === true,
+    }),
     isValid: (expression) => safely(() => provider.isValid(expression)) === true,
     matches: (id, expression) => safely(() => provider.matches(id, expression)) === true,
     userName: (id) => String(safely(() => provider.userName(id)) ?? id),

@@ -51,13 +51,13 @@ test("a plug-in authenticates only if it says so and returns a list of identitie
     t,
     "plug-in.mjs",
     `export const createAuthProvider = () => ({
-      scheme: "x", isAuthenticated: "no", prove: async () => ({ ids: "bob" }),
+      scheme: "x", isAuthenticated: "no", authenticateAsync: async () => ({ ids: "bob" }),
       authenticate() {}, isValid() {}, matches() {}, userName() {},
     });`,
   );
   const { registry } = await authWith({ "authProvider.1": module });
   assert.equal(registry.provider("x")?.isAuthenticated, false);
-  assert.equal(await registry.prove("x", new Uint8Array(1), { remoteAddress: "10.0.0.1" }), undefined);
+  assert.equal(await registry.authenticateAsync("x", new Uint8Array(1), { remoteAddress: "10.0.0.1" }), undefined);
 });
 
 test("a connection ends when the first of its identities expires", async () => {

@@ -48,13 +48,13 @@ export class TokenProvider implements AuthProvider {
     }
   }
 
-  /** Proofs that end are made by `prove`. */
+  /** Proofs that end are made by `authenticateAsync`. */
   authenticate(): undefined {
     return undefined;
   }
 
   /** @throws Error that says why the token is refused, without a word of it */
-  async prove(auth: Uint8Array): Promise<Proof> {
+  async authenticateAsync(auth: Uint8Array): Promise<Proof> {
     if (auth.length > MAX_TOKEN_BYTES) throw new Error(`a token of ${auth.length} bytes`);
     const { settings, keys, clock } = this.#options;
     const { issuer = "", audience, algorithms, clockToleranceSec: clockTolerance } = settings;

@@ -103,12 +103,12 @@ export class Identification {
       return this.#failed(connection, "refused an auth packet that is too large", reason);
     }
     const { scheme, auth } = AuthPacket.read(reader);
-    if (this.#options.auth.registry.turnsAway(scheme, auth)) {
+    if (this.#options.auth.registry.shouldDisconnect(scheme, auth)) {
       this.#options.warn("a client looks for another ensemble than this one", { client: connection.describe() });
       return connection.close("this is not the ensemble that it looks for");
     }
     const context = this.#contextOf(connection);
-    const proof = this.#options.auth.registry.prove(scheme, auth, context);
+    const proof = this.#options.auth.registry.authenticateAsync(scheme, auth, context);
     if (proof !== undefined) return void this.#await(proof, { connection, xid, scheme });
     const ids = this.#options.auth.registry.authenticate(scheme, auth, context);
     this.#answerAuth({ connection, xid, scheme }, ids && { ids });

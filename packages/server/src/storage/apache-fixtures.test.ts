@@ -79,7 +79,7 @@ for (const name of readdirSync(fixtures)) {
         return true;
       });
       await file.close();
-      assert.equal(end.kind, "whole");
+      assert.equal(end.kind, "complete");
       const wanted = log.txns.map(({ zxid, clientId, cxid, time, type, digest, end }) => {
         return { zxid, clientId, cxid, time, type, digest, end };
       });

@@ -25,11 +25,11 @@ export type VisitRecord = (entry: Reader, zxid: Zxid, fileOffset: number) => boo
 
 export type LogFileEnd =
   /** The file ends, or its zero padding begins, right after a complete record. */
-  | { kind: "whole"; goodBytes: number }
+  | { kind: "complete"; goodBytes: number }
   /** The visitor stopped the scan. `goodBytes` is the offset of the record for which it returned false. */
   | { kind: "stopped"; goodBytes: number }
   /** The file has no header, because the server stopped before writing it. */
-  | { kind: "unbegun"; goodBytes: 0 }
+  | { kind: "headerless"; goodBytes: 0 }
   | { kind: "not a log"; goodBytes: 0 }
   /** The record after `goodBytes` was being written when the power failed. */
   | { kind: "torn"; goodBytes: number; reason: string }
@@ -45,7 +45,7 @@ export async function scanLogFile(file: ReadableFile, visit: VisitRecord, from =
   const window = new FileWindow(file, await file.size(), from);
   try {
     if (from > 0) return await scanRecords(window, visit);
-    if (!(await window.fill(LOG_HEADER_BYTES))) return { kind: "unbegun", goodBytes: 0 };
+    if (!(await window.fill(LOG_HEADER_BYTES))) return { kind: "headerless", goodBytes: 0 };
     if (window.reader.int() !== LOG_MAGIC) return await withoutHeader(window);
     window.reader.offset = LOG_HEADER_BYTES;
     return await scanRecords(window, visit);
@@ -77,14 +77,14 @@ async function withoutHeader(window: FileWindow): Promise<LogFileEnd> {
   const start = await window.peek(2 * MAX_GROUP_BYTES);
   const headerIsLost = isZero(start, 0, Math.min(SECTOR_BYTES, start.length));
   const beyond = start.subarray(MAX_GROUP_BYTES);
-  return { kind: headerIsLost && isZero(beyond, 0, beyond.length) ? "unbegun" : "not a log", goodBytes: 0 };
+  return { kind: headerIsLost && isZero(beyond, 0, beyond.length) ? "headerless" : "not a log", goodBytes: 0 };
 }
 
 async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogFileEnd> {
   const entry = new Reader(window.reader.bytes);
   for (;;) {
     if (window.available < RECORD_HEADER_BYTES && !(await window.fill(RECORD_HEADER_BYTES))) {
-      return window.restIsZero() ? { kind: "whole", goodBytes: window.position } : bad(window, "it is truncated");
+      return window.restIsZero() ? { kind: "complete", goodBytes: window.position } : bad(window, "it is truncated");
     }
     const { view } = window.reader;
     const at = window.reader.offset;
@@ -113,7 +113,7 @@ async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogF
 async function endAtZeros(window: FileWindow): Promise<LogFileEnd> {
   const goodBytes = window.position;
   const rest = await window.peek(MAX_GROUP_BYTES);
-  if (isZero(rest, 0, rest.length)) return { kind: "whole", goodBytes };
+  if (isZero(rest, 0, rest.length)) return { kind: "complete", goodBytes };
   return { kind: "torn", goodBytes, reason: "it is all zeros, but more data follows it" };
 }
 

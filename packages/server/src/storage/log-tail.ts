@@ -41,9 +41,9 @@ const SEARCHED_BYTES = 32 * 1024 * 1024;
 
 /** @returns null if the scan of the file found nothing unreadable. @throws StorageError on an I/O error */
 export async function tailOf(disk: Disk, path: string, end: LogFileEnd): Promise<TornTail | null> {
-  if (end.kind === "whole" || end.kind === "stopped") return null;
+  if (end.kind === "complete" || end.kind === "stopped") return null;
   if (await hasGrown(disk, path, end.goodBytes)) return null;
-  const looksInterrupted = end.kind === "torn" || end.kind === "unbegun";
+  const looksInterrupted = end.kind === "torn" || end.kind === "headerless";
   const intact = await findIntactRecords(disk, path, end.goodBytes);
   return { path, offset: end.goodBytes, reason: reasonOf(end), looksInterrupted, intact };
 }
@@ -53,9 +53,9 @@ async function hasGrown(disk: Disk, path: string, offset: number): Promise<boole
   return (await scanFile(disk, path, () => false, offset)).kind === "stopped";
 }
 
-function reasonOf(end: Exclude<LogFileEnd, { kind: "whole" | "stopped" }>): string {
+function reasonOf(end: Exclude<LogFileEnd, { kind: "complete" | "stopped" }>): string {
   switch (end.kind) {
-    case "unbegun":
+    case "headerless":
       return "the file has no header";
     case "not a log":
       return "it does not begin with ZKLG, so it is not a transaction log";
@@ -77,7 +77,7 @@ async function findIntactRecords(disk: Disk, path: string, damagedAt: number): P
     };
     const end = await scanFile(disk, path, visit, from);
     found.to = end.goodBytes;
-    from = end.kind === "whole" ? null : await nextRecordOffset(disk, path, end.goodBytes);
+    from = end.kind === "complete" ? null : await nextRecordOffset(disk, path, end.goodBytes);
   }
   return found.count === 0 ? null : found;
 }

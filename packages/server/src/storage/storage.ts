@@ -1,10 +1,10 @@
+import { join } from "node:path";
 import { invariant } from "@vivarium/core/base";
 import type { Reader } from "@vivarium/core/jute";
 import { assertEntryZxid, type SnapshotSource, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Clock, Disk, Random, Timer } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import { DataDirectories } from "./data-directories.ts";
-import { directorySizeBytes } from "./directory-size.ts";
 import { EpochFiles } from "./epoch-files.ts";
 import type { SnapshotFile } from "./file-names.ts";
 import { expectedSuccessor, LogContinuity } from "./log-continuity.ts";
@@ -374,4 +374,16 @@ export class Storage {
     await this.#watermark.close();
     await this.directories.release();
   }
+}
+
+/** Returns the total size of all files under `directory`. Like Apache, it includes preallocated space. */
+async function directorySizeBytes(disk: Disk, directory: string): Promise<number> {
+  let total = 0;
+  for (const name of await disk.readDirectory(directory)) {
+    const path = join(directory, name);
+    const found = await disk.stat(path);
+    if (found === null) continue;
+    total += found.kind === "directory" ? await directorySizeBytes(disk, path) : found.sizeBytes;
+  }
+  return total;
 }

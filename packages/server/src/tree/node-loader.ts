@@ -2,7 +2,6 @@ import { copyBytes, ProtocolError, utf8Read } from "@vivarium/core/jute";
 import type { SnapshotNode } from "@vivarium/core/protocol";
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import { crc32OfView } from "./crc32.ts";
-import { LastParent } from "./last-parent.ts";
 import { LARGE_DATA_BYTES } from "./node-extras.ts";
 import { NONE, type NodeId, ROOT } from "./node-memory.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -140,4 +139,35 @@ function isAsBorn(view: DataView, statAt: number): boolean {
 function copyLong(from: DataView, at: number, target: Int32Array, index: number): void {
   target[index] = from.getInt32(at);
   target[index + 1] = from.getInt32(at + 4);
+}
+
+/**
+ * Caches the parent of the most recently loaded node. Siblings are consecutive in a snapshot, so a path comparison
+ * usually replaces a lookup.
+ */
+
+class LastParent {
+  id: NodeId = NONE;
+  /** The hash state and the checksum after the parent's path. */
+  hashState = 0;
+  crc = 0;
+  /** Whether its children are excluded from the tree digest. */
+  hasUndigested = false;
+  #path = new Uint8Array(256);
+  #length = 0;
+
+  isAt(bytes: Uint8Array, start: number, end: number): boolean {
+    if (this.id === NONE || end - start !== this.#length) return false;
+    const path = this.#path;
+    for (let i = start, j = 0; i < end; i++, j++) if (bytes[i] !== path[j]) return false;
+    return true;
+  }
+
+  become(id: NodeId, bytes: Uint8Array, start: number, end: number): void {
+    const length = end - start;
+    if (length > this.#path.length) this.#path = new Uint8Array(2 * length);
+    for (let i = 0; i < length; i++) this.#path[i] = bytes[start + i] as number;
+    this.#length = length;
+    this.id = id;
+  }
 }

@@ -116,7 +116,7 @@ async function list(
     });
     const end = await pour(reading, terminal, (bytes) => bytes);
     if (end === undefined || !(await terminal.pour(lines.take() ?? ""))) return ExitCode.ok;
-    if (end.kind !== "whole") terminal.complain(`${path}: ${endText(end)}.\n`);
+    if (end.kind !== "complete") terminal.complain(`${path}: ${endText(end)}.\n`);
     const tail = await tailOf(disk, path, end);
     if (tail?.intact) terminal.complain(`${path}: ${intactText(tail.intact)}. They are not listed.\n`);
     if (isDamaged(end)) terminal.complain(`vivarium log verify ${path} tells what is behind it.\n`);

@@ -72,7 +72,7 @@ async function repairFile(line: CommandLine, terminal: Terminal): Promise<ExitCo
   const believesContent = line.has("fix-checksums");
   const planned = await rewriteLog({ disk, from, to: undefined, believesContent });
   const loss = await durableLoss(disk, from, planned);
-  if (planned.end.kind === "whole" && planned.believed.length === 0 && loss === null) {
+  if (planned.end.kind === "complete" && planned.believed.length === 0 && loss === null) {
     terminal.print(`${from} is whole: there is nothing to repair.\n`);
     return ExitCode.ok;
   }
@@ -136,7 +136,7 @@ function outlook(
   const upTo = last === null ? "" : `, the last ${zxidText(last)}`;
   const believing =
     believed.length === 0 ? "" : `- Believed though their checksums are wrong: ${believed.map(zxidText).join(", ")}.\n`;
-  const losing = end.kind === "whole" ? "" : `- Left out is all that follows: ${endText(end)}.\n`;
+  const losing = end.kind === "complete" ? "" : `- Left out is all that follows: ${endText(end)}.\n`;
   const intact = tail?.intact ? `- Also left out: ${intactText(tail.intact)}.\n` : "";
   const lost =
     loss === null

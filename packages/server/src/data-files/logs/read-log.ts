@@ -61,11 +61,11 @@ export const isDamaged = ({ kind }: LogFileEnd): boolean => kind === "corrupt" |
 /** A sentence without its full stop: where the file ends, and what to do about it. */
 export function endText(end: LogFileEnd): string {
   switch (end.kind) {
-    case "whole":
+    case "complete":
       return "whole to its end";
     case "stopped":
       return "read in part";
-    case "unbegun":
+    case "headerless":
       return "it has no header, as when the server stopped before its first write was durable";
     case "not a log":
       return "this is no transaction log: it does not begin with ZKLG. Snapshots are for vivarium snapshot";

@@ -47,12 +47,12 @@ export interface AuthProvider {
    * If defined, it is called instead of `authenticate`. Use it for authentication that is asynchronous or expires. The
    * client's later requests wait for the result. A rejection is logged, and authentication fails.
    */
-  prove?(auth: Uint8Array, context: AuthContext): Promise<Proof | undefined>;
+  authenticateAsync?(auth: Uint8Array, context: AuthContext): Promise<Proof | undefined>;
   /**
    * Whether this auth packet shows that the client has connected to the wrong server. The connection is then closed
    * without a response, so that the client tries another server; AUTHFAILED would end its session. Default: false.
    */
-  turnsAway?(auth: Uint8Array): boolean;
+  shouldDisconnect?(auth: Uint8Array): boolean;
   /** Whether `expression` is a valid ID in an ACL entry. */
   isValid(expression: string): boolean;
   /** Whether the identity `id` matches the `expression` of an ACL entry. */

@@ -49,13 +49,17 @@ export class AuthRegistry {
    * Starts authentication for a scheme that is asynchronous or expires. Returns undefined for other schemes, which use
    * `authenticate`.
    */
-  prove(scheme: string | null, auth: Uint8Array | null, context: AuthContext): Promise<Proof | undefined> | undefined {
-    return this.#providers.get(scheme ?? "")?.prove?.(auth ?? NO_DATA, context);
+  authenticateAsync(
+    scheme: string | null,
+    auth: Uint8Array | null,
+    context: AuthContext,
+  ): Promise<Proof | undefined> | undefined {
+    return this.#providers.get(scheme ?? "")?.authenticateAsync?.(auth ?? NO_DATA, context);
   }
 
   /** Whether the client that sent this auth packet should be disconnected, so that it tries another server. */
-  turnsAway(scheme: string | null, auth: Uint8Array | null): boolean {
-    return this.#providers.get(scheme ?? "")?.turnsAway?.(auth ?? NO_DATA) ?? false;
+  shouldDisconnect(scheme: string | null, auth: Uint8Array | null): boolean {
+    return this.#providers.get(scheme ?? "")?.shouldDisconnect?.(auth ?? NO_DATA) ?? false;
   }
 
   /** Whether the ACL grants any of the permissions in `perms` to a connection with these IDs. */

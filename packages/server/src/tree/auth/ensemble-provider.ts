@@ -18,7 +18,7 @@ export class EnsembleProvider implements AuthProvider {
     this.#names = new Set(names);
   }
 
-  turnsAway(auth: Uint8Array): boolean {
+  shouldDisconnect(auth: Uint8Array): boolean {
     return auth.length > 0 && this.#names.size > 0 && !this.#names.has(utf8Read(auth, 0, auth.length));
   }
 
