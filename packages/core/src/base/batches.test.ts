@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { batches } from "./batches.ts";
 
-test("batches keep the order and both limits, and what is too large goes alone", () => {
+test("batches keep the order, respect both limits, and isolate an oversized item", () => {
   const cut = (items: string[]): string[][] => [
     ...batches(items, { maxItems: 3, maxBytes: 5, bytesOf: (item) => item.length }),
   ];

@@ -1,12 +1,12 @@
-/** Cuts work into pieces that are bounded by number and by bytes, so that each fits one request. */
+/** Limits on the number of items and bytes in a batch, so that each batch fits in one request. */
 export interface BatchLimits<T> {
   readonly maxItems: number;
-  /** An item that is larger alone gets a batch of its own. */
+  /** An item that exceeds this limit by itself is put in a separate batch. */
   readonly maxBytes: number;
   readonly bytesOf: (item: T) => number;
 }
 
-/** The items in their order; no batch is empty. */
+/** Splits `items` into non-empty batches, preserving their order. */
 export function* batches<T>(items: Iterable<T>, { maxItems, maxBytes, bytesOf }: BatchLimits<T>): Generator<T[]> {
   let batch: T[] = [];
   let bytes = 0;

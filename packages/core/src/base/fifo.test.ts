@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { Fifo } from "./fifo.ts";
 
-/** What a queue can do, each beside the same with an array, which gives back what the queue must. */
+/** Each queue operation, applied to both the queue and an array that serves as the model. */
 const steps = {
   push: (fifo: Fifo<number>, model: number[], n: number) => {
     for (let i = 0; i < n; i++) {
@@ -24,7 +24,7 @@ const steps = {
   },
 };
 
-test("a fifo does what an array does, however long it gets in between", () => {
+test("a Fifo behaves like an array at any length", () => {
   const names = Object.keys(steps) as (keyof typeof steps)[];
   const step = fc.record({ name: fc.constantFrom(...names), n: fc.nat({ max: 300 }) });
   fc.assert(

@@ -1,14 +1,12 @@
-/**
- * A first-in first-out queue whose ends cost the same however long it is, and whose slots let go of what has left.
- */
 
-/** Memory for more items than this is given back when the queue is empty. */
+/** When the queue becomes empty, a backing array longer than this is released. */
 const KEPT_ITEMS = 64;
-/** So many free slots before the first item are not worth moving the others. */
+/** The backing array is compacted only when more than this many slots before the head are unused. */
 const MOVED_FROM = 1024;
 
+/** A first-in first-out queue with amortized O(1) `push` and `shift`. It keeps no reference to removed items. */
 export class Fifo<T> {
-  /** What is queued is items[#head, #tail); the slots around it are free. */
+  /** The queued items are items[#head, #tail). The other slots are unused. */
   #items: (T | undefined)[] = [];
   #head = 0;
   #tail = 0;
@@ -25,7 +23,7 @@ export class Fifo<T> {
     return this.at(0);
   }
 
-  /** The item that is `index` places behind the first. */
+  /** Returns the item at `index`, counting from the head. */
   at(index: number): T | undefined {
     return this.#head + index < this.#tail ? this.#items[this.#head + index] : undefined;
   }
@@ -55,7 +53,7 @@ export class Fifo<T> {
     this.#tail = items.length;
   }
 
-  /** A copy, oldest first. */
+  /** Returns a copy of the items, oldest first. */
   toArray(): T[] {
     return this.#items.slice(this.#head, this.#tail) as T[];
   }
@@ -68,14 +66,14 @@ export class Fifo<T> {
     this.#hold([]);
   }
 
-  /** Takes all items out, oldest first. */
+  /** Removes and returns all items, oldest first. */
   drain(): T[] {
     const items = this.toArray();
     this.clear();
     return items;
   }
 
-  /** Puts items before all others, in their order. Costs as much as the queue is long. */
+  /** Inserts `items` at the head, preserving their order. Takes O(length) time. */
   unshiftAll(items: readonly T[]): void {
     if (items.length > 0) this.#hold(items.concat(this.toArray()));
   }

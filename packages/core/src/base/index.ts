@@ -1,6 +1,6 @@
 /**
- * What every room stands on: the assertion that is always on, the queue, work cut into batches, the nearest name to a
- * misspelt one, poisoned memory, internal sizes. Runs anywhere; imports nothing.
+ * Basic utilities for every module: assertions, a queue, batching, the memory budget and safe text output. No I/O and
+ * no imports.
  */
 export { type BatchLimits, batches } from "./batches.ts";
 export { errorMessage, errorStack, toError } from "./errors.ts";

@@ -1,8 +1,8 @@
 /**
- * The assertion that is always on. What must hold is checked where it is relied on, in production too: a program that
- * goes on after a broken invariant answers wrongly, or loops, or stays up and dead.
+ * Thrown when an invariant is violated. Invariants are checked in production too, because a program that continues
+ * after a violation may return wrong results, loop forever or hang.
  *
- * Nobody catches this error to go on. Whoever runs a machine lets it through or ends the process with it.
+ * Never catch this error in order to continue. Rethrow it or exit the process.
  */
 export class InvariantError extends Error {
   constructor(sentence: string) {
@@ -12,23 +12,25 @@ export class InvariantError extends Error {
 }
 
 /**
- * `sentence` says what must hold and does not. It is a constant on hot paths: text that has to be put together costs
- * something even when all is well; there, test first and call `broken`.
+ * Asserts an invariant, in production as well as in tests.
  *
- * @throws InvariantError unless the condition holds
+ * On hot paths, pass a constant `description`, because a template string is built even when the condition holds. If the
+ * message needs values, test the condition first and call {@link unreachable}.
+ *
+ * @throws InvariantError if `condition` is false
  */
 export function invariant(condition: boolean, sentence: string): asserts condition {
   if (!condition) throw new InvariantError(sentence);
 }
 
-/** For a place that can only be reached, or a value that can only be missing, when an invariant is broken. */
+/** Throws an {@link InvariantError}. Marks code that can be reached only if an invariant is violated. */
 export function broken(sentence: string): never {
   throw new InvariantError(sentence);
 }
 
 /**
- * Whether only a mistake in the program can have thrown this. Where an error is expected and got over, as when a
- * connection breaks, such a one is not: it goes on to whoever ends the server.
+ * Whether an error can only have been caused by a bug. Code that recovers from expected errors, such as a lost
+ * connection, must rethrow these so that the server shuts down.
  */
 export function isFault(error: unknown): boolean {
   const kinds = [InvariantError, TypeError, RangeError, ReferenceError];

@@ -16,7 +16,7 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
   ["nothing at the limit", [{ bytes: 60 }, { bytes: 40 }], []],
   ["the largest, not the last to charge", [{ bytes: 20 }, { bytes: 70 }, { bytes: 11 }], [1]],
   ["the oldest of equals", [{ bytes: 51 }, { bytes: 51 }], [0]],
-  ["as many as it takes", [{ bytes: 30 }, { bytes: 40 }, { bytes: 90, isFixed: true }], [1, 0]],
+  ["as many consumers as necessary", [{ bytes: 30 }, { bytes: 40 }, { bytes: 90, isFixed: true }], [1, 0]],
   ["from the largest owner", [{ bytes: 45 }, { bytes: 20, owner: "a" }, { bytes: 40, owner: "a" }], [2]],
   [
     "an owner's stalled consumer before its progressing one",

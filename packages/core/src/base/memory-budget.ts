@@ -2,19 +2,19 @@ import { invariant } from "./invariant.ts";
 
 const TURNOVER_BYTES = 4 << 20;
 
-/** What holds the memory of an account. Metrics report the budget by these names. */
+/** The kinds of memory consumer. Metrics report the budget by these names. */
 export const MEMORY_KINDS = ["clients", "admin", "gateway", "replication"] as const;
 export type MemoryKind = (typeof MEMORY_KINDS)[number];
 
 /**
- * Consumers that can be shed keep this share of the limit, however much the others hold. Otherwise a burst of replication
- * would disconnect every client, although idle connections free next to nothing.
+ * Consumers that can be shed keep this share of the limit, however much the others hold. Otherwise a burst of
+ * replication would disconnect every client, although idle connections free almost nothing.
  */
 const MIN_SHEDDABLE_SHARE = 1 / 4;
 
 /**
- * When the budget chooses what to shed, the bytes of an established consumer count for this much. An attacker that is
- * shed has to reconnect, so its consumers are new, while a client that reads one large node may briefly be the largest.
+ * The weight of an established consumer's bytes when the budget chooses a consumer to shed. An attacker that is shed
+ * has to reconnect, so its consumers are new, while a client that reads one large node may briefly be the largest.
  */
 const ESTABLISHED_WEIGHT = 1 / 4;
 
@@ -23,23 +23,29 @@ export interface MemoryConsumer {
   readonly kind: MemoryKind;
   /**
    * The remote party, usually its address. Consumers of one owner are added up, so that an attacker gains nothing by
-   * spreading its buffers over many connections. Default: the consumer stands alone.
+   * spreading its buffers over many connections. Default: the consumer is counted separately.
    */
   readonly owner?: string | undefined;
-  /** While it holds no more than this, it is shed only if the unprotected consumers hold next to nothing. Default 0. */
+  /**
+   * A consumer that holds no more than this is shed only if the unprotected consumers hold almost nothing. Default 0.
+   */
   readonly protectedBytes?: number | undefined;
   /**
-   * Whether its buffers are draining normally. Such a consumer is shed after the stalled consumers of the same owner.
-   * Asked only when the budget is exhausted. Default: it is not.
+   * Whether the consumer's buffers are draining normally. Such a consumer is shed after the stalled consumers of the
+   * same owner. Called only when the budget is exhausted. Default false.
    */
   isProgressing?(): boolean;
-  /** Whether it has existed for a while without being shed. Its bytes then count for a quarter. Default: it has not. */
+  /**
+   * Whether the consumer is long-lived. If so, its bytes are weighted by a quarter when choosing what to shed. Default
+   * false.
+   */
   isEstablished?(): boolean;
   /**
-   * Drops its buffers, usually by closing the connection. The account is already closed. It is called from inside the
-   * `charge` or `set` of any account, so it must defer whatever is not safe to re-enter.
-   * A consumer without it is never shed and must bound itself to a share of {@link MemoryBudget.limitBytes}.
-   * @param bytes what it held
+   * Drops the consumer's buffers, usually by closing the connection. The account is already closed. This is called from
+   * inside `charge` or `set` of any account, so it must defer work that is not re-entrant. A consumer without this
+   * method is never shed and must limit itself to a share of {@link MemoryBudget.limitBytes}.
+   *
+   * @param bytes the bytes that the consumer held
    */
   shed?(bytes: number): void;
 }
@@ -51,7 +57,11 @@ export interface MemoryAccount {
   /** Adds bytes, and sheds consumers if the budget is exhausted. @returns false if this account is closed or was shed */
   charge(bytes: number): boolean;
   release(bytes: number): void;
-  /** Charges or releases the difference to what it holds. @returns false if this account is closed or was shed */
+  /**
+   * Sets the account's total by charging or releasing the difference.
+   *
+   * @returns false if this account is closed or was shed
+   */
   set(bytes: number): boolean;
   /** Releases everything. */
   close(): void;
@@ -67,7 +77,7 @@ export interface MemoryAccount {
  * response.on("close", () => account.close());
  */
 export class MemoryBudget {
-  /** Called for each consumer that is shed, before its own `shed`. */
+  /** Called for each consumer that is shed, before the consumer's `shed` method. */
   onShed: (consumer: MemoryConsumer, bytes: number) => void = () => {};
   /** Called whenever another 4 MiB have been charged, whether or not they were released since. */
   onTurnover: () => void = () => {};
@@ -101,7 +111,10 @@ export class MemoryBudget {
     return this.#ledger.usedBytes;
   }
 
-  /** What the consumers of one kind hold. It visits every account, so it is for metrics, not for requests. */
+  /**
+   * Returns the bytes held by consumers of one kind. It visits every account, so use it for metrics and not per
+   * request.
+   */
   usedBytesOf(kind: MemoryKind): number {
     let bytes = 0;
     for (const account of this.#ledger.accounts) if (account.consumer.kind === kind) bytes += account.bytes;
@@ -226,7 +239,7 @@ function sumOf(accounts: readonly Account[]): number {
   return accounts.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-/** Among equals, the first, which is the oldest. */
+/** Returns the largest item. On a tie it returns the first, which is the oldest. */
 function largest<T>(items: Iterable<T>, sizeOf: (item: T) => number): T | undefined {
   let found: T | undefined;
   let foundSize = -1;

@@ -1,23 +1,30 @@
 const MIB = 1 << 20;
 
-/** A share is never smaller, so that a server with a tiny limit still serves requests of the default maximum size. */
+/**
+ * The minimum buffer limit when it is given as a fraction, so that a server with a tiny limit still serves requests of
+ * the default maximum size.
+ */
 const MIN_BUFFER_BYTES = 32 * MIB;
 /**
- * Left for what cannot be charged: garbage that is not collected yet, and the allocator's fragmentation. Under
- * `npm run abuse` these take about 200 MiB whatever the size of the tree, so the share only matters for small limits.
+ * The fraction reserved for memory that cannot be charged: uncollected garbage and allocator fragmentation. Under `npm
+ * run abuse` these take about 200 MiB regardless of the size of the tree, so the fraction only matters for small
+ * limits.
  */
 const SLACK_SHARE = 0.45;
 const MAX_SLACK_BYTES = 256 * MIB;
-/** The runtime needs about half of this, so below it nothing is reserved: the tree would have no space at all. */
+/**
+ * Reservations never reduce the data limit below this. The runtime needs about half of it, so the tree would otherwise
+ * have no space.
+ */
 const MIN_DATA_BYTES = 128 * MIB;
 
 /** How the memory of a process is divided. Each part is infinite where there is no limit. */
 export interface MemorySplit {
-  /** What the whole process may hold. */
+  /** The limit for the entire process. */
   readonly processBytes: number;
   /** The limit of the memory budget: all buffers that clients and peers can grow. */
   readonly bufferBytes: number;
-  /** What the process may hold besides those buffers before the tree stops growing. */
+  /** The memory that the process may use, excluding those buffers, before the tree stops growing. */
   readonly dataBytes: number;
 }
 
@@ -32,7 +39,10 @@ export function bufferLimitAt({ processBytes, bufferBytes, dataBytes }: MemorySp
   return Math.floor(Math.max(bufferBytes - excessBytes, bufferBytes / 2, Math.min(bufferBytes, MIN_BUFFER_BYTES)));
 }
 
-/** A limit that is given in bytes, or up to 1 as a share of `allBytes`; infinite for 0, which is no limit. */
+/**
+ * Converts a limit to bytes. A value up to 1 is a fraction of `allBytes`, a larger value is in bytes, and 0 means no
+ * limit (infinity).
+ */
 export function limitInBytes(limit: number, allBytes: number): number {
   if (limit === 0) return Number.POSITIVE_INFINITY;
   return limit <= 1 ? Math.floor(limit * allBytes) : limit;
@@ -40,7 +50,8 @@ export function limitInBytes(limit: number, allBytes: number): number {
 
 /**
  * Divides the memory of a process between data, buffers and slack.
- * @param settings each in bytes, or up to 1 as a share; 0 for no limit
+ *
+ * @param settings each limit is in bytes, or a fraction if it is at most 1; 0 means no limit
  * @param totalBytes the memory of the container, or of the machine
  */
 export function splitMemory(

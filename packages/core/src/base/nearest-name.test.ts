@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { editDistance, nearestName } from "./nearest-name.ts";
 
-test("distance counts inserted, deleted, replaced and swapped letters, whatever their case", () => {
+test("editDistance counts insertions, deletions, substitutions and transpositions, ignoring case", () => {
   const cases: readonly [string, string, number][] = [
     ["", "", 0],
     ["", "abc", 3],
@@ -16,7 +16,7 @@ test("distance counts inserted, deleted, replaced and swapped letters, whatever 
   for (const [left, right, wanted] of cases) assert.equal(editDistance(left, right), wanted, `${left} ${right}`);
 });
 
-test("distance does not care about the direction, and is never more than the longer word", () => {
+test("editDistance is symmetric and at most the length of the longer word", () => {
   fc.assert(
     fc.property(fc.string({ maxLength: 12 }), fc.string({ maxLength: 12 }), (left, right) => {
       const distance = editDistance(left, right);
@@ -27,7 +27,7 @@ test("distance does not care about the direction, and is never more than the lon
   );
 });
 
-test("the nearest name is one that could have been meant, or none", () => {
+test("nearestName returns a plausible match or undefined", () => {
   const names = ["snapCount", "tickTime", "dataDir", "dataLogDir"];
   const cases: readonly [string, string | undefined][] = [
     ["snpCount", "snapCount"],

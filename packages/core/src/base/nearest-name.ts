@@ -1,6 +1,8 @@
-// The nearest known name to a misspelt one: Damerau-Levenshtein distance (insert, delete, replace, swap neighbours).
 
-/** Number of single-letter edits, swaps of neighbours included, between two words. Case does not count. */
+/**
+ * Returns the case-insensitive Damerau-Levenshtein distance: the number of insertions, deletions, substitutions and
+ * adjacent transpositions between two words.
+ */
 export function editDistance(left: string, right: string): number {
   const a = left.toLowerCase();
   const b = right.toLowerCase();
@@ -22,7 +24,7 @@ export function editDistance(left: string, right: string): number {
   return last[b.length] ?? 0;
 }
 
-/** The closest of `names` to `word`, or undefined when none is close enough to be what was meant. */
+/** Returns the name closest to a misspelled `word`, for "did you mean" hints, or undefined if none is close enough. */
 export function nearestName(word: string, names: Iterable<string>): string | undefined {
   let best: string | undefined;
   let bestDistance = Math.max(1, Math.floor(word.length / 3));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { freed, poisonFreedMemory } from "./poison.ts";
 
-test("freed memory is overwritten when that is switched on, and only what is free", () => {
+test("only the freed range is overwritten, and only when poisoning is enabled", () => {
   const bytes = new Uint8Array(4);
   const ints = new Int32Array(3);
   poisonFreedMemory(false);

@@ -1,18 +1,18 @@
-/**
- * Memory that is used again can be poisoned: whoever gives it back has it overwritten at once, so that who goes on reading
- * it finds nonsense now and not only when somebody else has filled it. Costs time, so it is off until somebody switches it
- * on: the tests do, and the simulator. The switch is the whole process's, as the fault it looks for is.
- */
 const POISON_BYTE = 0xa5;
 const POISON_INT = 0xa5a5a5a5 | 0;
 
 let isOn = false;
 
+/**
+ * Enables or disables poisoning for the entire process. When enabled, pooled memory is overwritten as soon as it is
+ * freed, so that a use-after-free fails immediately and not only once the memory is reused. It is off by default
+ * because it is slow; the tests and the simulator enable it.
+ */
 export function poisonFreedMemory(on: boolean): void {
   isOn = on;
 }
 
-/** `memory[start, end)` is free from now on. */
+/** Marks `memory[start, end)` as free, and overwrites it if poisoning is enabled. */
 export function freed(memory: Uint8Array | Int32Array, start = 0, end = memory.length): void {
   if (isOn) memory.fill(memory instanceof Int32Array ? POISON_INT : POISON_BYTE, start, end);
 }

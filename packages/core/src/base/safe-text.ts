@@ -13,7 +13,9 @@ export function escapeControls(text: string): string {
   return text.replace(CONTROL, escapeOf);
 }
 
-/** Like {@link escapeControls}, but keeps line breaks and tabs. Use it for whole outputs. JSON keeps its meaning. */
+/**
+ * Like {@link escapeControls}, but keeps line breaks and tabs. Use it for multi-line output. JSON keeps its meaning.
+ */
 export function escapeControlsInLines(text: string): string {
   return text.replace(CONTROL, (character) =>
     character === "\n" || character === "\t" ? character : escapeOf(character),

@@ -1,15 +1,17 @@
 import { ExpectedArrival } from "./expected-arrival.ts";
 import { type FailureDetector, type Tuning, timeUsed } from "./failure-detector.ts";
 
-/** γ: how much the newest error counts. */
+/** γ: the weight of the latest estimation error. */
 const GAIN = 0.1;
-/** φ: how many mean deviations are waited for. β, the weight of the delay, is 1. */
+/** φ: the number of mean deviations in the margin. β, the weight of the delay, is 1. */
 const DEVIATIONS = 4;
 
 /**
- * Chen's expected arrival, and a margin that follows its errors as TCP's timer follows round trips: Bertier, Marin and Sens,
- * "Implementation and Performance Evaluation of an Adaptable Failure Detector", DSN 2002. Where they add a time that grows with
- * each mistake, `marginMs` stays what it is: here a mistake ends the connection, and the detector with it.
+ * Chen's expected arrival time plus a margin that adapts to the estimation error, like TCP's retransmission timer. See
+ * Bertier, Marin and Sens, "Implementation and Performance Evaluation of an Adaptable Failure Detector", DSN 2002.
+ *
+ * The paper adds a term that grows with each false suspicion. Here `marginMs` is constant, because a suspicion closes
+ * the connection and discards the detector.
  */
 export class BertierDetector implements FailureDetector {
   readonly #expected: ExpectedArrival;

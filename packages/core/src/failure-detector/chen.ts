@@ -2,8 +2,9 @@ import { ExpectedArrival } from "./expected-arrival.ts";
 import { type FailureDetector, type Tuning, timeUsed } from "./failure-detector.ts";
 
 /**
- * The expected arrival, and a constant margin: NFD-E of Chen, Toueg and Aguilera, "On the Quality of Service of Failure
- * Detectors", IEEE Transactions on Computers 51(5), 2002, section 6.3. Their η is `intervalMs`, their α `marginMs`.
+ * The expected arrival time plus a constant margin: NFD-E of Chen, Toueg and Aguilera, "On the Quality of Service of
+ * Failure Detectors", IEEE Transactions on Computers 51(5), 2002, section 6.3. The paper's η is `intervalMs` and its α
+ * is `marginMs`.
  */
 export class ChenDetector implements FailureDetector {
   readonly #expected: ExpectedArrival;

@@ -1,4 +1,4 @@
-/** What all detectors have in common, and what is refused. */
+/** Properties shared by all detectors, and validation of their configuration. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -6,12 +6,12 @@ import { DETECTOR_KINDS, makeDetector, parseChoice } from "./choice.ts";
 import { phiOf } from "./normal-tail.ts";
 
 for (const kind of DETECTOR_KINDS) {
-  test(`${kind}: nobody is suspected before the first heartbeat`, () => {
+  test(`${kind}: the peer is not suspected before the first heartbeat`, () => {
     const detector = makeDetector({ kind }, 100);
     assert.deepEqual([detector.suspicion(1e9), detector.deadline()], [0, Number.POSITIVE_INFINITY]);
   });
 
-  test(`${kind}: suspicion never falls in a silence, and reaches 1 at the deadline`, () => {
+  test(`${kind}: suspicion never decreases between heartbeats, and reaches 1 at the deadline`, () => {
     const holds = (gapsMs: number[]) => {
       const detector = makeDetector({ kind, window: 5 }, 100);
       let atMs = 1e9;
@@ -33,7 +33,7 @@ for (const kind of DETECTOR_KINDS) {
   });
 }
 
-test("φ agrees with the tables of the normal distribution, far out too", () => {
+test("φ matches the tables of the normal distribution, including the far tail", () => {
   const tails = [-1, 0, 1, 2.999999999, 3, 6, 20].map((z) => Number((10 ** -phiOf(z)).toPrecision(5)));
   assert.deepEqual(tails, [0.84134, 0.5, 0.15866, 0.0013499, 0.0013499, 9.8659e-10, 2.7536e-89]);
 });

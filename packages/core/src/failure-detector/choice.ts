@@ -1,4 +1,4 @@
-/** Which detector somebody wants: as a program says it, as a line of zoo.cfg says it, and what is refused of either. */
+/** The available failure detectors. */
 import { nearestName } from "../base/index.ts";
 import { BertierDetector } from "./bertier.ts";
 import { ChenDetector } from "./chen.ts";
@@ -10,10 +10,10 @@ import { PhiDetector } from "./phi.ts";
 export const DETECTOR_KINDS = ["fixed", "chen", "bertier", "phi", "histogram"] as const;
 export type DetectorKind = (typeof DETECTOR_KINDS)[number];
 
-/** Which failure detector watches, and how patient it is: docs/failure-detection.md. */
+/** Selects a failure detector and its parameters. See docs/failure-detection.md. */
 export interface DetectorChoice extends Partial<Omit<Tuning, "intervalMs">> {
   readonly kind: DetectorKind;
-  /** Heartbeats that a detector must have seen before it is heeded. Default 10. */
+  /** The number of heartbeats that the detector must receive before its verdict is used. Default 10. */
   readonly warmUp?: number;
 }
 
@@ -35,13 +35,19 @@ const RANGES: Record<Parameter, { min: number; max: number; isWhole?: true }> = 
   quantile: { min: 0.5, max: 1 },
 };
 
-/** A detector for a peer that sends every `intervalMs`; `choiceProblem` has found nothing wrong with the choice. */
+/**
+ * Creates a detector for a peer that sends a heartbeat every `intervalMs`. `choice` must have passed
+ * {@link validateDetectorChoice}.
+ */
 export function makeDetector(choice: DetectorChoice, intervalMs: number): FailureDetector {
   const { kind, marginMs = intervalMs / 2, window = 200, threshold = 8, quantile = 1 } = choice;
   return new DETECTORS[kind].Detector({ intervalMs, marginMs, window, threshold, quantile });
 }
 
-/** What to write instead, as words that follow "write"; undefined if it is a good choice. */
+/**
+ * Validates a detector configuration. Returns undefined if it is valid, or else a phrase that describes the expected
+ * value and can follow "write" in an error message.
+ */
 export function choiceProblem(choice: DetectorChoice): string | undefined {
   const { kind, ...given } = { ...choice };
   if (!DETECTOR_KINDS.includes(kind)) return `one of the kinds ${DETECTOR_KINDS.join(", ")}`;
@@ -56,7 +62,7 @@ export function choiceProblem(choice: DetectorChoice): string | undefined {
   return undefined;
 }
 
-/** Reads `phi`, or `phi threshold=10 marginMs=200`; commas do as well as blanks. */
+/** Parses a setting such as `phi` or `phi threshold=10 marginMs=200`. Parameters are separated by spaces or commas. */
 export function parseChoice(text: string): { value: DetectorChoice } | { problem: string } {
   const [kind = "", ...words] = text.match(/[^\s,]+/g) ?? [];
   const parameters = words.map((word) => {

@@ -2,7 +2,10 @@ import type { DetectorChoice } from "./choice.ts";
 import { NEVER } from "./failure-detector.ts";
 import { Vigil } from "./vigil.ts";
 
-/** A server's vigils, one for each session or connection. They are kept here, so that those have no field for what few use. */
+/**
+ * A server's liveness monitors, one per session or connection. They live in a WeakMap so that sessions and connections
+ * need no field for this rarely used feature.
+ */
 export class ClientVigils {
   readonly #choice: DetectorChoice;
   readonly #vigils = new WeakMap<object, Vigil>();
@@ -11,9 +14,12 @@ export class ClientVigils {
     this.#choice = choice;
   }
 
-  /** A client has shown life. Returns how long a silence of it is not suspect: its session's timeout until more is known. */
+  /**
+   * Records activity from a client. Returns how long the client may stay silent before it is suspected. During warm-up
+   * this is its session timeout.
+   */
   heard(client: object, timeoutMs: number, nowMs: number): number {
-    // Clients of all languages ping after a third of their timeout at the latest.
+    // Every client library pings after at most a third of its session timeout.
     const intervalMs = timeoutMs / 3;
     let vigil = this.#vigils.get(client);
     if (vigil?.intervalMs !== intervalMs) {

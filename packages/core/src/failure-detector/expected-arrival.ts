@@ -1,7 +1,10 @@
 import { NEVER, type Tuning } from "./failure-detector.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 
-/** When the next heartbeat should come: when it is due, and as late as the last ones were on average. Chen's EA. */
+/**
+ * Estimates the arrival time of the next heartbeat (Chen's EA): its scheduled time plus the mean lateness of recent
+ * heartbeats.
+ */
 export class ExpectedArrival {
   readonly #intervalMs: number;
   readonly #lateness: SlidingWindow;
@@ -21,7 +24,10 @@ export class ExpectedArrival {
     return this.#dueMs + this.#lateness.mean;
   }
 
-  /** Returns how much later than expected it came; null if nothing was expected, or if a later one has overtaken it. */
+  /**
+   * Records a heartbeat and returns how much later than expected it arrived. Returns null for the first heartbeat and
+   * for one that arrives out of order.
+   */
   arrived(atMs: number, sequence?: number): number | null {
     const isFirst = this.#dueMs === NEVER;
     const dueMs = sequence === undefined ? this.#dueMs : sequence * this.#intervalMs;

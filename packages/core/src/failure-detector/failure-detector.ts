@@ -1,36 +1,46 @@
 /**
- * Tells from the heartbeats of a peer when its silence means that it is gone. Times are milliseconds of one monotonic clock,
- * the receiver's. Before the first heartbeat nobody is suspected.
+ * Decides from a peer's heartbeats when to suspect that it has failed. Times are milliseconds on the receiver's
+ * monotonic clock. The peer is never suspected before its first heartbeat.
  */
 export interface FailureDetector {
   /**
-   * A heartbeat has arrived. `sequence` is its number, where the sender keeps a schedule and counts: then those that were lost
-   * are known. Without numbers each is due one interval after the one before, as ZooKeeper's pings are. Give all a number, or none.
+   * Records a heartbeat. Pass `sequence` if the sender numbers its heartbeats and sends them on a fixed schedule, so
+   * that lost ones are detected. Without it, each heartbeat is due one interval after the previous one, like
+   * ZooKeeper's pings. Pass it either always or never.
    */
   heartbeat(atMs: number, sequence?: number): void;
-  /** From 0 up. It never falls while the peer is silent, and reaches 1 at the deadline. */
+  /** Returns the suspicion level, 0 or more. It never decreases between heartbeats, and reaches 1 at the deadline. */
   suspicion(nowMs: number): number;
-  /** From then on the peer is suspected, unless a heartbeat comes first. */
+  /** Returns the time at which the peer becomes suspected unless a heartbeat arrives first. */
   deadline(): number;
 }
 
-/** What detectors are made with; each takes what it has a use for. */
+/** The parameters of all detectors. Each detector uses the ones that apply to it. */
 export interface Tuning {
-  /** How often the peer sends. */
+  /** The time between the peer's heartbeats. */
   readonly intervalMs: number;
-  /** Added to whatever was learnt: a pause that is forgiven though none was ever seen. Default half an interval. */
+  /**
+   * A safety margin added to the estimate, to tolerate pauses longer than any observed so far. Default half an
+   * interval.
+   */
   readonly marginMs: number;
-  /** Heartbeats that are remembered. Default 200. */
+  /** The number of recent heartbeats used for the estimate. Default 200. */
   readonly window: number;
-  /** Of phi: with normal jitter, one heartbeat in 10 to this power is mistaken for a failure. Default 8. */
+  /** For `phi`: with normally distributed jitter, one heartbeat in 10^threshold causes a false suspicion. Default 8. */
   readonly threshold: number;
-  /** Of the histogram: a silence is suspect when it is as long as this share of those remembered. Default 1, the longest. */
+  /**
+   * For `histogram`: the peer is suspected when its silence reaches this quantile of the recent gaps between
+   * heartbeats. Default 1, the longest gap.
+   */
   readonly quantile: number;
 }
 
 export const NEVER = Number.POSITIVE_INFINITY;
 
-/** The suspicion of a detector that only knows yes and no: how much of the time until its deadline has passed. */
+/**
+ * The suspicion level of a binary detector: the elapsed fraction of the time between the last heartbeat and the
+ * deadline.
+ */
 export function timeUsed({ lastMs, deadlineMs }: { lastMs: number; deadlineMs: number }, nowMs: number): number {
   if (deadlineMs === NEVER) return 0;
   return deadlineMs > lastMs ? Math.max(0, nowMs - lastMs) / (deadlineMs - lastMs) : 1;

@@ -1,8 +1,9 @@
 import { type FailureDetector, NEVER, type Tuning, timeUsed } from "./failure-detector.ts";
 
 /**
- * A timer that each heartbeat starts again: ZooKeeper's way, and the "simple algorithm" of Chen, Toueg and Aguilera, "On the
- * Quality of Service of Failure Detectors", IEEE Transactions on Computers 51(5), 2002, section 1.2.1.
+ * A fixed timeout that restarts with each heartbeat, as in ZooKeeper. This is the "simple algorithm" of Chen, Toueg and
+ * Aguilera, "On the Quality of Service of Failure Detectors", IEEE Transactions on Computers 51(5), 2002, section
+ * 1.2.1.
  */
 export class FixedTimeout implements FailureDetector {
   readonly #timeoutMs: number;

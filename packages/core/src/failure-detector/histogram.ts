@@ -1,7 +1,10 @@
 /**
- * Assumes no distribution: the chance that the peer is gone is the share of the remembered times between heartbeats that this
- * silence has outlasted. Satzger, Pietzowski, Trumler and Ungerer, "A New Adaptive Accrual Failure Detector for Dependable
- * Distributed Systems", SAC 2007. `suspicion` is that share over `quantile`.
+ * An accrual detector that assumes no distribution. It estimates the probability of failure as the fraction of recent
+ * gaps between heartbeats that are shorter than the current silence. `suspicion` is that fraction divided by
+ * `quantile`.
+ *
+ * See Satzger, Pietzowski, Trumler and Ungerer, "A New Adaptive Accrual Failure Detector for Dependable Distributed
+ * Systems", SAC 2007.
  */
 import { type FailureDetector, NEVER, type Tuning } from "./failure-detector.ts";
 import { SlidingWindow } from "./sliding-window.ts";
@@ -9,7 +12,7 @@ import { SlidingWindow } from "./sliding-window.ts";
 export class HistogramDetector implements FailureDetector {
   readonly #tuning: Tuning;
   readonly #gaps: SlidingWindow;
-  /** The same, shortest first. */
+  /** The samples of `#gaps` in ascending order. */
   readonly #sorted: number[] = [];
   #lastMs = NEVER;
 
@@ -19,7 +22,7 @@ export class HistogramDetector implements FailureDetector {
   }
 
   heartbeat(atMs: number): void {
-    // The first has none before it: what the peer has promised stands in.
+    // The first heartbeat has no predecessor, so use the nominal interval.
     const gapMs = this.#lastMs === NEVER ? this.#tuning.intervalMs : atMs - this.#lastMs;
     this.#lastMs = atMs;
     const forgotten = this.#gaps.add(gapMs);
@@ -35,7 +38,7 @@ export class HistogramDetector implements FailureDetector {
     return this.#lastMs + (this.#sorted[this.#rank - 1] ?? NEVER) + this.#tuning.marginMs;
   }
 
-  /** A silence that has outlasted so many is suspect. */
+  /** The peer is suspected when its silence is at least as long as this many samples. */
   get #rank(): number {
     return Math.max(1, Math.ceil(this.#tuning.quantile * this.#sorted.length));
   }

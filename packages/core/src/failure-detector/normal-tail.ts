@@ -1,10 +1,13 @@
-/** The tail of the normal distribution as a power of ten, so that it keeps its digits where the probability itself is 0. */
+/**
+ * The tail probability of the normal distribution, computed as a logarithm so that it stays precise where the
+ * probability would underflow.
+ */
 
-/** Below so many deviations the power series needs few terms, above it the continued fraction. */
+/** Below this many standard deviations the power series converges quickly. Above it, the continued fraction does. */
 const FAR = 3;
 const TERMS = 40;
 
-/** −log₁₀ of the chance that a sample lies more than `z` deviations above the mean. */
+/** Returns −log₁₀ of the probability that a sample lies more than `z` standard deviations above the mean. */
 export function phiOf(z: number): number {
   if (z < 0) return -Math.log1p(-(10 ** -phiOf(-z))) / Math.LN10;
   const logDensity = -(z * z + Math.log(2 * Math.PI)) / 2;
@@ -18,7 +21,7 @@ export function phiOf(z: number): number {
   return (Math.log(fraction) - logDensity) / Math.LN10;
 }
 
-/** The inverse, for a `phi` up to 200. */
+/** The inverse of {@link phiOf}, for `phi` up to 200. */
 export function deviationsOf(phi: number): number {
   let z = 0;
   for (let step = 16; step > 1e-10; step /= 2) z += phiOf(z) < phi ? step : -step;

@@ -1,4 +1,7 @@
-/** Each detector against what its paper says, on traces of its kind. docs/failure-detection.md says where each figure is from. */
+/**
+ * Checks each detector against the results in its paper, on similar traces. docs/failure-detection.md gives the source
+ * of each number.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type DetectorChoice, makeDetector } from "./choice.ts";
@@ -16,7 +19,7 @@ function judgeOn(network: Network, intervalMs: number) {
 }
 
 function assertNear(found: number, expected: number, share: number): void {
-  assert.ok(Math.abs(found / expected - 1) <= share, `${found} is not ${expected} (seed ${seed})`);
+  assert.ok(Math.abs(found / expected - 1) <= share, `expected about ${expected}, got ${found} (seed ${seed})`);
 }
 
 const LOSS = 0.01;
@@ -26,7 +29,7 @@ const onLan = judgeOn((chance) => () => 30 + 5 * normal(chance), 100);
 const onWan = judgeOn((chance) => () => (chance() < 0.004 ? LOST : 140 + 8 * normal(chance)), 100);
 
 for (const shiftMs of [40, 80, 500, 1020]) {
-  test(`Chen, δ = ${shiftMs} ms: mistakes recur as theorem 5 says, and a crash is detected after δ + η`, () => {
+  test(`Chen, δ = ${shiftMs} ms: the mistake rate matches theorem 5, and a crash is detected after δ + η`, () => {
     const missing = (afterMs: number) => LOSS + (1 - LOSS) * Math.exp(-Math.max(0, afterMs) / DELAY_MS);
     const expected = (1 - missing(shiftMs + 1000)) * missing(shiftMs) * missing(shiftMs - 1000);
     const { mistakes, detectionMs } = onChens({ kind: "chen", window: 32, marginMs: shiftMs - DELAY_MS });
@@ -35,10 +38,10 @@ for (const shiftMs of [40, 80, 500, 1020]) {
   });
 }
 
-test("a fixed timeout adds the longest delay to its detection time, and errs more than Chen's with the same margin", () => {
+test("a fixed timeout adds the longest delay to its detection time, and makes more mistakes than Chen's with the same margin", () => {
   const fixed = onChens({ kind: "fixed", marginMs: 40 });
   const chen = onChens({ kind: "chen", window: 32, marginMs: 40 });
-  // The difference of two exponential delays follows Laplace's law.
+  // The difference of two exponential delays has a Laplace distribution.
   assertNear(fixed.mistakes, LOSS + Math.exp(-40 / DELAY_MS) / 2, 0.05);
   assert.ok(fixed.mistakes > 1.2 * chen.mistakes);
   assert.ok(fixed.longestDetectionMs > 1040 + 9 * DELAY_MS);
@@ -51,7 +54,7 @@ for (const threshold of [1, 2, 3]) {
   });
 }
 
-test("phi errs less with a larger window", () => {
+test("phi makes fewer mistakes with a larger window", () => {
   const rates = [5, 20, 1000].map((window) => onWan({ kind: "phi", threshold: 3, window }).mistakes);
   assert.ok(
     rates.every((rate, at) => rate > (rates[at + 1] ?? 0)),
@@ -59,15 +62,15 @@ test("phi errs less with a larger window", () => {
   );
 });
 
-test("Bertier's detects sooner than Chen's with a safe margin, errs more, and suffers from losses", () => {
+test("Bertier's detects sooner than Chen's with a safe margin, makes more mistakes, and is sensitive to packet loss", () => {
   const [bertier, chen] = [onLan({ kind: "bertier" }), onLan({ kind: "chen", marginMs: 30 })];
-  // Four mean deviations of a normal error, which following it with a gain of 0.1 has widened a little.
+  // Four mean deviations of a normal error, slightly widened by tracking it with a gain of 0.1.
   assertNear(bertier.detectionMs - 130, 4 * 5 * Math.sqrt(2 / Math.PI) * Math.sqrt(2 / 1.9), 0.02);
   assert.ok(bertier.detectionMs < chen.detectionMs && bertier.mistakes > chen.mistakes);
   assertNear(onWan({ kind: "bertier" }).mistakes - bertier.mistakes, 0.004, 0.2);
 });
 
-test("the histogram errs as often as it was told to where times are not normal, and phi does not", () => {
+test("with non-normal delays, the histogram keeps its configured mistake rate and phi does not", () => {
   assertNear(onChens({ kind: "histogram", quantile: 0.9, window: 1000 }).mistakes, 0.1, 0.05);
   assertNear(onChens({ kind: "histogram", quantile: 1, window: 999 }).mistakes, 0.001, 0.2);
   assert.ok(onChens({ kind: "phi", threshold: 3, window: 999 }).mistakes > 0.009);

@@ -2,12 +2,17 @@ import { type FailureDetector, NEVER, type Tuning } from "./failure-detector.ts"
 import { deviationsOf, phiOf } from "./normal-tail.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 
-/** No timer is more exact, however regular its heartbeats have been. */
+/**
+ * A lower bound on the standard deviation. Timers are no more precise than this, however regular the heartbeats have
+ * been.
+ */
 const LEAST_DEVIATION_MS = 1;
 
 /**
- * Takes the times between heartbeats for normally distributed; φ is −log₁₀ of the chance that one is as long as this silence.
- * Hayashibara, Défago, Yared and Katayama, "The φ Accrual Failure Detector", SRDS 2004. `suspicion` is φ over its threshold.
+ * An accrual detector that assumes normally distributed gaps between heartbeats. φ is −log₁₀ of the probability of a
+ * gap as long as the current silence, and `suspicion` is φ divided by the threshold.
+ *
+ * See Hayashibara, Défago, Yared and Katayama, "The φ Accrual Failure Detector", SRDS 2004.
  */
 export class PhiDetector implements FailureDetector {
   readonly #tuning: Tuning;

@@ -1,10 +1,13 @@
-/** The newest samples, their mean and their deviation. Adding one takes the same time however many there are. */
+/** The mean and standard deviation of the most recent samples. Adding a sample takes O(1) time. */
 export class SlidingWindow {
   readonly #capacity: number;
   readonly #samples: number[] = [];
   #next = 0;
   #mean = 0;
-  /** Of the distances from the mean (Welford): squares of the samples themselves would lose a small jitter of large times. */
+  /**
+   * The sum of squared distances from the mean (Welford's method). Summing the squares of large samples would lose
+   * small jitter to rounding.
+   */
   #squares = 0;
 
   constructor(capacity: number) {
@@ -15,7 +18,7 @@ export class SlidingWindow {
     return this.#samples.length;
   }
 
-  /** 0 without samples. */
+  /** 0 if there are no samples. */
   get mean(): number {
     return this.#mean;
   }
@@ -24,7 +27,7 @@ export class SlidingWindow {
     return this.#squares > 0 ? Math.sqrt(this.#squares / this.size) : 0;
   }
 
-  /** Returns the sample that is forgotten for it, once the window is full. */
+  /** Adds a sample. Returns the evicted sample if the window was full. */
   add(sample: number): number | undefined {
     const forgotten = this.#samples[this.#next];
     this.#samples[this.#next] = sample;

@@ -1,20 +1,26 @@
-/**
- * A detector at work on a ZooKeeper connection, which has no heartbeats of the regular kind: any packet is a sign of life, they
- * come by thousands or not at all, and some only when they are asked for. A detector that took each for a heartbeat would learn
- * from a busy second that a quiet one is a failure.
- *
- * So what is learnt is how much later than due the signs come. About once an interval, the worst of that becomes one heartbeat,
- * that much late; and the time by which the detector lets the next heartbeat be late is given to the next sign.
- */
 import { type DetectorChoice, makeDetector } from "./choice.ts";
 import { type FailureDetector, NEVER } from "./failure-detector.ts";
 
 const WARM_UP = 10;
-/** Of an interval: a ping that comes a little early is a heartbeat of its own all the same. */
+/**
+ * The minimum fraction of an interval between two heartbeats, so that a slightly early ping still counts as a separate
+ * heartbeat.
+ */
 const EARLIEST = 0.9;
-/** What is due now cannot be here yet, whatever a detector without a margin has learnt. */
+/** A response cannot arrive instantly, even if a detector without a margin predicts that. */
 const LEAST_SLACK_MS = 1;
 
+/**
+ * Applies a failure detector to a ZooKeeper connection.
+ *
+ * Such a connection has no regular heartbeats. Every packet shows that the peer is alive, packets arrive in bursts or
+ * not at all, and some peers only send responses. A detector that treated each packet as a heartbeat would learn from a
+ * busy second that a quiet second is a failure.
+ *
+ * The monitor therefore measures how overdue each packet is. About once per interval it feeds the detector one
+ * synthetic heartbeat, delayed by the worst lateness in that interval. The lateness that the detector tolerates for the
+ * next heartbeat then applies to the next packet.
+ */
 export class Vigil {
   readonly intervalMs: number;
   readonly #detector: FailureDetector;
@@ -23,33 +29,36 @@ export class Vigil {
   #slackMs = NEVER;
   #worstMs = 0;
   #learnAtMs = Number.NEGATIVE_INFINITY;
-  /** The last heartbeat, in the detector's time. */
+  /** The time of the last synthetic heartbeat. */
   #beatMs = 0;
 
-  /** @param intervalMs between the pings of an idle connection */
+  /** @param intervalMs the time between pings on an idle connection */
   constructor(choice: DetectorChoice, intervalMs: number) {
     this.intervalMs = intervalMs;
     this.#detector = makeDetector(choice, intervalMs);
     this.#warmUp = choice.warmUp ?? WARM_UP;
   }
 
-  /** From then on the peer is suspected. Infinity while nothing is due, and while the detector warms up. */
+  /** The time at which the peer becomes suspected. Infinity while no packet is due and during warm-up. */
   get deadlineMs(): number {
     return this.#dueMs + this.#slackMs;
   }
 
-  /** A peer that pings by itself has said something: the next is due within an interval. */
+  /** Records a packet from a peer that sends pings. The next packet is due within one interval. */
   heard(nowMs: number): void {
     this.answered(nowMs);
     this.#dueMs = nowMs + this.intervalMs;
   }
 
-  /** A peer that only answers was asked. Counting from here, a ping that we sent late is not held against it. */
+  /**
+   * Records a ping sent to a peer that only responds. The response is timed from now, so a late ping does not count
+   * against the peer.
+   */
   asked(nowMs: number): void {
     this.#dueMs = Math.min(this.#dueMs, nowMs);
   }
 
-  /** Such a peer has said something. */
+  /** Records a packet from a peer that only responds. */
   answered(nowMs: number): void {
     this.#worstMs = Math.max(this.#worstMs, nowMs - this.#dueMs);
     this.#dueMs = NEVER;

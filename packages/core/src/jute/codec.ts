@@ -1,6 +1,6 @@
 /**
- * Schemas. A codec is a value that both writes and reads one shape, and `record({...})` makes a codec of a list of
- * fields in wire order; the TypeScript type is derived from it, so shape and codec cannot disagree.
+ * Writes and reads values of one type. `record({...})` builds a codec from fields in wire order. The TypeScript type is
+ * derived from the codec, so the two cannot disagree.
  */
 import { ProtocolError } from "./protocol-error.ts";
 import { Reader } from "./reader.ts";
@@ -11,18 +11,18 @@ export interface Codec<T> {
   read(reader: Reader): T;
 }
 
-/** The TypeScript type that a codec carries. */
+/** The TypeScript type of a codec's values. */
 export type Infer<C> = C extends Codec<infer T> ? T : never;
 
 export const byte: Codec<number> = { write: (w, v) => w.byte(v), read: (r) => r.byte() };
 export const bool: Codec<boolean> = { write: (w, v) => w.bool(v), read: (r) => r.bool() };
 export const int: Codec<number> = { write: (w, v) => w.int(v), read: (r) => r.int() };
-/** All 64 bits, as a bigint: session ids and owners. */
+/** A 64-bit integer as a bigint, for session IDs and ephemeral owners. */
 export const long: Codec<bigint> = { write: (w, v) => w.long(v), read: (r) => r.long() };
-/** A 64-bit integer that fits a number: zxids and times. A larger one is refused. */
+/** A 64-bit integer as a number, for zxids and times. Reading a value beyond 2^53 throws. */
 export const number: Codec<number> = { write: (w, v) => w.number(v), read: (r) => r.number() };
 export const buffer: Codec<Uint8Array | null> = { write: (w, v) => w.buffer(v), read: (r) => r.buffer() };
-/** As `buffer`, but what is read is a window on the reader's memory: copy it before keeping it. */
+/** Like `buffer`, but reads a zero-copy view of the reader's memory. Copy the result before keeping it. */
 export const bufferView: Codec<Uint8Array | null> = { write: (w, v) => w.buffer(v), read: (r) => r.bufferView() };
 export const ustring: Codec<string> = { write: (w, v) => w.ustring(v), read: (r) => r.ustring() };
 export const nullableUstring: Codec<string | null> = {
@@ -30,12 +30,12 @@ export const nullableUstring: Codec<string | null> = {
   read: (r) => r.nullableUstring(),
 };
 
-/** A counted list; a null one reads as empty, because most ZooKeeper requests do not tell them apart. */
+/** A length-prefixed list. A null list reads as empty, because most ZooKeeper requests do not distinguish the two. */
 export function vector<T>(item: Codec<T>): Codec<T[]> {
   return vectorOf(item, (reader) => reader.count());
 }
 
-/** A counted list that must be there: a null one is refused. */
+/** A length-prefixed list that must not be null. */
 export function requiredVector<T>(item: Codec<T>): Codec<T[]> {
   return vectorOf(item, (reader) => {
     const count = reader.count();
@@ -58,7 +58,7 @@ function vectorOf<T>(item: Codec<T>, countOf: (reader: Reader) => number): Codec
   };
 }
 
-// biome-ignore lint/suspicious/noExplicitAny: a field may carry any type; Infer gives it back exactly.
+// biome-ignore lint/suspicious/noExplicitAny: a field can have any type, and Infer recovers it.
 type Fields = Record<string, Codec<any>>;
 
 export interface RecordCodec<F extends Fields> extends Codec<{ [K in keyof F]: Infer<F[K]> }> {
@@ -84,8 +84,8 @@ export function record<F extends Fields>(fields: F): RecordCodec<F> {
 }
 
 /**
- * A record whose codec is written out by hand, for those that travel thousands of times a second; the fields still say
- * what it is, and a test of the room that has it compares the two.
+ * A record with a hand-written codec, for records on hot paths. `fields` still defines the format, and a test in the
+ * record's module compares the hand-written codec with `bySchema`.
  */
 export function handWritten<F extends Fields>(
   fields: F,
@@ -100,10 +100,10 @@ export function encode<T>(codec: Codec<T>, value: T): Uint8Array {
   return writer.copy();
 }
 
-/** Decodes a whole value; bytes left over are an error. */
+/** Decodes one value that fills `bytes`. Trailing bytes are an error. */
 export function decode<T>(codec: Codec<T>, bytes: Uint8Array): T {
   const reader = new Reader(bytes);
   const value = codec.read(reader);
-  if (reader.remaining !== 0) throw new ProtocolError(`${reader.remaining} bytes left over after a whole record`);
+  if (reader.remaining !== 0) throw new ProtocolError(`${reader.remaining} bytes left over after a complete record`);
   return value;
 }

@@ -1,61 +1,64 @@
-/**
- * Cuts a byte stream into frames: int length, then that many bytes. Chunks go in as the network delivers them; frames
- * come out one at a time, so that a connection under back-pressure simply stops asking.
- *
- *   append(chunk) … next() → true: the frame is bytes[start, end) … next() → false: more chunks needed … keep()
- *
- * Frames that lie whole in one chunk are not copied; of a frame in pieces, only the pieces are. Such a frame is held in
- * no more memory than twice what has arrived of it, whatever length its first bytes claim.
- */
 import { ProtocolError } from "./protocol-error.ts";
 import type { SpareMemory } from "./spare-memory.ts";
 
 const EMPTY = new Uint8Array(0);
 
+/**
+ * Splits a byte stream into frames, each prefixed with a 4-byte length. The caller pulls frames one at a time, so a
+ * connection applies backpressure by not calling `next`.
+ *
+ * Call `append` with each received chunk. While `next` returns true, the current frame is `bytes[start, end)`. Call
+ * `keep` before the chunk's memory is reused.
+ *
+ * A frame that lies within one chunk is zero-copy. A fragmented frame is copied into a buffer at most twice the size of
+ * the part received so far, regardless of the length that its prefix claims.
+ */
 export class FrameBuffer {
   /** The memory that holds the current frame, until the next `append`, `next` or `keep`. */
   bytes: Uint8Array = EMPTY;
-  /** First byte of the current frame's payload. */
+  /** The offset of the current frame's payload. */
   start = 0;
-  /** After the last byte of the current frame's payload. */
+  /** The offset just after the current frame's payload. */
   end = 0;
 
   /** Largest payload accepted, in bytes. */
   maxFrameBytes: number;
-  /** What the operator knows that limit as. */
+  /** The name of the setting behind `maxFrameBytes`, for error messages. */
   readonly #limit: string;
   readonly #spare: SpareMemory | null;
-  /** bytes[#read, #filled) is what has not been handed out. */
+  /** bytes[#read, #filled) has not been consumed yet. */
   #read = 0;
   #filled = 0;
-  /** True while `bytes` is a copy of what has arrived, to which later chunks are added. */
+  /** True while `bytes` is a private copy, to which later chunks are appended. */
   #isCopy = false;
-  /** What a chunk had beyond the frame that it completed: the next frames. Empty unless `bytes` is a copy. */
+  /** The part of the last chunk after the frame that it completed. Empty unless `bytes` is a copy. */
   #rest: Uint8Array = EMPTY;
 
-  /** @param spare where the memory of frames in pieces comes from and goes to, if its user keeps none of them */
+  /**
+   * @param pool supplies the buffers for fragmented frames. Pass it only if the caller keeps no reference to a frame.
+   */
   constructor(maxFrameBytes: number, limit = "jute.maxbuffer", spare: SpareMemory | null = null) {
     this.maxFrameBytes = maxFrameBytes;
     this.#limit = limit;
     this.#spare = spare;
   }
 
-  /** Bytes received that belong to no frame handed out so far. */
+  /** The number of bytes received but not yet consumed. */
   get pending(): number {
     return this.#filled - this.#read + this.#rest.length;
   }
 
-  /** The size of the memory that this buffer owns; 0 while it only looks at the caller's chunk. */
+  /** The size of the memory that this buffer owns. It is 0 while the buffer only borrows the caller's chunk. */
   get heldBytes(): number {
     return this.#isCopy ? this.bytes.length : 0;
   }
 
-  /** Takes what has arrived. The chunk must stay as it is until its frames are handed out, or until `keep`. */
+  /** Adds a received chunk. The caller must not modify it until its frames are consumed or `keep` is called. */
   append(chunk: Uint8Array): void {
     if (this.pending === 0) return this.#lookAt(chunk);
     if (this.#rest.length > 0) this.keep();
     let missing = this.#missing();
-    // Whole frames still wait before the one in pieces.
+    // A complete frame is still waiting to be consumed.
     if (missing === 0) return this.#copy(chunk, 0, chunk.length);
     let copied = 0;
     for (; missing > 0 && copied < chunk.length; missing = this.#missing()) {
@@ -66,7 +69,7 @@ export class FrameBuffer {
     this.#rest = copied === chunk.length ? EMPTY : chunk.subarray(copied);
   }
 
-  /** What is left of the last chunk is copied, for its memory is about to be used for something else. */
+  /** Copies the unconsumed part of the last chunk, so that the caller can reuse the chunk's memory. */
   keep(): void {
     const rest = this.#rest;
     this.#rest = EMPTY;
@@ -75,7 +78,7 @@ export class FrameBuffer {
     else if (!this.#isCopy) this.#startCopy(0);
   }
 
-  /** Forgets all that has arrived, and gives its memory back. */
+  /** Discards all received bytes and releases their memory. */
   clear(): void {
     this.#lookAt(EMPTY);
   }
@@ -89,7 +92,9 @@ export class FrameBuffer {
     this.#rest = EMPTY;
   }
 
-  /** How many bytes the first frame lacks: 0 if it is whole, infinitely many if it will be refused. */
+  /**
+   * Returns the number of bytes missing from the first frame: 0 if it is complete, infinity if its length is invalid.
+   */
   #missing(): number {
     const there = this.#filled - this.#read;
     if (there < 4) return 4 - there;
@@ -104,7 +109,7 @@ export class FrameBuffer {
     this.#filled += size;
   }
 
-  /** Moves what is there into other memory, with room for that many bytes more at least. */
+  /** Moves the unconsumed bytes to a new buffer with space for at least `extraBytes` more. */
   #startCopy(more: number): void {
     const there = this.#filled - this.#read;
     const size = there + Math.max(more, Math.min(this.#missing() || there, there));
@@ -121,7 +126,7 @@ export class FrameBuffer {
     if (this.#isCopy) this.#spare?.give(this.bytes);
   }
 
-  /** The next four bytes as an integer without taking them, or undefined until they are there. */
+  /** Returns the next four bytes as an integer without consuming them, or undefined if they have not arrived yet. */
   peekInt(): number | undefined {
     if (this.#read === this.#filled && this.#rest.length > 0) this.#lookAt(this.#rest);
     return this.#filled - this.#read < 4 ? undefined : this.#intAt(this.#read);
@@ -133,8 +138,9 @@ export class FrameBuffer {
   }
 
   /**
-   * Moves to the next frame, if the whole of it has arrived.
-   * @throws ProtocolError when its length is negative or over `maxFrameBytes`.
+   * Advances to the next frame. Returns false if it has not arrived completely.
+   *
+   * @throws ProtocolError if its length is negative or exceeds `maxFrameBytes`
    */
   next(): boolean {
     const size = this.peekInt();
@@ -149,12 +155,15 @@ export class FrameBuffer {
     return true;
   }
 
-  /** Undoes the `next` just before: its frame will be handed out again. */
+  /** Undoes the preceding `next`, so that the same frame is returned again. */
   putBack(): void {
     this.#read = this.start - 4;
   }
 
-  /** Takes `size` bytes that are no frame (a four-letter word's argument), or undefined until they are there. */
+  /**
+   * Consumes `size` unframed bytes, such as the argument of a four-letter word. Returns undefined if they have not
+   * arrived yet.
+   */
   take(size: number): Uint8Array | undefined {
     if (this.#filled - this.#read < size) return undefined;
     const taken = this.bytes.subarray(this.#read, this.#read + size);

@@ -1,4 +1,4 @@
-/** Bytes: jute's reader, writer, schemas and framing. Runs anywhere; imports nothing. */
+/** Jute, ZooKeeper's serialization format: reader, writer, codecs and framing. No I/O. */
 export {
   bool,
   buffer,

@@ -58,7 +58,7 @@ test("null and empty buffers stay distinct", () => {
   assert.deepEqual(decode(buffer, fromHex("00000000")), new Uint8Array(0));
 });
 
-test("any value survives the wire", () => {
+test("every value round-trips", () => {
   fc.assert(
     fc.property(
       fc.record(
@@ -79,7 +79,7 @@ test("any value survives the wire", () => {
   );
 });
 
-test("a value is written whole wherever the writer's memory ends, and nothing before it changes", () => {
+test("a value is written correctly wherever the writer has to grow", () => {
   const value = {
     flag: true,
     small: -2,
@@ -94,14 +94,14 @@ test("a value is written whole wherever the writer's memory ends, and nothing be
   for (let memory = 0; memory <= whole.length; memory++) {
     const writer = new Writer(memory);
     Everything.write(writer, value);
-    assert.equal(toHex(writer.copy()), toHex(whole), `with ${memory} bytes at first`);
+    assert.equal(toHex(writer.copy()), toHex(whole), `initial capacity ${memory} bytes`);
   }
 });
 
 const refused = [
   { name: "a number beyond 2^53", codec: number, hex: "7fffffffffffffff" },
   { name: "a truncated int", codec: int, hex: "000000" },
-  { name: "a string longer than what is there", codec: ustring, hex: "0000000561" },
+  { name: "a string longer than the input", codec: ustring, hex: "0000000561" },
   { name: "a string of negative length", codec: ustring, hex: "fffffffe" },
   { name: "a null string where one is required", codec: ustring, hex: "ffffffff" },
   { name: "a count that cannot fit", codec: vector(ustring), hex: "7fffffff00000000" },
@@ -114,7 +114,7 @@ for (const hex of ["ffffffff", "fffffffe", "80000000"]) {
 }
 
 for (const { name, codec, hex } of refused) {
-  test(`${name} is refused`, () => {
+  test(`${name} is rejected`, () => {
     assert.throws(() => decode<unknown>(codec, fromHex(hex)), ProtocolError);
   });
 }
@@ -134,7 +134,7 @@ test("UTF-8 agrees with the platform's encoder on any text, lone surrogates incl
   );
 });
 
-test("frames come out whole however the stream is cut, whoever stops taking them, from memory that is used again", () => {
+test("frames are reassembled for any chunking, with a pausing consumer and reused chunk memory", () => {
   fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 40 })),
@@ -166,14 +166,14 @@ test("frames come out whole however the stream is cut, whoever stops taking them
 });
 
 for (const length of [-1, 65, 0x7fffffff]) {
-  test(`a frame length of ${length} is refused before its bytes arrive`, () => {
+  test(`a frame length of ${length} is rejected before the payload arrives`, () => {
     const frames = new FrameBuffer(64);
     frames.append(new Uint8Array(Buffer.from([length >> 24, length >> 16, length >> 8, length])));
     assert.throws(() => frames.next(), /jute\.maxbuffer/);
   });
 }
 
-test("what is read from a Buffer is in memory of its own", () => {
+test("a buffer decoded from a Node.js Buffer is a copy", () => {
   const wire = Buffer.from("00000001ff", "hex");
   const data = decode(buffer, wire);
   wire.fill(0);

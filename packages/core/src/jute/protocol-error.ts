@@ -1,6 +1,6 @@
 /**
- * The peer sent bytes that cannot be what they claim to be: a length beyond the end, a count that cannot fit, a
- * frame over the limit. It concerns one connection or one file and is answered by closing that one.
+ * Thrown for malformed input, such as a length beyond the end of the data or a frame over the size limit. It affects
+ * only one connection or file, which the caller should close.
  */
 export class ProtocolError extends Error {
   override readonly name = "ProtocolError";

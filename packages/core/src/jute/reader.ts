@@ -1,19 +1,19 @@
-/**
- * Reads jute values from a window of a buffer, in place. Anything that does not fit the window is a
- * {@link ProtocolError}: a length or a count can never make the reader allocate more than was received.
- */
 import { copyOf } from "./copy.ts";
 import { ProtocolError } from "./protocol-error.ts";
 import { utf8Read } from "./utf8.ts";
 
 const TWO_POW_32 = 0x1_0000_0000;
 
+/**
+ * Reads jute values in place from a range of a buffer. A value that extends beyond the range throws
+ * {@link ProtocolError}, so a forged length or count cannot make the reader allocate more than was received.
+ */
 export class Reader {
   bytes: Uint8Array;
   view: DataView;
   /** Offset in `bytes` of the next byte to read. */
   offset: number;
-  /** Offset after the last byte of the window. */
+  /** The offset just after the last readable byte. */
   end: number;
 
   constructor(bytes: Uint8Array, start = 0, end: number = bytes.length) {
@@ -23,7 +23,7 @@ export class Reader {
     this.end = end;
   }
 
-  /** Points this reader at another window, so that a hot path needs only one reader. */
+  /** Points this reader at another range, so that a hot path can reuse one reader. */
   reset(bytes: Uint8Array, start: number, end: number): void {
     if (this.bytes !== bytes) {
       this.bytes = bytes;
@@ -33,7 +33,10 @@ export class Reader {
     this.end = end;
   }
 
-  /** Points this reader at all of `bytes`: cheap where they lie in the same memory as what it read before. */
+  /**
+   * Points this reader at all of `bytes`. This allocates nothing if `bytes` shares its ArrayBuffer with the previous
+   * input.
+   */
   over(bytes: Uint8Array): void {
     const { buffer, byteOffset } = bytes;
     if (this.view.buffer !== buffer || this.view.byteOffset !== 0) this.reset(new Uint8Array(buffer), 0, 0);
@@ -45,11 +48,11 @@ export class Reader {
     return this.end - this.offset;
   }
 
-  /** Moves past `size` bytes and returns where they began. */
+  /** Skips `size` bytes and returns their starting offset. */
   skip(size: number): number {
     const at = this.offset;
     if (size < 0 || size > this.end - at) {
-      throw new ProtocolError(`${size} bytes expected at offset ${at}, but only ${this.end - at} are there`);
+      throw new ProtocolError(`${size} bytes expected at offset ${at}, but only ${this.end - at} remain`);
     }
     this.offset = at + size;
     return at;
@@ -71,7 +74,7 @@ export class Reader {
     return this.view.getBigInt64(this.skip(8));
   }
 
-  /** A 64-bit integer that must be exact as a JavaScript number. */
+  /** Reads a 64-bit integer that must be exactly representable as a JavaScript number. */
   number(): number {
     const at = this.skip(8);
     const value = this.view.getInt32(at) * TWO_POW_32 + this.view.getUint32(at + 4);
@@ -81,7 +84,7 @@ export class Reader {
     return value;
   }
 
-  /** The length of a buffer or string that follows: -1 for null, otherwise it is known to fit. */
+  /** Reads the length prefix of a buffer or string, and checks that the data fits. Returns -1 for null. */
   size(): number {
     const size = this.int();
     if (size < -1 || size > this.end - this.offset) {
@@ -90,7 +93,7 @@ export class Reader {
     return size;
   }
 
-  /** A window on the underlying memory: copy it before keeping it. */
+  /** Reads a buffer as a zero-copy view of the input. Copy it before keeping it. */
   bufferView(): Uint8Array | null {
     const size = this.size();
     if (size === -1) return null;
@@ -98,7 +101,7 @@ export class Reader {
     return this.bytes.subarray(at, at + size);
   }
 
-  /** A buffer in memory of its own. */
+  /** Reads a buffer and returns a copy. */
   buffer(): Uint8Array | null {
     const size = this.size();
     if (size === -1) return null;
@@ -120,8 +123,8 @@ export class Reader {
   }
 
   /**
-   * The number of items of a vector: -1 for null; less than that is none at all, as Java reads it. Each item takes at
-   * least one byte, so a larger count is refused.
+   * Reads the number of items in a vector. -1 means null, and callers treat other negative counts as empty, as Java
+   * does. Each item takes at least one byte, so a count above the remaining bytes is rejected.
    */
   count(): number {
     const count = this.int();

@@ -4,7 +4,7 @@ import { FrameBuffer } from "./frame-buffer.ts";
 import { SPARE_MIN_BYTES, SpareMemory } from "./spare-memory.ts";
 import { Writer } from "./writer.ts";
 
-test("what is given back is taken again by who needs as much or a little less", () => {
+test("a released buffer is reused for a request of the same or a slightly smaller size", () => {
   const spare = new SpareMemory(1 << 20);
   const memory = spare.take(100_000);
   spare.give(memory);
@@ -12,10 +12,10 @@ test("what is given back is taken again by who needs as much or a little less", 
   assert.notEqual(spare.take(50_000), memory);
   assert.equal(spare.take(99_000), memory);
   assert.equal(spare.bytes, 0);
-  assert.notEqual(spare.take(99_000), memory, "not by two at a time");
+  assert.notEqual(spare.take(99_000), memory, "a buffer in use must not be returned again");
 });
 
-test("no more than an eighth is lost", () => {
+test("rounding wastes at most an eighth", () => {
   const spare = new SpareMemory(0);
   for (let bytes = 1; bytes < 40_000_000; bytes = Math.ceil(bytes * 1.01)) {
     const { length } = spare.take(bytes);
@@ -23,7 +23,7 @@ test("no more than an eighth is lost", () => {
   }
 });
 
-test("what is beyond the limit, small, or from elsewhere is not kept", () => {
+test("a buffer is not pooled if it is too small, has an odd size or would exceed the limit", () => {
   const spare = new SpareMemory(50_000);
   for (const size of [SPARE_MIN_BYTES - 1, SPARE_MIN_BYTES + 1, 65_536]) spare.give(new Uint8Array(size));
   assert.equal(spare.bytes, 0);
@@ -31,7 +31,7 @@ test("what is beyond the limit, small, or from elsewhere is not kept", () => {
   assert.equal(spare.bytes, 3 * 16_384);
 });
 
-test("what would be too much is freed, that of a frame whose rest never comes too", () => {
+test("a buffer that exceeds the limit is freed, including that of an incomplete frame", () => {
   const freed: number[] = [];
   const spare = new SpareMemory(50_000, (memory) => freed.push(memory.length));
   const frames = new FrameBuffer(1 << 20, undefined, spare);
@@ -44,7 +44,7 @@ test("what would be too much is freed, that of a frame whose rest never comes to
   assert.equal(spare.bytes, 0);
 });
 
-test("frames in pieces share memory, each of them for as long as it is looked at", () => {
+test("fragmented frames share pooled buffers without corrupting each other", () => {
   const spare = new SpareMemory(1 << 20);
   const streams = Array.from({ length: 3 }, (_, id) => ({ id, frames: new FrameBuffer(1 << 20, undefined, spare) }));
   const frame = (id: number, round: number) => new Uint8Array(20_000 + 1000 * id).fill(16 * id + round + 1);
@@ -70,7 +70,7 @@ test("frames in pieces share memory, each of them for as long as it is looked at
   assert.ok(spare.bytes < 250_000, `${spare.bytes} bytes for three frames at a time`);
 });
 
-test("a writer that grows takes spare memory, and leaves what it has grown out of", () => {
+test("a growing writer acquires buffers from the pool and releases the ones it outgrows", () => {
   const spare = new SpareMemory(1 << 20);
   const written = (writer: Writer) => {
     for (let i = 0; i < 20_000; i++) writer.int(i);
@@ -82,5 +82,5 @@ test("a writer that grows takes spare memory, and leaves what it has grown out o
   const second = written(new Writer(16, 0, spare));
   assert.deepEqual(second, first);
   assert.notEqual(second.buffer, first.buffer);
-  assert.equal(spare.bytes, left, "all but the last came from there");
+  assert.equal(spare.bytes, left, "every buffer but the last must come from the pool");
 });

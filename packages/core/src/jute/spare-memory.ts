@@ -1,15 +1,14 @@
-/**
- * Byte arrays that are used again (a buffer pool). A new one of many kilobytes costs more than what is done with it:
- * the system clears its pages, and V8 collects garbage for each few megabytes of them. So who is done with one gives it
- * back here, and the next who needs one of about that size takes it.
- *
- * Sizes are rounded up to eight steps per doubling, so that an eighth is lost at most.
- */
 import { freed } from "../base/index.ts";
 
-/** Smaller ones are not worth it. */
+/** Smaller buffers are not worth pooling. */
 export const SPARE_MIN_BYTES = 4096;
 
+/**
+ * A pool of reusable byte arrays. Allocating a large array often costs more than using it, because the operating system
+ * zeroes its pages and V8 collects garbage after every few megabytes.
+ *
+ * Sizes are rounded up to eight size classes per power of two, so at most an eighth is wasted.
+ */
 export class SpareMemory {
   readonly #limitBytes: number;
   readonly #free: (memory: Uint8Array) => void;
@@ -17,20 +16,21 @@ export class SpareMemory {
   #bytes = 0;
 
   /**
-   * @param limitBytes how much may wait here to be used again
-   * @param free is given what would be more than that; by default it is left to the garbage collector
+   * @param limitBytes the maximum total size of idle buffers
+   * @param free called with a released buffer that would exceed the limit; by default it is left to the garbage
+   *   collector
    */
   constructor(limitBytes: number, free: (memory: Uint8Array) => void = () => {}) {
     this.#limitBytes = limitBytes;
     this.#free = free;
   }
 
-  /** What waits here, in bytes. */
+  /** The total size of the idle buffers. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Memory of at least that size; what is in it is left over from others. */
+  /** Returns a buffer of at least `bytes` bytes. It may contain data from its previous use. */
   take(bytes: number): Uint8Array {
     const size = spareSize(bytes);
     const spare = this.#bySize.get(size)?.pop();
@@ -39,7 +39,7 @@ export class SpareMemory {
     return spare;
   }
 
-  /** Takes back what nobody looks at any more. */
+  /** Returns a buffer to the pool. The caller must keep no reference to it. */
   give(memory: Uint8Array): void {
     freed(memory);
     const size = memory.length;
@@ -52,7 +52,7 @@ export class SpareMemory {
   }
 }
 
-/** How long what is taken for so many bytes is. */
+/** Returns the length of the buffer that the pool allocates for a request of `bytes` bytes. */
 export function spareSize(bytes: number): number {
   if (bytes < SPARE_MIN_BYTES) return bytes;
   const step = 2 ** (28 - Math.clz32(bytes - 1));

@@ -1,15 +1,15 @@
 /**
- * UTF-8 as jute's `ustring` carries it, without help from the platform: the pure rooms know neither Buffer nor I/O.
+ * UTF-8 encoding for jute's `ustring`. It does not use Buffer, so it works in modules that do not depend on Node.js.
  *
- * Writing is standard UTF-8. (Apache's Java writer encodes each UTF-16 unit on its own, but its reader decodes
- * standard UTF-8, so what we write is read right by every implementation.) Malformed input decodes to U+FFFD, as in
- * Java, and paths refuse that character.
+ * The output is standard UTF-8. Apache's Java writer encodes each UTF-16 code unit separately, but its reader decodes
+ * standard UTF-8, so every implementation can read this output. Malformed input decodes to U+FFFD, as in Java, and
+ * paths may not contain that character.
  */
 
 interface Utf8Decoder {
   decode(bytes: Uint8Array): string;
 }
-// Both browsers and Node.js have TextDecoder, but the language's own library does not declare it.
+// Browsers and Node.js both have TextDecoder, but TypeScript's ECMAScript library does not declare it.
 declare const TextDecoder: new (label: string, options: { ignoreBOM: boolean }) => Utf8Decoder;
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
@@ -30,7 +30,10 @@ export function utf8Length(text: string): number {
   return bytes;
 }
 
-/** Writes `text` at `offset` if it is plain ASCII and there is room for it: what paths are, in one look at each letter. */
+/**
+ * Writes `text` at `offset` in a single pass, as a fast path for znode paths. Returns false if it is not ASCII or does
+ * not fit.
+ */
 export function asciiWrite(text: string, target: Uint8Array, offset: number): boolean {
   const { length } = text;
   if (offset + length > target.length) return false;
@@ -70,7 +73,7 @@ export function utf8Write(text: string, target: Uint8Array, offset: number): num
   return at;
 }
 
-/** The text of `bytes[start, end)`. */
+/** Decodes `bytes[start, end)`. */
 export function utf8Read(bytes: Uint8Array, start: number, end: number): string {
   for (let i = start; i < end; i++) {
     if ((bytes[i] as number) >= 0x80) return decoder.decode(bytes.subarray(start, end));
@@ -78,11 +81,12 @@ export function utf8Read(bytes: Uint8Array, start: number, end: number): string 
   return ascii(bytes, start, end);
 }
 
-/** Arrays of each length up to this, for `ascii` to hand its units over in. */
+/** `ascii` reuses one array of code units for each length up to this limit. */
 const UNITS_LIMIT = 256;
 const units: number[][] = Array.from({ length: UNITS_LIMIT + 1 }, (_, length) => new Array<number>(length).fill(0));
 
-// Paths are nearly always short ASCII: made at one go they are flat strings and need no call into the platform.
+// Paths are nearly always short ASCII. One fromCharCode call creates a flat string and avoids the native call to
+// TextDecoder.
 function ascii(b: Uint8Array, start: number, end: number): string {
   const length = end - start;
   if (length > UNITS_LIMIT) return decoder.decode(b.subarray(start, end));

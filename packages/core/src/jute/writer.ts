@@ -1,9 +1,9 @@
 /**
- * Writes jute values into one growing buffer: big-endian integers, length-prefixed buffers and strings, counted
- * vectors. `bytes` and `view` always see the same memory, of which the first `length` bytes are written; who uses a writer
- * may fill what it was given of that memory, and changes nothing else.
+ * Writes jute values into a growing buffer: big-endian integers and length-prefixed buffers, strings and vectors. The
+ * format is that of Apache's `BinaryOutputArchive`.
  *
- * Source: jute's binary archive, as in shared fact sheet "client-protocol", conventions.
+ * `bytes` and `view` refer to the same memory, whose first `length` bytes are written. A caller may modify only the
+ * ranges that it has claimed.
  */
 import { copyOf } from "./copy.ts";
 import type { SpareMemory } from "./spare-memory.ts";
@@ -17,8 +17,8 @@ export class Writer {
   readonly #spare: SpareMemory | null;
 
   /**
-   * @param firstGrowth how large it becomes at least when it has to grow: for who knows how much is likely to come
-   * @param spare where it takes memory from when it grows, and leaves what it has grown out of
+   * @param firstGrowth the minimum capacity after growing, for callers that know the likely size
+   * @param pool supplies larger buffers and receives the outgrown ones
    */
   constructor(initialBytes = 256, firstGrowth = 0, spare: SpareMemory | null = null) {
     this.#firstGrowth = firstGrowth;
@@ -32,7 +32,7 @@ export class Writer {
     return this.#length;
   }
 
-  /** The whole memory, for who fills what {@link claim} gave. It is another one once the writer has grown. */
+  /** The underlying buffer, for filling a range returned by {@link claim}. It is replaced when the writer grows. */
   get bytes(): Uint8Array {
     return this.#bytes;
   }
@@ -41,37 +41,37 @@ export class Writer {
     return this.#view;
   }
 
-  /** Makes room for `extra` more bytes and returns the offset at which they begin. */
+  /** Ensures capacity for `extra` more bytes and returns their starting offset. */
   reserve(extra: number): number {
     const needed = this.#length + extra;
     if (needed > this.#bytes.length) this.#grow(needed);
     return this.#length;
   }
 
-  /** Counts `size` more bytes as written, which the caller fills, and returns the offset at which they begin. */
+  /** Advances by `size` bytes, which the caller must fill, and returns their starting offset. */
   claim(size: number): number {
     const at = this.reserve(size);
     this.#length = at + size;
     return at;
   }
 
-  /** Takes back all that was written from this offset on. */
+  /** Discards everything after the first `length` bytes. */
   truncate(length: number): void {
     this.#length = length;
   }
 
-  /** Writes an integer over one that is written, or claimed. */
+  /** Overwrites an int that was already written or claimed. */
   setInt(at: number, value: number): void {
     this.#view.setInt32(at, value);
   }
 
-  /** As {@link setInt}, for what {@link number} writes. */
+  /** Like {@link setInt}, for the 64-bit integers that {@link number} writes. */
   setNumber(at: number, value: number): void {
     this.#view.setInt32(at, Math.floor(value / 0x1_0000_0000));
     this.#view.setUint32(at + 4, value >>> 0);
   }
 
-  /** Writes the size of all that follows a claimed int into that int. */
+  /** Fills the claimed int at `at` with the number of bytes written after it. */
   setSize(at: number): void {
     this.#view.setInt32(at, this.#length - at - 4);
   }
@@ -85,12 +85,12 @@ export class Writer {
     this.#view = new DataView(grown.buffer);
   }
 
-  /** What was written, in memory of its own. */
+  /** Returns a copy of the written bytes. */
   copy(): Uint8Array {
     return copyOf(this.#bytes, 0, this.#length);
   }
 
-  /** What was written from an offset on, as a window on this writer's memory: valid until the next write. */
+  /** Returns a view of the bytes written from `start` on. It is valid until the next write. */
   written(start = 0): Uint8Array {
     return this.#bytes.subarray(start, this.#length);
   }
@@ -99,7 +99,7 @@ export class Writer {
     this.#length = 0;
   }
 
-  /** Goes on in other memory, at its beginning. */
+  /** Continues writing at the start of another buffer. */
   moveTo(memory: Uint8Array): void {
     this.#bytes = memory;
     this.#view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
@@ -120,7 +120,7 @@ export class Writer {
   }
 
   long(value: bigint): void {
-    // Claimed first: the view is another one when the writer grows.
+    // Claim first, because growing replaces the view.
     const at = this.claim(8);
     this.#view.setBigInt64(at, value);
   }

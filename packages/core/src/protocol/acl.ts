@@ -1,15 +1,16 @@
-/**
- * Access control lists as they travel and are stored: a list of who may do what. The list that nearly every node has is
- * known by its bytes.
- */
+/** Access control lists (ACLs) in their wire and storage format. */
 import { type Infer, int, nullableUstring, type Reader, record, type Writer } from "../jute/index.ts";
 
 /** Permission bits of an ACL entry. Unknown bits are stored untouched. @see ZooDefs.Perms */
 export const Perms = { READ: 1, WRITE: 2, CREATE: 4, DELETE: 8, ADMIN: 16, ALL: 31 } as const;
 
-/** Who: an authentication scheme and an identity in it. */
+/** An authentication scheme and an identity within that scheme. */
 export const Id = record({ scheme: nullableUstring, id: nullableUstring });
-/** Who: an authentication scheme and an identity in it. @interface */
+/**
+ * An authentication scheme and an identity within that scheme.
+ *
+ * @interface
+ */
 export type Id = Infer<typeof Id>;
 
 export const ACL = record({
@@ -17,19 +18,23 @@ export const ACL = record({
   perms: int,
   id: Id,
 });
-/** An entry of an access control list: permissions (a sum of Perms) and who has them. @interface */
+/**
+ * An ACL entry: an identity and the permissions (a sum of Perms) granted to it.
+ *
+ * @interface
+ */
 export type ACL = Infer<typeof ACL>;
 
-/** Everybody, whatever they have proven. */
+/** The identity `world:anyone`, which matches every client, authenticated or not. */
 export const ANYONE: Id = { scheme: "world", id: "anyone" };
-/** Everyone may do everything: the ACL that takes no room in the ACL table. */
+/** Grants all permissions to every client. This ACL needs no entry in the server's ACL table. */
 export const OPEN_ACL_UNSAFE: ACL[] = [{ perms: Perms.ALL, id: ANYONE }];
-/** Everyone may read, nobody may write. */
+/** Grants read-only access to every client. */
 export const READ_ACL_UNSAFE: ACL[] = [{ perms: Perms.READ, id: ANYONE }];
-/** Whoever creates the node, by all the identities its connection has proven. */
+/** Grants all permissions to each authenticated identity of the client that creates the node. */
 export const CREATOR_ALL_ACL: ACL[] = [{ perms: Perms.ALL, id: { scheme: "auth", id: "" } }];
 
-/** {@link OPEN_ACL_UNSAFE} as it is written. */
+/** The encoding of {@link OPEN_ACL_UNSAFE}. */
 const OPEN_ACL_BYTES = Uint8Array.of(
   0,
   0,
@@ -60,7 +65,9 @@ const OPEN_ACL_BYTES = Uint8Array.of(
   101,
 );
 
-/** A list as requests and transactions have it. Nearly always it is the open one: known by its bytes, that needs no strings. */
+/**
+ * Reads the ACL of a request or transaction. The common open ACL is recognized by its bytes, without decoding strings.
+ */
 export function readAcl(reader: Reader): ACL[] {
   if (isOpenAclAhead(reader)) {
     reader.skip(OPEN_ACL_BYTES.length);
@@ -71,7 +78,7 @@ export function readAcl(reader: Reader): ACL[] {
   return acl;
 }
 
-/** The same way out. */
+/** Writes an ACL, with the same fast path as {@link readAcl}. */
 export function writeAcl(writer: Writer, acl: readonly ACL[]): void {
   if (acl === OPEN_ACL_UNSAFE) return writer.raw(OPEN_ACL_BYTES);
   writer.int(acl.length);
@@ -86,12 +93,12 @@ function isOpenAclAhead(reader: Reader): boolean {
   return true;
 }
 
-/** Permissions as people write them: a subset of "cdrwa" in that order. */
+/** Formats permissions as a subset of the letters "cdrwa", in that order. */
 export function permsText(perms: number): string {
   return [..."cdrwa"].filter((_, i) => (perms & (PERM_ORDER[i] as number)) !== 0).join("");
 }
 
-/** The sum of Perms that such letters stand for; undefined when there is another one among them. */
+/** Parses letters from "cdrwa" into a sum of Perms. Returns undefined if any other character occurs. */
 export function permsOf(letters: string): number | undefined {
   let perms = 0;
   for (const letter of letters) {
@@ -104,9 +111,12 @@ export function permsOf(letters: string): number | undefined {
 
 const PERM_ORDER = [Perms.CREATE, Perms.DELETE, Perms.READ, Perms.WRITE, Perms.ADMIN];
 
-/** How many identities a connection may have. They go to the leader with each write, who takes no packet with more. */
+/**
+ * The maximum number of identities per connection. They are forwarded with each write, and the leader rejects a packet
+ * with more.
+ */
 export const MAX_IDENTITIES = 1000;
-/** How large they may be together, as they travel. */
+/** The maximum encoded size of a connection's identities. */
 export const MAX_IDENTITIES_BYTES = 128 << 10;
-/** An ACL in a snapshot that is larger is taken for damage, so none may be stored that is. */
+/** The maximum size of a stored ACL. A larger ACL in a snapshot is treated as corruption. */
 export const MAX_ACL_BYTES = 4 << 20;

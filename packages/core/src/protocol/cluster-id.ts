@@ -71,14 +71,14 @@ const nullableInt: Codec<number | null> = {
 
 export const CommonPoint: Codec<CommonPoint> = record({ zxid: number, checksum: nullableInt, isLast: bool });
 
-/** Why a leader refuses a learner. */
+/** The reason why a leader refuses a learner. */
 export const Refusal = record({
-  /** A predicate of the learner, such as "has cluster ID …". */
+  /** A phrase whose subject is the learner, such as "has cluster ID …". */
   reason: ustring,
   /** Whether the leader is certain, so that the learner records the refusal and stops voting. */
   isFinal: bool,
 });
 export type Refusal = Infer<typeof Refusal>;
 
-/** What a learner with a recorded refusal tells the next leader. */
+/** Sent to the next leader by a learner that has recorded a refusal. */
 export const EarlierRefusal = record({ reason: ustring, lastChecksum: nullableInt });

@@ -31,8 +31,8 @@ export function isTtl(mode: number): boolean {
 }
 
 /**
- * What a sequential create appends to its path: the parent's count of creates as at least ten digits. The count is a
- * 32-bit int that wraps, so after 2147483647 comes -2147483648.
+ * Returns the suffix that a sequential create appends to its path: the parent's counter, padded to ten characters. The
+ * counter is a 32-bit int that wraps from 2147483647 to -2147483648.
  */
 export function sequenceSuffix(parentCversion: number): string {
   const digits = String(Math.abs(parentCversion));
@@ -53,7 +53,7 @@ export function raiseSequenceName(sequence: number): string {
   return `${sequence}${RAISE_SEQUENCE_SUFFIX}`;
 }
 
-/** The counter that a path ending in a {@link raiseSequenceName} asks for; 0 for every other path. */
+/** Returns the counter requested by a path that ends in a {@link raiseSequenceName}, or 0 for any other path. */
 export function requestedSequence(path: string): number {
   if (!path.endsWith(RAISE_SEQUENCE_SUFFIX)) return 0;
   const digits = path.slice(path.lastIndexOf("/") + 1, -RAISE_SEQUENCE_SUFFIX.length);

@@ -5,13 +5,13 @@ import type { Zxid } from "./zxid.ts";
 
 /** The steps of a digest comparison. A receiver ignores kinds that it does not know. */
 export const DigestMessageKind = {
-  /** To the leader: the sender has an open alarm and asks for a comparison. */
+  /** To the leader: the sender has an active alarm and requests a comparison. */
   request: 1,
   /** From the leader: recompute the digest at the packet's zxid. */
   start: 2,
   /** To the leader: the sender's own report, or no report if it has no digest at that zxid. */
   report: 3,
-  /** From the leader: the reports that it collected. Each member draws its own conclusion. */
+  /** From the leader: the reports that it collected. Each member evaluates them independently. */
   results: 4,
 } as const;
 export type DigestMessageKind = (typeof DigestMessageKind)[keyof typeof DigestMessageKind];

@@ -1,16 +1,17 @@
 /**
- * The first message on an election connection, by the side that dialled: who it is and where it can be dialled back.
+ * The first message on an election connection. The connecting server sends its ID and its election addresses:
  *
  *   protocolVersion | serverId | length | addresses
  *
- * Servers before 3.5 send their id alone. Without several addresses per server, version 1 is what everyone understands.
- * @see fact sheet "quorum-protocol", section 2; QuorumCnxManager.InitialMessage
+ * Servers before 3.5 send only their ID. Version 1 carries one address and is understood by all later servers.
+ *
+ * @see QuorumCnxManager.InitialMessage
  */
 import { ProtocolError, type Reader, utf8Length, utf8Read, Writer } from "../jute/index.ts";
 
 export const ELECTION_PROTOCOL_V1 = -65536;
 export const ELECTION_PROTOCOL_V2 = -65535;
-/** The longest list of addresses. */
+/** The maximum size of the address list. */
 export const MAX_GREETING_ADDRESS_BYTES = 2048;
 
 export interface HostAndPort {
@@ -18,23 +19,23 @@ export interface HostAndPort {
   port: number;
 }
 
-/** In place of its id, what an observer of ZooKeeper 3.4 may send: 2^63 - 1. */
+/** Represents the wildcard ID 2^63 - 1, which a ZooKeeper 3.4 observer may send instead of its server ID. */
 export const ANONYMOUS_OBSERVER = Number.POSITIVE_INFINITY;
 const MAX_LONG_HIGH = 0x7fff_ffff;
 
 export interface ElectionGreeting {
-  /** Or ANONYMOUS_OBSERVER. */
+  /** The sender's server ID, or ANONYMOUS_OBSERVER. */
   serverId: number;
   /** The sender's election addresses; none from servers before 3.5. */
   addresses: HostAndPort[];
 }
 
-/** An IPv6 host stands in brackets. */
+/** Formats `host:port`, with an IPv6 host in brackets. */
 export function formatHostAndPort({ host, port }: HostAndPort): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** @returns undefined for what is not host:port. */
+/** Parses `host:port`. Returns undefined if the text is invalid. */
 export function parseHostAndPort(text: string): HostAndPort | undefined {
   const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
@@ -42,7 +43,7 @@ export function parseHostAndPort(text: string): HostAndPort | undefined {
   return host === undefined || port > 65_535 ? undefined : { host, port };
 }
 
-/** Version 2 is chosen by having several addresses, as Apache does with multiAddress.enabled. */
+/** Encodes a greeting. It uses version 2 if there are several addresses, as Apache does with multiAddress.enabled. */
 export function encodeElectionGreeting({ serverId, addresses }: ElectionGreeting): Uint8Array {
   const text = addresses.map(formatHostAndPort).join("|");
   const writer = new Writer(20 + utf8Length(text));
@@ -53,8 +54,10 @@ export function encodeElectionGreeting({ serverId, addresses }: ElectionGreeting
 }
 
 /**
- * Reads one from a window that may hold less or more than it. @returns undefined as long as bytes are missing; the
- * reader then stands where it stood. @throws ProtocolError: close the connection.
+ * Reads a greeting from input that may be incomplete or have more data after it.
+ *
+ * @returns undefined if the greeting is incomplete; the reader's offset is then unchanged
+ * @throws ProtocolError if it is malformed; the caller must close the connection
  */
 export function readElectionGreeting(reader: Reader): ElectionGreeting | undefined {
   const start = reader.offset;
@@ -74,7 +77,7 @@ function readWhole(reader: Reader): ElectionGreeting | undefined {
   const serverId = readServerId(reader);
   const size = reader.int();
   if (size <= 0 || size > MAX_GREETING_ADDRESS_BYTES) {
-    throw new ProtocolError(`server ${serverId} sent ${size} bytes of addresses: 1 to ${MAX_GREETING_ADDRESS_BYTES}`);
+    throw new ProtocolError(`server ${serverId} sent ${size} bytes of addresses; expected 1 to ${MAX_GREETING_ADDRESS_BYTES}`);
   }
   if (reader.remaining < size) return undefined;
   const at = reader.skip(size);

@@ -1,7 +1,3 @@
-/**
- * The stored owner says what kind of node it is: 0 for a plain one, a session id for an ephemeral, and marks in the
- * top byte for containers and TTL nodes. Clients see the session id or 0. @see EphemeralType
- */
 export const CONTAINER_OWNER = -0x8000000000000000n;
 /** Largest TTL in milliseconds: 40 bits. */
 export const MAX_TTL_MS = 0xff_ffff_ffff;
@@ -20,6 +16,12 @@ export function ttlOwner(ttlMs: number): bigint {
   return BigInt.asIntN(64, TTL_MARK | BigInt(ttlMs));
 }
 
+/**
+ * Derives a node's kind from its stored ephemeral owner: 0 for a persistent node, a session ID for an ephemeral node,
+ * and a marker in the top byte for container and TTL nodes. Clients see only the session ID or 0.
+ *
+ * @see EphemeralType
+ */
 export function nodeKind(owner: bigint, rules: OwnerRules): NodeKind {
   if (owner === 0n) return "normal";
   if (owner === CONTAINER_OWNER) return "container";

@@ -38,12 +38,12 @@ export type ErrorName = keyof typeof ErrorCode;
 
 const names = new Map<number, ErrorName>(Object.entries(ErrorCode).map(([name, code]) => [code, name as ErrorName]));
 
-/** The name of an error code for messages: "NONODE", or "error -999" for one that ZooKeeper does not have. */
+/** Returns the name of an error code, such as "NONODE", or "error -999" for an unknown code. */
 export function errorName(code: number): string {
   return names.get(code) ?? `error ${code}`;
 }
 
-/** A refusal in the protocol's own terms: `code` is what the reply header carries. */
+/** An error with a ZooKeeper error code. `code` is the `err` field of the reply header. */
 export class ZooKeeperError extends Error {
   override readonly name: string = "ZooKeeperError";
   readonly code: number;

@@ -8,7 +8,7 @@ import { handWrittenRecords } from "./txn.ts";
 const acl = [{ perms: 31, id: { scheme: "world", id: "anyone" } }];
 const data = new Uint8Array([1, 2, 3]);
 
-/** One value of each record whose codec is written out by hand. */
+/** The records that have a hand-written codec. */
 const records = { ...handWrittenRecords, QuorumPacket, ForwardedRequestHeader };
 const values: Record<keyof typeof records, object> = {
   TxnHeader: { clientId: -5n, cxid: -1, zxid: 2 ** 33 + 7, time: 1_700_000_000_000, type: OpCode.setData },
@@ -20,7 +20,7 @@ const values: Record<keyof typeof records, object> = {
 };
 
 for (const [name, { write, read, bySchema }] of Object.entries(records)) {
-  test(`${name} as written by hand is what its fields say`, () => {
+  test(`the hand-written codec of ${name} matches its schema`, () => {
     const value = values[name as keyof typeof records];
     const bytes = encode({ write, read } as Codec<object>, value);
     assert.deepEqual(bytes, encode(bySchema as unknown as Codec<object>, value));

@@ -1,4 +1,4 @@
-/** ZooKeeper's words: op codes, error codes, records, transactions, paths. */
+/** The ZooKeeper protocol: op codes, error codes, records, transactions, paths and the messages between servers. */
 export * from "./acl.ts";
 export * from "./cluster-id.ts";
 export * from "./create-mode.ts";

@@ -5,7 +5,7 @@ import { type Member, parseGroupLine, parseServerLine } from "./membership.ts";
 const address = (host: string, quorumPort: number, electionPort: number) => ({ host, quorumPort, electionPort });
 const plain: Member = { id: 1, role: "participant", addresses: [address("h", 2888, 3888)], client: undefined };
 
-test("server lines come apart", () => {
+test("valid server lines are parsed", () => {
   const cases: readonly [string, Partial<Member>][] = [
     ["h:2888:3888", {}],
     ["h:2888:3888:participant", {}],
@@ -27,7 +27,7 @@ test("server lines come apart", () => {
   for (const [line, wanted] of cases) assert.deepEqual(parseServerLine(1, line), { ...plain, ...wanted }, line);
 });
 
-test("a server line that makes no sense says why", () => {
+test("an invalid server line is reported with the reason", () => {
   const cases: readonly [string, RegExp][] = [
     ["", /host:quorumPort:electionPort/],
     ["h:2888", /host:quorumPort:electionPort/],
@@ -51,7 +51,7 @@ test("a server line that makes no sense says why", () => {
   }
 });
 
-test("group lines are ids", () => {
+test("a group line is parsed as a list of server IDs", () => {
   assert.deepEqual(parseGroupLine("1:2: 3"), [1, 2, 3]);
   for (const line of ["", "1:", "a", "1,2"]) assert.equal(parseGroupLine(line), undefined, line);
 });

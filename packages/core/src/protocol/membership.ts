@@ -1,13 +1,17 @@
 /**
- * Who belongs to an ensemble, as data and as the text that configuration files, notifications, NEWLEADER and the znode
- * /zookeeper/config carry:
+ * The membership of an ensemble, and its text format in configuration files, election notifications, NEWLEADER and
+ * /zookeeper/config:
  *
  *   server.N = address { "|" address } [ ":" role ] [ ";" [ clientHost ":" ] clientPort ]
- *   address  = host ":" quorumPort ":" electionPort          an IPv6 host stands in brackets
- *   role     = "participant" | "observer"                    may follow each address, and must be the same
- *   group.N  = id { ":" id }     weight.N = votes     version = hexadecimal
+ *   address  = host ":" quorumPort ":" electionPort    (an IPv6 host is in brackets)
+ *   role     = "participant" | "observer"    (may follow each address; all must agree)
+ *   group.N  = id { ":" id }
+ *   weight.N = votes
+ *   version  = hexadecimal
  *
- * Nothing is looked up in the DNS here. @see QuorumPeer.QuorumServer, QuorumMaj, QuorumHierarchical
+ * This module does not resolve host names.
+ *
+ * @see QuorumPeer.QuorumServer, QuorumMaj, QuorumHierarchical
  */
 import { formatHostAndPort, type HostAndPort } from "./election-greeting.ts";
 
@@ -28,18 +32,22 @@ export interface Member {
   readonly client: HostAndPort | undefined;
 }
 
-/** A membership, of which there is one per version: the zxid that made it, or 0 for what came from a configuration file. */
+/**
+ * One version of the membership. The version is the zxid that created it, or 0 if it came from a configuration file.
+ */
 export interface VersionedMembership {
   readonly version: number;
-  /** In the order of their ids. */
+  /** Sorted by server ID. */
   readonly members: readonly Member[];
-  /** Ids of servers by id of their group; empty with majority quorums. */
+  /** Server IDs by group ID. Empty with majority quorums. */
   readonly groups: ReadonlyMap<number, readonly number[]>;
-  /** Votes by server id; a server not listed has 1. Only groups look at them. */
+  /** Voting weights by server ID; the default is 1. They apply only with groups. */
   readonly weights: ReadonlyMap<number, number>;
 }
 
-/** A server line in parts, or a sentence without its full stop that says what is wrong with it. */
+/**
+ * Parses the value of `server.N`. If it is invalid, `problem` gives the reason as a sentence without a final period.
+ */
 export function parseServerLine(id: number, line: string): Member | { readonly problem: string } {
   const [serverPart = "", clientPart, ...extra] = line.split(";");
   if (extra.length > 0) return { problem: "it has more than one ;" };
@@ -68,19 +76,19 @@ export function parseServerLine(id: number, line: string): Member | { readonly p
   return { id, role: [...roles][0] ?? Role.participant, addresses, client };
 }
 
-/** `1:2:3` as numbers; undefined when one of them is none. */
+/** Parses server IDs such as `1:2:3`. Returns undefined if any of them is not a number. */
 export function parseGroupLine(line: string): number[] | undefined {
   const ids = line.split(":").map((part) => readWholeNumber(part.trim()));
   return ids.every((id) => id !== undefined) ? ids : undefined;
 }
 
-/** A number of digits only, up to 2^53 - 1. */
+/** Parses a non-negative decimal integer up to 2^53 - 1. Returns undefined for anything else. */
 export function readWholeNumber(text: string | undefined): number | undefined {
   const value = text !== undefined && /^[0-9]+$/.test(text) ? Number(text) : undefined;
   return value !== undefined && Number.isSafeInteger(value) ? value : undefined;
 }
 
-/** The text that stands behind `server.N=`: always with a role, and the client address if there is one. */
+/** Formats the value of `server.N`. It always includes the role, and the client address if there is one. */
 export function formatServerLine({ addresses, role, client }: Member): string {
   const sorted = [...addresses].sort((a, b) => (a.host < b.host ? -1 : a.host > b.host ? 1 : 0));
   const text = sorted.map(
@@ -89,12 +97,12 @@ export function formatServerLine({ addresses, role, client }: Member): string {
   return `${text.join("|")}:${role}${client === undefined ? "" : `;${formatHostAndPort(client)}`}`;
 }
 
-/** As in /zookeeper/config: one line each, the version last and without a line end. */
+/** Formats a membership as in /zookeeper/config: one entry per line, with the version last and no trailing newline. */
 export function formatMembership({ members, groups, weights, version }: VersionedMembership): string {
   const lines = members.map((member) => `server.${member.id}=${formatServerLine(member)}`);
   for (const [id, servers] of groups) lines.push(`group.${id}=${servers.join(":")}`);
   if (groups.size > 0) {
-    // Apache writes the weight of every voter, also where the configuration left it out.
+    // Apache writes the weight of every voter, even if the configuration omitted it.
     for (const { id } of members.filter(({ role }) => role === Role.participant)) {
       lines.push(`weight.${id}=${weights.get(id) ?? 1}`);
     }
@@ -103,8 +111,8 @@ export function formatMembership({ members, groups, weights, version }: Versione
 }
 
 /**
- * Reads that text; a sentence without its full stop when it makes no sense. Unknown keys are passed over, and of equal ones
- * the last counts.
+ * Parses the text of a membership. Unknown keys are ignored, and the last of duplicate keys wins. If the text is
+ * invalid, `problem` gives the reason as a sentence without a final period.
  */
 export function parseMembership(text: string): VersionedMembership | { readonly problem: string } {
   const byId = new Map<number, Member>();
@@ -119,14 +127,14 @@ export function parseMembership(text: string): VersionedMembership | { readonly 
     const id = readWholeNumber(number);
     if (key === "version") {
       version = /^[0-9a-f]{1,16}$/i.test(value) ? Number.parseInt(value, 16) : Number.NaN;
-      if (!Number.isSafeInteger(version)) return { problem: `"${line}" has no version that can be used` };
+      if (!Number.isSafeInteger(version)) return { problem: `"${line}" is not a valid hexadecimal version` };
     } else if (kind === "server" && id !== undefined) {
       const member = parseServerLine(id, value);
       if ("problem" in member) return { problem: `"${line}": ${member.problem}` };
       byId.set(id, member);
     } else if (kind === "group" || kind === "weight") {
       const values = parseGroupLine(value);
-      if (id === undefined || values === undefined) return { problem: `"${line}" is not made of numbers` };
+      if (id === undefined || values === undefined) return { problem: `"${line}" must contain only numeric IDs and values` };
       if (kind === "group") groups.set(id, values);
       else weights.set(id, values[0] as number);
     }

@@ -1,5 +1,5 @@
 /**
- * multi and multiRead: a list of { header, record } ended by a header that says done.
+ * The header of each operation in multi and multiRead. A header with `done` set ends the list.
  *
  *   request  = { MultiHeader(type, false, -1) request-record }* MultiHeader(-1, true, -1)
  *   response = { MultiHeader(type, false, err) result-record }* MultiHeader(-1, true, -1)
@@ -40,7 +40,7 @@ export type MultiOp =
   | ({ type: typeof OpCode.check } & CheckVersionRequest)
   | ({ type: typeof OpCode.getData | typeof OpCode.getChildren } & WatchedPathRequest);
 
-// biome-ignore lint/suspicious/noExplicitAny: each entry's type is given back by MultiOp.
+// biome-ignore lint/suspicious/noExplicitAny: MultiOp restores the type of each entry.
 const requests: Record<number, Codec<any>> = {
   [OpCode.create]: CreateRequest,
   [OpCode.create2]: CreateRequest,
@@ -81,7 +81,7 @@ export type MultiResult =
   | { type: typeof OpCode.getData; data: Uint8Array | null; stat: Stat }
   | { type: typeof OpCode.error; err: number };
 
-// biome-ignore lint/suspicious/noExplicitAny: each entry's type is given back by MultiResult.
+// biome-ignore lint/suspicious/noExplicitAny: MultiResult restores the type of each entry.
 const results: Record<number, Codec<any>> = {
   [OpCode.create]: record({ path: ustring }),
   [OpCode.create2]: record({ path: ustring, stat: Stat }),

@@ -1,30 +1,31 @@
 /**
- * What servers tell each other while they elect a leader. Every message is framed: int length, payload.
+ * The notifications (votes) that servers exchange during leader election. Each is prefixed with its length as an int.
  *
  *   state | leader | zxid | electionEpoch | peerEpoch | version | configLen | config
  *
  * Older servers stop after electionEpoch (28 bytes) or send no version (40 bytes).
- * @see fact sheet "quorum-protocol", section 3; FastLeaderElection
+ *
+ * @see FastLeaderElection
  */
 import { type Codec, ProtocolError, Reader, utf8Length, utf8Read, Writer } from "../jute/index.ts";
 import { type QuorumExtension, readExtension, withExtension } from "./quorum-extension.ts";
 import { zxidEpoch } from "./zxid.ts";
 
-/** A server's state as the election tells it. */
+/** A server's state, as reported in its notifications. */
 export const ServerState = { LOOKING: 0, FOLLOWING: 1, LEADING: 2, OBSERVING: 3 } as const;
 export type ServerState = (typeof ServerState)[keyof typeof ServerState];
 
 export interface Notification {
   state: ServerState;
-  /** Id of the server voted for; NO_VOTE from one that does not stand itself. */
+  /** The ID of the proposed leader. A server that is not a candidate initially sends NO_VOTE. */
   leader: number;
-  /** Last logged zxid of that server when the vote was made. */
+  /** The proposed leader's last logged zxid at the time of the vote. */
   zxid: number;
-  /** The round of the election, counted by each server for itself. */
+  /** The election round, which each server counts separately. */
   electionEpoch: number;
-  /** Current epoch of the server voted for. */
+  /** The proposed leader's current epoch. */
   peerEpoch: number;
-  /** 2 today; 0 from servers that compare votes by leader only. */
+  /** Currently 2. It is 0 from servers that compare votes by leader only. */
   version: number;
   /** The sender's committed membership as text, or null. */
   config: string | null;
@@ -33,16 +34,16 @@ export interface Notification {
 }
 
 export const NOTIFICATION_VERSION = 2;
-/** Java's smallest long, which is below every vote, is minus infinity here. */
+/** Represents Java's `Long.MIN_VALUE`, which is lower than every vote. */
 export const NO_VOTE = Number.NEGATIVE_INFINITY;
-/** The longest payload on an election connection. */
+/** The maximum payload size on an election connection. */
 export const MAX_NOTIFICATION_BYTES = 524_288;
 
 const MIN_LONG_HIGH = -0x8000_0000;
 const WITHOUT_PEER_EPOCH = 28;
 const WITHOUT_VERSION = 40;
 
-/** A long of a vote: exact as a number, or NO_VOTE. */
+/** A 64-bit field of a vote: a safe integer or NO_VOTE. */
 const voteLong: Codec<number> = {
   write(writer, value) {
     if (value !== NO_VOTE) return writer.number(value);
@@ -59,7 +60,7 @@ const voteLong: Codec<number> = {
   },
 };
 
-/** The payload, without its length. */
+/** Encodes the payload, without the length prefix. */
 export function encodeNotification(notification: Notification): Uint8Array {
   const { config } = notification;
   const writer = new Writer(48 + (config?.length ?? 0));
@@ -74,7 +75,11 @@ export function encodeNotification(notification: Notification): Uint8Array {
   return withExtension(writer.copy(), notification.extension);
 }
 
-/** @throws ProtocolError; such a message is skipped, the connection stays. */
+/**
+ * Decodes a payload.
+ *
+ * @throws ProtocolError if it is malformed; the caller skips the message and keeps the connection
+ */
 export function decodeNotification(payload: Uint8Array): Notification {
   const reader = new Reader(payload);
   if (payload.length < WITHOUT_PEER_EPOCH) throw new ProtocolError(`a notification of only ${payload.length} bytes`);
@@ -86,7 +91,7 @@ export function decodeNotification(payload: Uint8Array): Notification {
   const zxid = voteLong.read(reader);
   const electionEpoch = voteLong.read(reader);
   const peerEpoch = payload.length === WITHOUT_PEER_EPOCH ? zxidEpoch(zxid) : voteLong.read(reader);
-  // Exactly 40 bytes are a state, four longs and four bytes of no meaning: such a server has no version.
+  // A 40-byte payload has a state, four longs and four bytes of padding, but no version.
   const version = payload.length <= WITHOUT_VERSION ? 0 : reader.int();
   const config = version > 1 ? readConfig(reader) : null;
   const notification = { state: state as ServerState, leader, zxid, electionEpoch, peerEpoch, version, config };
@@ -100,7 +105,7 @@ function readConfig(reader: Reader): string | null {
   return size === 0 ? null : utf8Read(reader.bytes, at, at + size);
 }
 
-/** Bytes that a notification takes on the wire, without its length and its extension. */
+/** Returns the encoded size of a notification, excluding the length prefix and the extension. */
 export function notificationBytes({ config }: Notification): number {
   return 44 + (config === null ? 0 : utf8Length(config));
 }

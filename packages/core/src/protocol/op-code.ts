@@ -1,4 +1,8 @@
-/** What a request asks for; the same numbers type the transactions in the log. @see ZooDefs.OpCode */
+/**
+ * Request types. The transactions in the log use the same numbers.
+ *
+ * @see ZooDefs.OpCode
+ */
 export const OpCode = {
   notification: 0,
   create: 1,
@@ -43,5 +47,5 @@ export function opName(code: number): string {
   return names.get(code) ?? `op ${code}`;
 }
 
-/** The xids that mark packets outside the numbered requests. */
+/** Reserved xids, for packets outside the client's request sequence. */
 export const SpecialXid = { notification: -1, ping: -2, auth: -4, setWatches: -8 } as const;

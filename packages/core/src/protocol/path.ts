@@ -1,20 +1,22 @@
 /**
- * The rules for a znode's path. They differ by operation: creates and writes check all of {@link pathProblem}, deletes
- * only that there is a slash and no NUL, reads nothing. @see PathUtils, PrepRequestProcessor
+ * Validation of znode paths, which differs by operation. Creates and writes apply all of {@link pathProblem}. Deletes
+ * only require a slash and no NUL. Reads do not validate the path.
+ *
+ * @see PathUtils, PrepRequestProcessor
  */
 
-/** Nodes that every tree has and that nobody may delete. */
+/** Nodes that exist in every tree and cannot be deleted. */
 export const PROC_PATH = "/zookeeper";
 export const QUOTA_PATH = "/zookeeper/quota";
 export const CONFIG_PATH = "/zookeeper/config";
-/** Vivarium's own, and only there where somebody has made it. */
+/** A Vivarium extension. This node exists only if an operator has created it. */
 export const ROLES_PATH = "/zookeeper/roles";
 
 export function isSpecialPath(path: string): boolean {
   return path === "/" || path === PROC_PATH || path === QUOTA_PATH || path === CONFIG_PATH;
 }
 
-/** What is wrong with a path, as a sentence for people, or undefined when it is valid. */
+/** Validates a path. Returns a readable description of the problem, or undefined if the path is valid. */
 export function pathProblem(path: string): string | undefined {
   if (path.length === 0) return "a path must not be empty";
   if (path.charCodeAt(0) !== SLASH) return "a path must start with /";
@@ -51,12 +53,12 @@ function isForbiddenUnit(unit: number): boolean {
   );
 }
 
-/** The path of the parent: "" for "/x", because "" and "/" both name the root. */
+/** Returns the parent's path. For "/x" it returns "", which names the root just as "/" does. */
 export function parentPath(path: string): string {
   return path.slice(0, path.lastIndexOf("/"));
 }
 
-/** The last name of a path. */
+/** Returns the last segment of a path. */
 export function baseName(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);
 }

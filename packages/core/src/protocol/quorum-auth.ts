@@ -1,6 +1,8 @@
 /**
- * What two servers say while one logs in to the other by SASL, before anything else on a quorum port, and behind the
- * greeting on an election port: magic number | status | token, without a length in front. @see QuorumAuthPacket, QuorumAuth
+ * The packets of SASL authentication between servers: magic number | status | token, with no length prefix. They come
+ * first on a quorum connection, and after the greeting on an election connection.
+ *
+ * @see QuorumAuthPacket, QuorumAuth
  */
 import { ProtocolError, type Reader, Writer } from "../jute/index.ts";
 
@@ -11,7 +13,7 @@ export interface QuorumAuthPacket {
   token: Uint8Array | null;
 }
 
-/** No other packet of theirs begins like this. */
+/** No other packet between servers starts with these bytes. */
 const MAGIC = [0x5f24_3501, 0x3501_edcc] as const;
 const MAGIC_BYTES = 8;
 const HEADER_BYTES = MAGIC_BYTES + 8;
@@ -24,21 +26,25 @@ export function encodeQuorumAuth({ status, token }: QuorumAuthPacket): Uint8Arra
   return writer.copy();
 }
 
-/** Whether this is the beginning of a login; undefined: more has to arrive. */
+/**
+ * Whether the input starts with an authentication packet. Returns undefined if too few bytes have arrived to decide.
+ */
 export function isQuorumAuth({ view, offset, remaining }: Reader): boolean | undefined {
   if (remaining < MAGIC_BYTES) return undefined;
   return view.getInt32(offset) === MAGIC[0] && view.getInt32(offset + 4) === MAGIC[1];
 }
 
 /**
- * Reads one from a window that may hold less or more than it. @returns undefined as long as bytes are missing; the
- * reader then stands where it stood. @throws ProtocolError: close the connection.
+ * Reads a packet from input that may be incomplete or have more data after it.
+ *
+ * @returns undefined if the packet is incomplete; the reader's offset is then unchanged
+ * @throws ProtocolError if it is malformed; the caller must close the connection
  */
 export function readQuorumAuth(reader: Reader, maxTokenBytes: number): QuorumAuthPacket | undefined {
-  if (isQuorumAuth(reader) === false) throw new ProtocolError("another packet in the middle of a login");
+  if (isQuorumAuth(reader) === false) throw new ProtocolError("received a non-SASL packet during SASL authentication");
   if (reader.remaining < HEADER_BYTES) return undefined;
   const size = reader.view.getInt32(reader.offset + HEADER_BYTES - 4);
-  if (size > maxTokenBytes) throw new ProtocolError(`a token of ${size} bytes in a login`);
+  if (size > maxTokenBytes) throw new ProtocolError(`a SASL token of ${size} bytes exceeds the limit of ${maxTokenBytes}`);
   if (reader.remaining < HEADER_BYTES + Math.max(size, 0)) return undefined;
   reader.skip(MAGIC_BYTES);
   return { status: reader.int(), token: reader.buffer() };

@@ -19,7 +19,7 @@ test("the extension follows the standard data, which reads as before", () => {
   assert.deepEqual(readLearnerExtension(data), extension);
 });
 
-test("missing data and another implementation's extra bytes are no extension", () => {
+test("missing data and another implementation's extra bytes are not read as an extension", () => {
   for (const data of [null, NOTHING, new Uint8Array(20), new Uint8Array(40)]) {
     assert.equal(readLearnerExtension(data), null);
   }

@@ -23,7 +23,10 @@ export const Capability = {
 /** The optional fields. Never reuse a tag. */
 const FIELDS = {
   clusterId: { tag: 1, codec: ClusterId },
-  /** From a learner: what it will say in ACKEPOCH, so that the leader can check it before choosing the epoch. */
+  /**
+   * From a learner: the values that it will send in ACKEPOCH, so that the leader can check them before choosing the
+   * epoch.
+   */
   history: { tag: 2, codec: record({ currentEpoch: int, lastZxid: number }) },
   /** From a learner. */
   refused: { tag: 3, codec: EarlierRefusal },

@@ -1,8 +1,8 @@
 /**
- * What leader and learners say to each other: a stream of QuorumPackets without length prefix. Only SNAP is followed by
- * something else, the raw snapshot and the word that ends it.
+ * The protocol between the leader and its learners: a stream of QuorumPackets without length prefixes. The only other
+ * data is the raw snapshot and its signature, which follow SNAP.
  *
- * @see fact sheet "quorum-protocol", section 5; zookeeper.jute, package quorum
+ * @see zookeeper.jute, package quorum
  */
 import {
   bool,
@@ -23,61 +23,73 @@ import {
 } from "../jute/index.ts";
 import { Id } from "./acl.ts";
 
-/** Numbers on the wire. Beside each: what `zxid` carries, and what `data`. */
+/** Packet types. Each comment describes the packet's `zxid` and `data` fields. */
 export const QuorumPacketType = {
-  /** -1; ForwardedRequest. */
+  /** zxid: -1. data: ForwardedRequestHeader and the request. */
   REQUEST: 1,
-  /** The transaction's; the log entry. */
+  /** zxid: the transaction. data: the log entry. */
   PROPOSAL: 2,
-  /** The transaction's, or (epoch, 0) for NEWLEADER and UPTODATE; null. */
+  /** zxid: the transaction, or (epoch, 0) in response to NEWLEADER and UPTODATE. No data. */
   ACK: 3,
-  /** The transaction's; null. */
+  /** zxid: the transaction. No data. */
   COMMIT: 4,
-  /** The leader's last proposal, echoed; null down, SessionTouch records up. */
+  /**
+   * zxid: the leader's last proposal, which the learner echoes. data: none from the leader, SessionTouch records from a
+   * learner.
+   */
   PING: 5,
-  /** Echoed; RevalidateRequest up, RevalidateReply down. */
+  /** zxid: echoed by the leader. data: RevalidateRequest from a learner, RevalidateReply from the leader. */
   REVALIDATE: 6,
-  /** 0; null. */
+  /** zxid: 0. No data. */
   SYNC: 7,
-  /** The transaction's; the log entry. What observers get in place of PROPOSAL and COMMIT. */
+  /** Sent to observers instead of PROPOSAL and COMMIT. zxid: the transaction. data: the log entry. */
   INFORM: 8,
-  /** The transaction's; the designated leader. */
+  /** zxid: the transaction. data: the designated leader. */
   COMMITANDACTIVATE: 9,
-  /** (epoch, 0); the membership's text. */
+  /** zxid: (epoch, 0). data: the membership as text. */
   NEWLEADER: 10,
-  /** (accepted epoch, 0); LearnerInfo. */
+  /** zxid: (accepted epoch, 0). data: LearnerInfo. */
   FOLLOWERINFO: 11,
-  /** -1; null. */
+  /** zxid: -1. No data. */
   UPTODATE: 12,
-  /** The leader's last committed; null. */
+  /** zxid: the leader's last committed transaction. No data. */
   DIFF: 13,
-  /** What to truncate to; null. */
+  /** zxid: the last transaction to keep. No data. */
   TRUNC: 14,
-  /** The snapshot's; null, then the snapshot. */
+  /** zxid: that of the snapshot, which follows the packet. No data. */
   SNAP: 15,
-  /** As FOLLOWERINFO. */
+  /** The same fields as FOLLOWERINFO. */
   OBSERVERINFO: 16,
-  /** (new epoch, 0); the protocol version. */
+  /** zxid: (new epoch, 0). data: the protocol version. */
   LEADERINFO: 17,
-  /** The learner's last logged; its current epoch or -1. */
+  /** zxid: the learner's last logged transaction. data: its current epoch, or -1. */
   ACKEPOCH: 18,
-  /** The transaction's; the designated leader, then the log entry. */
+  /** zxid: the transaction. data: the designated leader, then the log entry. */
   INFORMANDACTIVATE: 19,
-  /** The zxid of the comparison; DigestMessage. Vivarium's own, sent only to peers that announced the capability. */
+  /**
+   * A Vivarium extension, sent only to peers that announced the capability. zxid: the point of comparison. data:
+   * DigestMessage.
+   */
   DIGEST: 100,
-  /** -1; the ClusterId, which the leader has confirmed since LEADERINFO. Only for `Capability.clusterIdentity`. */
+  /**
+   * Sent only to peers with `Capability.clusterIdentity`. zxid: -1. data: the ClusterId, which the leader has confirmed
+   * since LEADERINFO.
+   */
   CLUSTERID: 101,
 } as const;
 
 const names = new Map<number, string>(Object.entries(QuorumPacketType).map(([name, type]) => [type, name]));
 
-/** For messages and logs. */
+/** Returns the name of a packet type, for messages and logs. */
 export function quorumPacketName(type: number): string {
   return names.get(type) ?? `packet type ${type}`;
 }
 
 const identities: Codec<readonly Id[]> = vector(Id);
-/** A null vector, which every packet but REQUEST has, is kept apart from an empty one: so are the bytes. */
+/**
+ * Preserves the difference between a null and an empty vector, whose encodings differ. Every packet except REQUEST has
+ * a null vector.
+ */
 const nullableIdentities: Codec<readonly Id[] | null> = {
   write(writer, value) {
     if (value === null) writer.int(-1);
@@ -94,9 +106,9 @@ export const QuorumPacket = handWritten(
   {
     type: int,
     zxid: number,
-    /** Read as a window on the memory that has arrived: copy it before keeping it. */
+    /** Read as a zero-copy view of the received bytes. Copy it before keeping it. */
     data: bufferView,
-    /** Who the client is; only with REQUEST. */
+    /** The client's identities. Only REQUEST has them. */
     authinfo: nullableIdentities,
   },
   {
@@ -120,20 +132,20 @@ export function quorumPacket(type: number, zxid: number, data: Uint8Array | null
   return { type, zxid, data, authinfo: null };
 }
 
-/** What a learner and a leader of today speak. Older ones know neither LEADERINFO nor ACKEPOCH. */
+/** The current protocol version. Earlier versions have neither LEADERINFO nor ACKEPOCH. */
 export const QUORUM_PROTOCOL_VERSION = 0x10000;
-/** The word after a snapshot that was streamed whole. */
+/** The string that follows a completely streamed snapshot. */
 export const SNAPSHOT_SIGNATURE = "BenWasHere";
 
 export const LearnerInfo = record({
   serverid: number,
   protocolVersion: int,
-  /** Version of the membership that the learner knows as committed. */
+  /** The version of the learner's last committed membership. */
   configVersion: number,
 });
 export type LearnerInfo = Infer<typeof LearnerInfo>;
 
-/** Reads also the forms of older learners: without configVersion, and the id alone. */
+/** Reads LearnerInfo, including the shorter forms of older learners: without configVersion, or with only the ID. */
 export function readLearnerInfo(data: Uint8Array): LearnerInfo {
   const reader = new Reader(data);
   const serverid = reader.number();
@@ -142,7 +154,10 @@ export function readLearnerInfo(data: Uint8Array): LearnerInfo {
   return { serverid, protocolVersion, configVersion };
 }
 
-/** A request that a learner passes on: the data of REQUEST, in front of the request's own record. */
+/**
+ * The header of a request that a learner forwards to the leader. In the data of REQUEST, the request's record follows
+ * it.
+ */
 export const ForwardedRequestHeader = handWritten(
   { sessionId: long, cxid: int, type: int },
   {
@@ -160,7 +175,7 @@ export const ForwardedRequestHeader = handWritten(
 );
 export type ForwardedRequestHeader = Infer<typeof ForwardedRequestHeader>;
 
-/** A learner's client showed signs of life: many of these are the data of a PING on its way up. */
+/** Reports that a session on a learner is active. The data of a learner's PING is a sequence of these. */
 export const SessionTouch = record({ sessionId: long, timeOut: int });
 export type SessionTouch = Infer<typeof SessionTouch>;
 
@@ -182,7 +197,11 @@ export function encodeInt(value: number): Uint8Array {
   return encode(int, value);
 }
 
-/** One value that fills the data of a packet. @throws ProtocolError naming the packet. */
+/**
+ * Decodes the data of a packet as a single value.
+ *
+ * @throws ProtocolError if the data is missing or malformed
+ */
 export function packetData<T>(codec: Codec<T>, { type, data }: QuorumPacket): T {
   if (data === null) throw new ProtocolError(`${quorumPacketName(type)} without data`);
   return decode(codec, data);

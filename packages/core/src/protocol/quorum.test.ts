@@ -1,4 +1,4 @@
-/** What servers say to each other, against all that real Apache ZooKeeper 3.9.5 servers said. */
+/** Checks the election and quorum codecs against traffic recorded between Apache ZooKeeper 3.9.5 servers. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -25,16 +25,19 @@ const hex = (value: Uint8Array): string => Buffer.from(value).toString("hex");
 const MIN_LONG = "-9223372036854775808";
 const long = (text: unknown): number => (text === MIN_LONG ? p.NO_VOTE : Number(text));
 
-/** All recorded messages for which `wanted` is true; at least one, or the test tests nothing. */
+/**
+ * Returns the recorded messages that match `wanted`. Fails if there are none, because the test would then check
+ * nothing.
+ */
 function recorded(wanted: (message: Message, connection: Connection) => boolean): Required<Message>[] {
   const found = connections.flatMap((connection) =>
     connection.messages.filter((message) => message.hex !== undefined && wanted(message, connection)),
   );
-  assert.ok(found.length > 0, "nothing of that kind was recorded");
+  assert.ok(found.length > 0, "no matching message was recorded");
   return found as Required<Message>[];
 }
 
-test("election greetings: read as recorded, written to the same bytes", () => {
+test("recorded election greetings decode correctly and re-encode to the same bytes", () => {
   for (const message of recorded(({ kind }) => kind === "initial")) {
     const input = bytes(message.hex);
     const reader = new Reader(input);
@@ -42,17 +45,18 @@ test("election greetings: read as recorded, written to the same bytes", () => {
     assert.ok(greeting !== undefined && reader.remaining === 0);
     assert.equal(greeting.serverId, Number(message.value["sid"]));
     assert.equal(greeting.addresses.map(p.formatHostAndPort).join("|"), message.value["addresses"]);
-    // With multiAddress.enabled Apache says version 2 even of one address; we then say 1, which everyone reads.
+    // With multiAddress.enabled, Apache sends version 2 even for one address. Vivarium sends version 1, which every
+    // server accepts.
     assert.equal(hex(p.encodeElectionGreeting(greeting).subarray(8)), message.hex.slice(16));
     const version = greeting.addresses.length > 1 ? p.ELECTION_PROTOCOL_V2 : p.ELECTION_PROTOCOL_V1;
     assert.equal(new Reader(p.encodeElectionGreeting(greeting)).number(), version);
     for (let size = 0; size < input.length; size++) {
-      assert.equal(p.readElectionGreeting(new Reader(input, 0, size)), undefined, `${size} bytes are not all of it`);
+      assert.equal(p.readElectionGreeting(new Reader(input, 0, size)), undefined, `${size} bytes are an incomplete greeting`);
     }
   }
 });
 
-test("election greetings: nonsense closes the connection", () => {
+test("malformed election greetings are rejected", () => {
   for (const text of [
     "fffffffffffefffe000000000000000100000001ff",
     "ffffffffffff0000000000000000000100000000",
@@ -64,7 +68,7 @@ test("election greetings: nonsense closes the connection", () => {
   }
 });
 
-test("notifications: read as recorded, written to the same bytes", () => {
+test("recorded notifications decode correctly and re-encode to the same bytes", () => {
   for (const message of recorded(({ kind }) => kind === "notification")) {
     const payload = bytes(message.hex).subarray(4);
     const notification = p.decodeNotification(payload);
@@ -86,7 +90,7 @@ test("notifications: read as recorded, written to the same bytes", () => {
   }
 });
 
-test("notifications: the shorter ones of older servers", () => {
+test("the shorter notifications of older servers are decoded", () => {
   const whole = "00000000" + "0000000000000003" + "0000000200000005" + "0000000000000007" + "0000000000000009";
   const older = { state: 0, leader: 3, zxid: p.makeZxid(2, 5), electionEpoch: 7, config: null };
   assert.deepEqual(p.decodeNotification(bytes(whole).subarray(0, 28)), { ...older, peerEpoch: 2, version: 0 });
@@ -95,7 +99,7 @@ test("notifications: the shorter ones of older servers", () => {
   assert.deepEqual(versionOne, { ...older, peerEpoch: 9, version: 1 });
 });
 
-test("notifications: too short, of an unknown state or with an impossible length, they are refused", () => {
+test("notifications that are too short or have an unknown state or invalid length are rejected", () => {
   const whole = "00000000" + "0000000000000003" + "0000000200000005" + "0000000000000007" + "0000000000000009";
   const wrong = [
     whole.slice(0, 54),
@@ -107,7 +111,7 @@ test("notifications: too short, of an unknown state or with an impossible length
   for (const text of wrong) assert.throws(() => p.decodeNotification(bytes(text)), ProtocolError, text);
 });
 
-test("quorum packets: read as recorded, written to the same bytes", () => {
+test("recorded quorum packets decode correctly and re-encode to the same bytes", () => {
   const packets = recorded(({ kind }, { port }) => port === "quorum" && kind !== "snapshot");
   for (const message of packets) {
     const reader = new Reader(bytes(message.hex));
@@ -120,8 +124,7 @@ test("quorum packets: read as recorded, written to the same bytes", () => {
   }
 });
 
-/** What is in the packets' data: read, and written to the same bytes. */
-test("the data of quorum packets: all of it is understood", () => {
+test("the data of every recorded quorum packet decodes and re-encodes to the same bytes", () => {
   const seen = new Map<string, number>();
   for (const connection of connections.filter(({ port }) => port === "quorum")) {
     for (const { kind, from, hex: text } of connection.messages) {

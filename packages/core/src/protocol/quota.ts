@@ -1,9 +1,12 @@
 /**
- * Quotas as their two nodes write them: `zookeeper_limits` holds what a subtree may have, `zookeeper_stats` what it
- * has. -1 stands for no limit. Who sets a quota writes both; servers keep the second up to date.
+ * A quota is stored in two nodes: `zookeeper_limits` holds the limits of a subtree (-1 for no limit), and
+ * `zookeeper_stats` its current usage. The client that sets a quota creates both, and the servers keep the usage up to
+ * date.
  *
- * The text is "count=4,bytes=5", and with more keys "count=4,bytes=5=;byteHardLimit=10;countHardLimit=10": the odd "="
- * makes readers from before hard limits stop there. @see StatsTrack, Quotas
+ * The format is "count=4,bytes=5", or with hard limits "count=4,bytes=5=;byteHardLimit=10;countHardLimit=10". The extra
+ * "=" makes parsers that predate hard limits stop there.
+ *
+ * @see StatsTrack, Quotas
  */
 import { utf8Length, utf8Read, utf8Write } from "../jute/index.ts";
 import { QUOTA_PATH } from "./path.ts";
@@ -11,7 +14,7 @@ import { QUOTA_PATH } from "./path.ts";
 export const LIMITS_NODE = "zookeeper_limits";
 export const STATS_NODE = "zookeeper_stats";
 
-/** Where the quota of the subtree at `path` is kept. */
+/** Returns the path of the node that holds the limits of the subtree at `path`. */
 export function quotaLimitsPath(path: string): string {
   return `${QUOTA_PATH}${path}/${LIMITS_NODE}`;
 }
@@ -20,13 +23,16 @@ export function quotaStatsPath(path: string): string {
   return `${QUOTA_PATH}${path}/${STATS_NODE}`;
 }
 
-/** Four numbers with their names take half of this. Anybody may write more, and it would be read anew at each change below. */
+/**
+ * The maximum number of bytes parsed; valid data needs about half. Any client could store more, which would be parsed
+ * again on every change in the subtree.
+ */
 const MAX_TRACK_BYTES = 256;
 
 export class StatsTrack {
   readonly #values = new Map<string, number>();
 
-  /** Reads the text leniently: what is not a number counts as -1, because it must not keep anyone from writing. */
+  /** Parses leniently. A value that is not a number counts as -1, so that malformed data cannot block writes. */
   static parse(data: Uint8Array | null): StatsTrack {
     const track = new StatsTrack();
     if (data === null) return track;

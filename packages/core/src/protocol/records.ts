@@ -1,4 +1,8 @@
-/** Records of the client wire, in ZooKeeper's own names and order. @see zookeeper.jute, package proto */
+/**
+ * The records of the client protocol, with ZooKeeper's names and field order.
+ *
+ * @see zookeeper.jute, package proto
+ */
 import {
   bool,
   buffer,
@@ -16,14 +20,14 @@ import {
 import { ACL } from "./acl.ts";
 import { Stat } from "./stat.ts";
 
-/** A zxid to compare with and nothing else: one beyond 2^53 may be rounded. */
+/** A zxid that is only used in comparisons, so a value beyond 2^53 may be rounded. */
 const comparedZxid: Codec<number> = { write: (w, v) => w.number(v), read: (r) => Number(r.long()) };
 
 /** The first packet of a connection. The `readOnly` byte after it may be missing (clients up to 3.3). */
 export const ConnectRequest = record({
   protocolVersion: int,
   lastZxidSeen: number,
-  /** Session timeout asked for, in milliseconds. */
+  /** The requested session timeout, in milliseconds. */
   timeOut: int,
   /** 0 for a new session. */
   sessionId: long,
@@ -34,7 +38,7 @@ export type ConnectRequest = Infer<typeof ConnectRequest>;
 /** The server's first packet. `readOnly` follows only when the request carried that byte. */
 export const ConnectResponse = record({
   protocolVersion: int,
-  /** Session timeout granted, in milliseconds; 0 tells that the session has expired. */
+  /** The negotiated session timeout, in milliseconds. 0 means that the session has expired. */
   timeOut: int,
   sessionId: long,
   passwd: buffer,
@@ -42,7 +46,7 @@ export const ConnectResponse = record({
 export type ConnectResponse = Infer<typeof ConnectResponse>;
 
 export const RequestHeader = record({
-  /** The client's own counter, from 1; the special ones are in SpecialXid. */
+  /** The client's request counter, starting at 1, or a SpecialXid. */
   xid: int,
   type: int,
 });
@@ -59,7 +63,7 @@ export const CreateTTLRequest = record({
   data: buffer,
   acl: vector(ACL),
   flags: int,
-  /** Milliseconds without children or change after which the node goes. */
+  /** The node is deleted once it has no children and has not changed for this many milliseconds. */
   ttl: long,
 });
 export type CreateTTLRequest = Infer<typeof CreateTTLRequest>;
@@ -74,7 +78,7 @@ export type DeleteRequest = Infer<typeof DeleteRequest>;
 export const CheckVersionRequest = DeleteRequest;
 export type CheckVersionRequest = DeleteRequest;
 
-/** exists, getData, getChildren and getChildren2 all ask this. */
+/** The request of exists, getData, getChildren and getChildren2. */
 export const WatchedPathRequest = record({ path: ustring, watch: bool });
 export type WatchedPathRequest = Infer<typeof WatchedPathRequest>;
 export const StatResponse = record({ stat: Stat });
@@ -89,7 +93,7 @@ export type GetChildren2Response = Infer<typeof GetChildren2Response>;
 export const SetDataRequest = record({ path: ustring, data: buffer, version: int });
 export type SetDataRequest = Infer<typeof SetDataRequest>;
 
-/** getACL, sync, getAllChildrenNumber. */
+/** The request of getACL, sync and getAllChildrenNumber. */
 export const PathRequest = record({ path: ustring });
 export type PathRequest = Infer<typeof PathRequest>;
 export const GetACLResponse = record({ acl: vector(ACL), stat: Stat });
@@ -99,7 +103,7 @@ export type SetACLRequest = Infer<typeof SetACLRequest>;
 export const SyncResponse = record({ path: ustring });
 export type SyncResponse = Infer<typeof SyncResponse>;
 
-/** Either `newMembers`, or who joins and leaves; what is not meant is null. */
+/** Sets either `newMembers`, or the joining and leaving servers. Unused fields are null. */
 export const ReconfigRequest = record({
   joiningServers: nullableUstring,
   leavingServers: nullableUstring,
@@ -111,12 +115,12 @@ export type ReconfigRequest = Infer<typeof ReconfigRequest>;
 export const AuthPacket = record({ type: int, scheme: nullableUstring, auth: buffer });
 export type AuthPacket = Infer<typeof AuthPacket>;
 
-/** sasl, both ways. */
+/** The request and the response of sasl. */
 export const SaslToken = record({ token: buffer });
 export type SaslToken = Infer<typeof SaslToken>;
 
 export const SetWatches = record({
-  /** The last zxid the client has seen: what changed after it fires at once. */
+  /** The last zxid that the client has seen. Watches on nodes that changed after it fire immediately. */
   relativeZxid: comparedZxid,
   dataWatches: requiredVector(ustring),
   existWatches: requiredVector(ustring),
@@ -130,7 +134,7 @@ export const SetWatches2 = record({
 });
 export type SetWatches2 = Infer<typeof SetWatches2>;
 
-/** checkWatches and removeWatches; `type` is one of WatcherType. */
+/** The request of checkWatches and removeWatches. `type` is a WatcherType. */
 export const WatcherRequest = record({ path: ustring, type: int });
 export type WatcherRequest = Infer<typeof WatcherRequest>;
 /** `mode` is one of AddWatchMode. */
@@ -147,7 +151,11 @@ export const GetAllChildrenNumberResponse = record({ totalNumber: int });
 export type GetAllChildrenNumberResponse = Infer<typeof GetAllChildrenNumberResponse>;
 
 export const ClientInfo = record({ authScheme: ustring, user: ustring });
-/** One identity that a connection has proven: scheme and user. @interface */
+/**
+ * An authenticated identity of a connection: its scheme and user.
+ *
+ * @interface
+ */
 export type ClientInfo = Infer<typeof ClientInfo>;
 export const WhoAmIResponse = record({ clientInfo: vector(ClientInfo) });
 export type WhoAmIResponse = Infer<typeof WhoAmIResponse>;
@@ -156,5 +164,5 @@ export type WhoAmIResponse = Infer<typeof WhoAmIResponse>;
 export const WatcherEvent = record({ type: int, state: int, path: ustring });
 export type WatcherEvent = Infer<typeof WatcherEvent>;
 
-/** A body that has no bytes. */
+/** An empty body. */
 export const Nothing: Codec<undefined> = { write: () => undefined, read: () => undefined };

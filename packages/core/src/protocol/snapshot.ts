@@ -1,6 +1,6 @@
 /**
- * How the replicated state and the snapshot file meet: the tree gives a {@link SnapshotSource} and fills from a
- * {@link SnapshotSink}; the storage room knows the file around them. Neither needs to know the other.
+ * The interface between the data tree and snapshot files. The tree provides a {@link SnapshotSource} and is loaded
+ * through a {@link SnapshotSink}, while the storage module handles the file format. Neither imports the other.
  */
 import { Reader, Writer } from "../jute/index.ts";
 import type { ACL } from "./acl.ts";
@@ -14,16 +14,16 @@ export interface ZxidDigest {
 }
 
 /**
- * A fuzzy view of the state, read in slices while transactions go on being applied. What is read may be newer than
- * where it began; replaying the log from the snapshot's zxid repairs that.
+ * A fuzzy view of the state, read in slices while transactions continue to be applied. The data may be newer than the
+ * snapshot's zxid; replaying the log from that zxid makes it consistent.
  */
 export interface SnapshotSource {
-  /** The last zxid applied before reading began: the snapshot's name. */
+  /** The last zxid applied before reading began. The snapshot file is named after it. */
   readonly zxid: Zxid;
   /** Sessions and their timeouts in milliseconds. */
   readonly sessions: Iterable<readonly [sessionId: bigint, timeoutMs: number]>;
   readonly sessionCount: number;
-  /** The ACL table; the open ACL (id -1) is not in it. */
+  /** The ACL table, excluding the open ACL (ID -1). */
   readonly acls: Iterable<readonly [aclId: number, acl: readonly ACL[]]>;
   readonly aclCount: number;
   /**
@@ -31,30 +31,30 @@ export interface SnapshotSource {
    * holds about `untilBytes` bytes. Returns false once all nodes are written.
    */
   writeNodes(writer: Writer, untilBytes: number): boolean;
-  /** The tree's digest now, or null when digests are off. */
+  /** Returns the tree's current digest, or null if digests are disabled. */
   digest(): ZxidDigest | null;
-  /** The last zxid applied now, which is at or after `zxid`. */
+  /** Returns the last zxid applied so far, which is at least `zxid`. */
   lastProcessedZxid(): Zxid;
-  /** Must be called when reading ends, also early. */
+  /** Must be called when reading ends, even if it is aborted. */
   close(): void;
 }
 
 /**
- * One node of a snapshot, as it lies among the bytes that were read: there are millions, so nothing is made of it that
- * nobody asks for. It is good until its reader goes on: what is kept of it must be copied.
+ * A zero-copy view of one node in the bytes of a snapshot. A snapshot has millions of nodes, so fields are decoded only
+ * on demand. The view is valid until the reader advances; copy anything that must be kept.
  */
 export class SnapshotNode {
   bytes: Uint8Array;
-  /** Of the same memory. */
+  /** A view of the same memory as `bytes`. */
   view: DataView;
   /** The path is `bytes[pathAt, pathEnd)`, empty for the root. */
   pathAt = 0;
   pathEnd = 0;
-  /** The data is `bytes[dataAt, dataAt + dataLength)`; a length of -1 stands for null. */
+  /** The data is `bytes[dataAt, dataAt + dataLength)`. A length of -1 means null. */
   dataAt = 0;
   dataLength = -1;
   aclId = 0;
-  /** Where the 60 bytes of its StatPersisted begin. Their integers of 64 bits fit a number, all but the owner. */
+  /** The offset of the 60-byte StatPersisted. Its 64-bit fields, except the owner, are safe integers. */
   statAt = 0;
 
   constructor(bytes: Uint8Array) {
@@ -62,7 +62,7 @@ export class SnapshotNode {
     this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
-  /** A node in memory of its own. */
+  /** Creates a node that owns its memory. */
   static of(path: Uint8Array, data: Uint8Array | null, aclId: number, stat: StatPersisted): SnapshotNode {
     const writer = new Writer();
     writer.raw(path);
@@ -78,12 +78,12 @@ export class SnapshotNode {
     return node;
   }
 
-  /** A window on the bytes. */
+  /** A view of the path's bytes, not a copy. */
   get path(): Uint8Array {
     return this.bytes.subarray(this.pathAt, this.pathEnd);
   }
 
-  /** A window on the bytes. */
+  /** A view of the data, not a copy. */
   get data(): Uint8Array | null {
     return this.dataLength === -1 ? null : this.bytes.subarray(this.dataAt, this.dataAt + this.dataLength);
   }
@@ -93,13 +93,13 @@ export class SnapshotNode {
   }
 }
 
-/** Takes a snapshot's content, in the order of the file. */
+/** Receives a snapshot's content in file order. */
 export interface SnapshotSink {
-  /** About how many nodes there will be, where that can be told: only a hint. */
+  /** A hint of the approximate number of nodes, given only if it is known. */
   expect?(nodeCount: number): void;
   session(sessionId: bigint, timeoutMs: number): void;
   acl(aclId: number, acl: ACL[]): void;
-  /** Always the same object, which is on the next node when it comes again. */
+  /** Receives each node. The same object is reused for every call. */
   node(node: SnapshotNode): void;
   digest(digest: ZxidDigest): void;
 }

@@ -1,9 +1,10 @@
 /**
- * Vivarium's own: how a request's span at the server comes to know its client's. Nobody who has not asked sees anything of it.
+ * A Vivarium extension that propagates the trace context of a request from the client to the server. Both sides must
+ * opt in.
  *
- *   ConnectRequest, read-only byte, TRACES_BYTE  ─►     (Apache's server does not read that far)
- *   ◄─  ConnectResponse, read-only byte, TRACES_BYTE    (only if it was asked, and exports traces)
- *   xid, TRACE_CONTEXT_OP, W3C traceparent as a ustring, then the request of that xid  ─►     (only then; it has no answer)
+ *   1. The client appends TRACES_BYTE to its ConnectRequest, after the read-only byte. Apache's server ignores it.
+ *   2. If the server exports traces, it appends TRACES_BYTE to its ConnectResponse in the same position.
+ *   3. Before a request, the client may then send its xid, TRACE_CONTEXT_OP and a W3C traceparent. This has no reply.
  */
 export const TRACES_BYTE = 0x54;
 export const TRACE_CONTEXT_OP = 0x5654;

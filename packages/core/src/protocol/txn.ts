@@ -1,10 +1,11 @@
 /**
- * Transactions: what a write request becomes once it is decided, what the log keeps and what followers receive.
+ * Transactions. The leader turns each write request into a transaction, which is logged and sent to the followers.
  *
- *   entry = TxnHeader | body by type (see the codecs) | TxnDigest, optional
+ *   entry = TxnHeader | body (depends on the type) | optional TxnDigest
  *
- * A body says what to do, never what to check, so that every server applies it alike.
- * @see zookeeper.jute package txn; SerializeUtils for the old forms that must still be read
+ * A body describes the change and contains no conditions, so every server applies it identically.
+ *
+ * @see zookeeper.jute package txn; SerializeUtils for the legacy formats that must still be read
  */
 import { broken } from "../base/index.ts";
 import {
@@ -28,12 +29,12 @@ import { OpCode, opName } from "./op-code.ts";
 
 export const TxnHeader = handWritten(
   {
-    /** The session that asked; 0 for the server's own. */
+    /** The session that sent the request; 0 if the server generated the transaction. */
     clientId: long,
-    /** The client's xid; 0 for the server's own. */
+    /** The client's xid; 0 if the server generated the transaction. */
     cxid: int,
     zxid: number,
-    /** Milliseconds since 1970 by the leader's clock: the only time that `apply` knows. */
+    /** Milliseconds since 1970 by the leader's clock. `apply` uses no other time. */
     time: number,
     type: int,
   },
@@ -58,7 +59,7 @@ export const TxnHeader = handWritten(
 export type TxnHeader = Infer<typeof TxnHeader>;
 export const TXN_HEADER_BYTES = 32;
 
-/** After the session id and the cxid. */
+/** The zxid follows the session ID and the cxid. */
 const ZXID_OFFSET = 12;
 
 /** The zxid in the header of an encoded transaction, or -1 if it is too short to have a header. Allocates nothing. */
@@ -75,7 +76,7 @@ function uint32At(bytes: Uint8Array, offset: number): number {
 }
 
 /**
- * Asserts that an encoded transaction is the one it is passed as. This fails if its pooled memory was reused too early.
+ * Asserts that an encoded transaction has the expected zxid. This fails if its pooled memory was reused too early.
  *
  * @param use what is done with the entry, for the message: "appended to the log"
  * @throws InvariantError
@@ -87,7 +88,7 @@ export function assertEntryZxid(entry: Uint8Array, zxid: number, use: string): v
   broken(`an entry ${use} carries its zxid: expected 0x${zxid.toString(16)}, but ${found}`);
 }
 
-/** The tree's digest after a transaction (digest version 2): a 64-bit integer in two halves, signed as int is. */
+/** The tree's digest after a transaction (digest version 2): a 64-bit integer as two signed 32-bit halves. */
 export const TxnDigest = handWritten(
   { version: int, high: int, low: int },
   {
@@ -107,12 +108,12 @@ export type TxnDigest = Infer<typeof TxnDigest>;
 export const DIGEST_VERSION = 2;
 export const TXN_DIGEST_BYTES = 12;
 
-/** The digest as one integer, signed. */
+/** Converts a digest to a signed 64-bit integer. */
 export function digestToBigInt({ high, low }: { high: number; low: number }): bigint {
   return BigInt.asIntN(64, (BigInt(high) << 32n) | BigInt(low >>> 0));
 }
 
-/** A digest of version 2 from one integer. */
+/** Converts a 64-bit integer to a version 2 digest. */
 export function digestFromBigInt(value: bigint): TxnDigest {
   const [high, low] = [Number(BigInt.asIntN(32, value >> 32n)), Number(BigInt.asIntN(32, value))];
   return { version: DIGEST_VERSION, high, low };
@@ -162,17 +163,17 @@ const SetACLBody = record({ path: ustring, acl: vector(ACL), version: int });
 const CheckVersionBody = record({ path: ustring, version: int });
 const ErrorBody = record({ err: int });
 
-/** For the test that compares them with their fields. */
+/** Exported for the test that compares these codecs with their schemas. */
 export const handWrittenRecords = { TxnHeader, TxnDigest, CreateBody, SetDataBody };
 
 export type CreateSessionTxn = { type: typeof OpCode.createSession } & Infer<typeof CreateSessionBody>;
 export type CloseSessionTxn = { type: typeof OpCode.closeSession } & Infer<typeof CloseSessionBody>;
-/** `parentCVersion` is the parent's new count of creates, or -1 for "one more" (logs older than 3.4). */
+/** `parentCVersion` is the parent's new count of creates, or -1 to increment it (logs older than 3.4). */
 export type CreateTxn = { type: typeof OpCode.create | typeof OpCode.create2 } & Infer<typeof CreateBody>;
 export type CreateContainerTxn = { type: typeof OpCode.createContainer } & Infer<typeof CreateContainerBody>;
 export type CreateTTLTxn = { type: typeof OpCode.createTTL } & Infer<typeof CreateTTLBody>;
 export type DeleteTxn = { type: typeof OpCode.delete | typeof OpCode.deleteContainer } & Infer<typeof DeleteBody>;
-/** `version` is the new one. */
+/** `version` is the node's version after the change. */
 export type SetDataTxn = { type: typeof OpCode.setData | typeof OpCode.reconfig } & Infer<typeof SetDataBody>;
 /** `version` is the new aversion. */
 export type SetACLTxn = { type: typeof OpCode.setACL } & Infer<typeof SetACLBody>;
@@ -200,7 +201,7 @@ export interface Txn {
   digest: TxnDigest | null;
 }
 
-// biome-ignore lint/suspicious/noExplicitAny: each entry's type is given back by TxnBody.
+// biome-ignore lint/suspicious/noExplicitAny: TxnBody restores the type of each entry.
 const bodies: Record<number, Codec<any>> = {
   [OpCode.createSession]: CreateSessionBody,
   [OpCode.closeSession]: CloseSessionBody,
@@ -244,8 +245,8 @@ export function writeTxn(writer: Writer, txn: Txn): void {
 }
 
 /**
- * Reads a whole entry: the reader's window must end where the entry does. The data in it are windows on the reader's
- * memory: whoever applies the transaction copies them, and whoever keeps it longer than that memory lasts must too.
+ * Reads a complete log entry. The reader's range must end where the entry ends. Node data in the result is a zero-copy
+ * view of the reader's memory, so the caller must copy it to apply or keep the transaction.
  */
 export function readTxn(reader: Reader): Txn {
   const header = TxnHeader.read(reader);
@@ -291,8 +292,9 @@ function readMultiTxn(reader: Reader): MultiTxn {
 }
 
 /**
- * Writers before 3.6, and those with closeSessionTxn.enabled=false, write no body, though perhaps a digest, whose first
- * int is then the digest version. Two paths of no length at all cannot be, so 12 bytes that start with 2 are a digest.
+ * Servers before 3.6, and those with closeSessionTxn.enabled=false, write no body but may write a digest, which starts
+ * with the digest version, 2. As a body, those 12 bytes would be two empty paths, which is impossible, so they are read
+ * as a digest.
  */
 function readCloseSession(reader: Reader): CloseSessionTxn {
   const type = OpCode.closeSession;
@@ -306,7 +308,7 @@ function readSetData(reader: Reader): SetDataTxn {
   return { type: OpCode.setData, path, data, version };
 }
 
-/** Logs of 3.3 and older have no parentCVersion, and then no digest either. */
+/** Logs from 3.3 and earlier have no parentCVersion and no digest. */
 function readCreate(reader: Reader): CreateTxn {
   const path = reader.ustring();
   const data = reader.bufferView();

@@ -1,4 +1,6 @@
-/** Every record of the client wire against what a real Apache ZooKeeper 3.9.5 and its clients sent. */
+/**
+ * Checks every record of the client protocol against traffic recorded between Apache ZooKeeper 3.9.5 and its clients.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -51,7 +53,7 @@ const bodies: Record<string, [request: AnyCodec, response: AnyCodec]> = {
   closeSession: [p.Nothing, p.Nothing],
 };
 
-/** Reads a frame by our records and writes it again; the bytes must come out as they went in. */
+/** Decodes a frame and encodes it again, so that the caller can compare the bytes. */
 function rewrite(frame: Frame): { bytes: string; body: Record<string, unknown> } {
   const reader = new Reader(new Uint8Array(Buffer.from(frame.hex, "hex")));
   const writer = new Writer();
@@ -73,22 +75,22 @@ function rewrite(frame: Frame): { bytes: string; body: Record<string, unknown> }
     const err = frame.direction === "request" ? copy(p.RequestHeader).type * 0 : copy(p.ReplyHeader).err;
     if (err === 0) body = copy(frame.direction === "request" ? codecs[0] : codecs[1]) ?? {};
   }
-  assert.equal(reader.remaining, 0, "bytes that no record accounts for");
+  assert.equal(reader.remaining, 0, "unexpected trailing bytes");
   return { bytes: Buffer.from(writer.written()).toString("hex"), body };
 }
 
-test("[fixture] everything in the recorded conversation survives our records byte for byte", () => {
+test("[fixture] every recorded frame round-trips byte for byte", () => {
   const frames = load("wire-3.9.5.json");
   const seen = new Set(frames.filter((f) => f.direction === "request").map((f) => f.op));
   for (const op of Object.keys(bodies)) assert.ok(seen.has(op), `the recording has no ${op}`);
   for (const frame of frames) {
-    // A null list reads as an empty one: no request tells them apart.
+    // A null list reads as empty, because no request distinguishes the two.
     if (frame.name === "create null ACL" && frame.direction === "request") continue;
     assert.equal(rewrite(frame).bytes, frame.hex, `${frame.direction} "${frame.name}"`);
   }
 });
 
-test("[fixture] the values in it are those that the recording tool, which shares no code with us, has read", () => {
+test("[fixture] decoded values match those of the recording tool's independent decoder", () => {
   for (const frame of load("wire-3.9.5.json")) {
     const { body } = rewrite(frame);
     const expected = (frame.direction === "request" ? frame.value : frame.value?.value) ?? {};
@@ -98,7 +100,7 @@ test("[fixture] the values in it are those that the recording tool, which shares
   }
 });
 
-test("[fixture] what each foreign client sends and is sent survives our records byte for byte", () => {
+test("[fixture] the traffic of each third-party client round-trips byte for byte", () => {
   const frames = load("wire-clients-3.9.5.json");
   assert.ok(new Set(frames.map((f) => f.client)).size >= 5, "recordings of at least five clients");
   for (const frame of frames) {

@@ -31,18 +31,18 @@ for (const [id, password] of [
   [0x100000000000000n, "f22acd4a97e69d6d20a49bb638eadb38"],
   [0x1000abcdef00001n, "f51765ae67a7260385ecb221bc63056c"],
 ] as const) {
-  test(`the password of session 0x${id.toString(16)} is the one Apache's servers compute`, () => {
+  test(`the password of session 0x${id.toString(16)} matches Apache's`, () => {
     assert.equal(hex(sessionPassword(id)), password);
   });
 }
 
-test("session ids carry the server's id in their top byte and time below", () => {
+test("a session ID has the server ID in its top byte and the time below it", () => {
   const id = firstSessionId(3, 1_700_000_000_000);
   assert.equal(BigInt.asUintN(64, id) >> 56n, 3n);
   assert.equal(id & 0xffffn, 0n);
   assert.equal(firstSessionId(3, 1_700_000_000_001) - id, 0x10000n);
   assert.ok(firstSessionId(200, 0) < 0n, "ids of servers above 127 are negative");
-  assert.equal(firstSessionId(128, 0), CONTAINER_OWNER + 1n, "no session is named like the mark of containers");
+  assert.equal(firstSessionId(128, 0), CONTAINER_OWNER + 1n, "a session ID never equals the container marker");
 });
 
 for (const [path, isValid] of [
@@ -69,7 +69,7 @@ for (const [path, isValid] of [
   ["/a/..", false],
   ["/...", true],
 ] as const) {
-  test(`the path ${JSON.stringify(path)} is ${isValid ? "valid" : "refused"}`, () => {
+  test(`the path ${JSON.stringify(path)} is ${isValid ? "valid" : "invalid"}`, () => {
     assert.equal(pathProblem(path) === undefined, isValid, pathProblem(path));
   });
 }
@@ -84,7 +84,7 @@ for (const [count, suffix] of [
   test(`the sequence number after ${count} creates is ${suffix}`, () => assert.equal(sequenceSuffix(count), suffix));
 }
 
-test("a zxid splits into epoch and counter, and shows unsigned", () => {
+test("a zxid splits into epoch and counter, and is formatted as unsigned", () => {
   const zxid = makeZxid(5, 0xfffffffe);
   assert.deepEqual([zxidEpoch(zxid), zxidCounter(zxid), zxidHex(zxid)], [5, 0xfffffffe, "5fffffffe"]);
   assert.equal(zxidHex(-1), "ffffffffffffffff");
@@ -106,12 +106,12 @@ for (const { owner, extendedTypes, emulate353Ttl, kind } of [
   });
 }
 
-test("a TTL survives its owner", () => {
+test("a TTL round-trips through the ephemeral owner", () => {
   assert.equal(TTL_OWNER, BigInt.asIntN(64, 0xff00_0000_0000_ea60n));
   for (const ttl of [1, 60_000, MAX_TTL_MS]) assert.equal(ownerTtlMs(ttlOwner(ttl)), ttl);
 });
 
-test("permissions read as cdrwa", () => {
+test("permissions are formatted as cdrwa", () => {
   assert.deepEqual([31, 1, 12, 0].map(permsText), ["cdrwa", "r", "cd", ""]);
 });
 
@@ -131,7 +131,7 @@ for (const { name, tail, expected } of [
     expected: { paths2Delete: ["/e"], digest },
   },
 ]) {
-  test(`closeSession is read as every writer has written it: ${name}`, () => {
+  test(`every historical format of closeSession is read: ${name}`, () => {
     const txn = readTxn(asEntry(tail));
     assert.deepEqual(txn.body, { type: OpCode.closeSession, paths2Delete: expected.paths2Delete });
     assert.deepEqual(txn.digest, expected.digest);
@@ -161,7 +161,7 @@ test("a multi transaction nests its parts", () => {
   assert.deepEqual(readTxn(new Reader(writer.copy())), txn);
 });
 
-test("what no transaction can be is refused", () => {
+test("malformed transactions are rejected", () => {
   assert.throws(() => readTxn(asEntry("", 99)), ProtocolError);
   assert.throws(() => readTxn(asEntry("000000022f6100", OpCode.delete)), ProtocolError, "bytes left over");
   assert.throws(() => decode(TxnHeader, new Uint8Array(31)), ProtocolError);

@@ -1,11 +1,11 @@
 /**
- * A zxid orders all transactions: epoch × 2³² + counter. It is a JavaScript number, exact for epochs below 2²¹;
- * jute's `number` refuses a larger one. This is the one file that knows how to split it.
+ * A transaction ID, which totally orders transactions: epoch × 2³² + counter. It is a JavaScript number, which is exact
+ * for epochs below 2²¹; jute's `number` codec rejects larger values. Use the functions in this file to split it.
  */
 export type Zxid = number;
 
 const TWO_POW_32 = 0x1_0000_0000;
-/** The largest counter: the leader must hand over to a new epoch before passing it. */
+/** The largest counter. The leader must start a new epoch before exceeding it. */
 export const MAX_COUNTER = 0xffffffff;
 
 /** The largest epoch whose zxids are exact numbers. No leader can follow the leader of this epoch. */
@@ -23,12 +23,12 @@ export function zxidCounter(zxid: Zxid): number {
   return zxid >>> 0;
 }
 
-/** Hexadecimal as in file names and in the answers of four-letter words; -1 is all ones. */
+/** Formats a zxid in hexadecimal, as in file names and four-letter word responses. -1 is ffffffffffffffff. */
 export function zxidHex(zxid: Zxid): string {
   return zxid < 0 ? BigInt.asUintN(64, BigInt(zxid)).toString(16) : zxid.toString(16);
 }
 
-/** A session's id, likewise. */
+/** Formats a session ID as unsigned hexadecimal. */
 export function sessionHex(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16);
 }

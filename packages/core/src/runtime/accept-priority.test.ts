@@ -5,7 +5,7 @@ import { AcceptPriority } from "./accept-priority.ts";
 const WORK_MS = 40;
 const ACCEPT_MS = 0.25;
 
-/** Models an event loop that accepts one connection per turn, beside work that defers itself without end. */
+/** Models an event loop that accepts one connection per turn, alongside work that keeps deferring itself. */
 function drain(backlog: number) {
   let nowMs = 0;
   let workMs = 0;
@@ -25,7 +25,7 @@ function drain(backlog: number) {
   return { nowMs, workMs };
 }
 
-test("a backlog of connections does not wait for one long turn each", () => {
+test("connections in a backlog do not each wait for a long turn", () => {
   assert.ok(drain(400).workMs <= 5 * WORK_MS);
 });
 

@@ -32,7 +32,7 @@ export class AcceptPriority {
     else this.#held.push(callback);
   }
 
-  /** A listener has accepted a connection, so more may be waiting. */
+  /** Records that a listener has accepted a connection, so more may be waiting. */
   accepted(): void {
     this.#hasAccepted = true;
     if (this.#held !== null) return;
@@ -58,7 +58,7 @@ export class AcceptPriority {
   }
 }
 
-/** One for the whole process, because all its listeners and servers share the event loop. */
+/** A single instance, because all listeners and servers in the process share the event loop. */
 export const acceptPriority = new AcceptPriority({
   monotonicMs: () => performance.now(),
   nextTurn: (callback) => setImmediate(callback),

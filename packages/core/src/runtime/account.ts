@@ -1,6 +1,6 @@
 import { homedir, userInfo } from "node:os";
 
-/** As whom this process runs. An account without an entry in the user database has no name. */
+/** Returns the user that this process runs as. The name is "<NA>" if the user database has no entry for it. */
 export function account(): { username: string; homedir: string } {
   try {
     return userInfo();

@@ -4,7 +4,7 @@ import { BusyPoll } from "./busy-poll.ts";
 
 const FOR_MS = 0.15;
 
-/** An event loop whose turns take 3 µs when nothing happens. */
+/** An event loop whose idle turns take 3 µs. */
 class Loop {
   nowMs = 0;
   looks = 0;
@@ -26,7 +26,7 @@ class Loop {
     waiting();
   }
 
-  /** Input comes at this interval, so many times. */
+  /** Delivers `count` inputs, `gapMs` apart. */
   inputs(count: number, gapMs: number): void {
     for (let i = 0; i < count; i++) {
       const atMs = this.nowMs + gapMs;
@@ -36,7 +36,7 @@ class Loop {
   }
 }
 
-test("one request after another is looked for, and for a moment after the last", () => {
+test("polling continues between back-to-back requests and briefly after the last one", () => {
   const loop = new Loop();
   loop.inputs(50, 0.06);
   loop.looks = 0;
@@ -48,7 +48,7 @@ test("one request after another is looked for, and for a moment after the last",
   assert.equal(loop.waiting, null);
 });
 
-test("slow requests cost nothing", () => {
+test("infrequent requests cause no polling", () => {
   const loop = new Loop();
   loop.inputs(200, 1);
   assert.equal(loop.looks, 0);
@@ -59,7 +59,7 @@ test("slow requests cost nothing", () => {
   assert.equal(loop.looks, 0);
 });
 
-test("a processor that somebody else wants is left to them for a second", () => {
+test("polling pauses for a second when another process needs the CPU", () => {
   const loop = new Loop();
   loop.inputs(50, 0.06);
   assert.notEqual(loop.waiting, null);
@@ -72,7 +72,7 @@ test("a processor that somebody else wants is left to them for a second", () => 
   assert.ok(loop.looks > 0);
 });
 
-test("a turn that was long because it had work is no sign of others", () => {
+test("a turn that is long because it had work does not count as preemption", () => {
   const loop = new Loop();
   loop.inputs(50, 0.06);
   loop.poll.input();
@@ -82,7 +82,7 @@ test("a turn that was long because it had work is no sign of others", () => {
   assert.notEqual(loop.waiting, null);
 });
 
-test("a process that is not let run looks less and less often", () => {
+test("a throttled process backs off exponentially", () => {
   const loop = new Loop();
   const pausesMs: number[] = [];
   for (let i = 0; i < 9; i++) {

@@ -1,31 +1,33 @@
-/**
- * Looks for more input for a moment before the event loop goes to sleep. A processor that has gone to sleep takes tens of
- * microseconds to wake, longer than a read takes to answer; a client that sends one request after another waits for that
- * every time.
- *
- * It costs only while it pays: input must have come in quick succession, or nothing is looked for at all; and where
- * somebody else wants the processor, it is left to them for a while.
- */
 
-/** Weight of the last gap in the average of gaps. */
+/** The weight of the latest gap in the moving average of gaps between inputs. */
 const GAP_WEIGHT = 1 / 8;
-/** A turn without input that took longer was interrupted by somebody who needs the processor, or had other work itself. */
+/** An idle turn that takes longer than this was preempted by another process, or ran other work. */
 const INTERRUPTED_MS = 0.5;
-/** For so long the processor is left to them. */
+/** How long polling pauses after a preemption. */
 const YIELD_MS = 1000;
-/** Interrupted for this long, the process was not let run, as where a container has used up its share: that is worse. */
+/** An interruption this long indicates CPU throttling, as when a container has used up its quota. */
 const THROTTLED_MS = 10;
-/** Each time that happens again the pause is twice as long, up to this. */
+/** Each further throttling doubles the pause, up to this limit. */
 const LONGEST_YIELD_MS = 60_000;
 
 export interface BusyPollOptions {
-  /** How long is looked for more, in milliseconds, and the longest average gap at which it is. */
+  /**
+   * How long to poll after input, in milliseconds. Polling starts only if the average gap between inputs is at most
+   * this long.
+   */
   readonly forMs: number;
   now(): number;
-  /** Calls back in the next turn of the event loop, and keeps that from sleeping before it. */
+  /** Calls back in the next turn of the event loop, which does not sleep until then. */
   defer(callback: () => void): void;
 }
 
+/**
+ * Keeps the event loop polling for a short time after input, instead of letting it sleep. A sleeping CPU takes tens of
+ * microseconds to wake up, which is longer than serving a read. A client that sends requests one at a time would pay
+ * that for each request.
+ *
+ * Polling starts only while input arrives in quick succession, and pauses when another process needs the CPU.
+ */
 export class BusyPoll {
   readonly #options: BusyPollOptions;
   #lastInputMs = Number.NEGATIVE_INFINITY;
@@ -40,11 +42,11 @@ export class BusyPoll {
     this.#averageGapMs = 2 * options.forMs;
   }
 
-  /** Input has arrived. */
+  /** Records that input has arrived. */
   input(): void {
     const { forMs, now } = this.#options;
     const nowMs = now();
-    // A long pause says no more than that the input was not quick: it must not take long to be quick again.
+    // Cap the gap so that the average recovers quickly after a long pause.
     const gapMs = Math.min(nowMs - this.#lastInputMs, 4 * forMs);
     this.#averageGapMs += (gapMs - this.#averageGapMs) * GAP_WEIGHT;
     this.#lastInputMs = nowMs;

@@ -1,25 +1,31 @@
-/**
- * Time as the rest of the house sees it. Machines take the time as an input; only their drivers hold a Clock, so that
- * a test or the simulator can stand in the place of the operating system.
- */
+/** A pending callback, returned by {@link Clock.setTimer}. */
 export interface Timer {
-  /** After this the callback is never called. Cancelling twice, or after it was called, does nothing. */
+  /** Prevents the callback from being called. Has no effect if the timer has already fired or been cancelled. */
   cancel(): void;
 }
 
 export interface TimerOptions {
-  /** True: a process with nothing else to do may end without waiting for this timer. Default false. */
+  /** If true, the timer does not keep the process alive. Default false. */
   background?: boolean;
 }
 
-/** Time as a program sees it: what is late, what is due, what the calendar says. */
+/**
+ * A source of time and timers. State machines take the time as an input and only their drivers hold a Clock, so tests
+ * and the simulator can replace it.
+ */
 export interface Clock {
-  /** Milliseconds, with fractions, since some fixed moment; never goes back. For durations and deadlines. */
+  /**
+   * Returns fractional milliseconds since an arbitrary origin. It never decreases, so use it for durations and
+   * deadlines.
+   */
   monotonicMs(): number;
-  /** Whole milliseconds since 1970; may jump. Only for what people and other servers read: ctime, mtime, log lines. */
+  /**
+   * Returns integer milliseconds since 1970. It may jump, so use it only for timestamps such as ctime, mtime and log
+   * lines.
+   */
   wallMs(): number;
-  /** Calls `callback` once, `delayMs` from now at the earliest, never within this call. */
+  /** Calls `callback` once, after at least `delayMs`, and never synchronously. */
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer;
-  /** Calls `callback` soon, after input and output that is already waiting: how long work is cut into slices. */
+  /** Calls `callback` soon, after pending I/O. Use it to split long work into slices. */
   defer(callback: () => void): void;
 }

@@ -1,4 +1,7 @@
-/** Every form of every port, held to the same contract; those of the simulator are in `simulation/world/ports.test.ts`. */
+/**
+ * Runs the contract tests against each implementation of Clock, Random, Network and Disk. The simulator's
+ * implementations are tested in tests/simulation.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,10 +33,10 @@ randomContract("NodeRandom", () => new NodeRandom());
 randomContract("SeededRandom", () => new SeededRandom(1));
 
 networkContract("NodeNetwork", () => ({ network: new NodeNetwork(), host: "127.0.0.1", settle: atOnce }));
-networkContract("NodeNetwork that lends its input", () => {
+networkContract("NodeNetwork with zero-copy reads", () => {
   return { network: new NodeNetwork(), host: "127.0.0.1", lendsInput: true, settle: atOnce };
 });
-networkContract("MemoryNetwork that lends its input", () => {
+networkContract("MemoryNetwork with zero-copy reads", () => {
   const network = new MemoryNetwork({ clock: new NodeClock() });
   return { network: network.host("10.0.0.1"), host: "10.0.0.1", lendsInput: true, settle: atOnce };
 });

@@ -1,13 +1,14 @@
 /**
- * Files as storage needs them. Nothing written is certain to survive until `datasync` of its file has returned, and no
- * new, renamed or removed name until `syncDirectory` of its directory has.
+ * The file system interface used by storage. Written data is durable only after `datasync` on its file has returned. A
+ * created, renamed or removed name is durable only after `syncDirectory` on its directory has returned.
  *
- * Errors carry Node.js's `code`: ENOENT, ENOSPC, EIO, EACCES, EROFS ... Paths are absolute or relative to the process.
+ * Errors carry Node.js's `code`, such as ENOENT, ENOSPC or EIO. Paths are absolute or relative to the working
+ * directory.
  */
 export const OpenMode = {
   /** An existing file, for reading. */
   read: "read",
-  /** A new and empty file for reading and writing; what had the name before is emptied. */
+  /** A new, empty file for reading and writing. An existing file is truncated. */
   create: "create",
   /** An existing file, for reading and writing. */
   update: "update",
@@ -16,15 +17,18 @@ export type OpenMode = (typeof OpenMode)[keyof typeof OpenMode];
 
 export interface DiskFile {
   readonly path: string;
-  /** Writes all of `bytes` at `position`; they must not change until it is done. */
+  /** Writes all of `bytes` at `position`. The caller must not modify them until the promise settles. */
   write(bytes: Uint8Array, position: number): Promise<void>;
-  /** As `write` and then `datasync` of what was written here, in one step where the platform has it. */
+  /** Like `write`, but also makes these bytes durable, in a single system call where the platform supports it. */
   writeDurably(bytes: Uint8Array, position: number): Promise<void>;
-  /** Fills `target` from `position`; returns how many bytes there were, fewer only at the end of the file. */
+  /**
+   * Fills `target` from `position`. Returns the number of bytes read, which is less than requested only at the end of
+   * the file.
+   */
   read(target: Uint8Array, position: number): Promise<number>;
-  /** Everything written to this file so far survives a power failure, once this is done. */
+  /** Makes everything written to this file so far survive a power failure. */
   datasync(): Promise<void>;
-  /** Makes the file `size` bytes long: shorter, or longer with zeros that take no space. */
+  /** Sets the file's size, either shortening it or extending it with sparse zeros. */
   truncate(size: number): Promise<void>;
   size(): Promise<number>;
   close(): Promise<void>;
@@ -33,12 +37,12 @@ export interface DiskFile {
 export interface FileInfo {
   kind: "file" | "directory";
   sizeBytes: number;
-  /** Last change, milliseconds since 1970. */
+  /** The time of the last modification, in milliseconds since 1970. */
   modifiedMs: number;
 }
 
 export interface DiskLock {
-  /** Set if the lock is weaker than it should be: a message for the operator. */
+  /** A message for the operator, set if the lock is weaker than it should be. */
   readonly warning?: string;
   release(): Promise<void>;
 }
@@ -57,22 +61,23 @@ export interface Disk {
    * a symbolic link nor a leftover file decides who can read the content.
    */
   open(path: string, mode: OpenMode, options?: CreateOptions): Promise<DiskFile>;
-  /** Names in a directory, in no particular order. */
+  /** Lists the names in a directory, in no particular order. */
   readDirectory(path: string): Promise<string[]>;
-  /** Null when there is nothing at `path`. */
+  /** Returns null if `path` does not exist. */
   stat(path: string): Promise<FileInfo | null>;
-  /** Replaces what is at `to`. */
+  /** Renames a file, replacing `to` if it exists. */
   rename(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;
-  /** Makes a directory and those above it; one that exists is left as it is. */
+  /** Creates a directory and any missing parents. Does nothing if it exists. */
   makeDirectory(path: string): Promise<void>;
   /** Removes an empty directory. */
   removeDirectory(path: string): Promise<void>;
   syncDirectory(path: string): Promise<void>;
   /**
-   * Takes a directory for one process. The operating system gives it back when the process ends, however it ends.
-   * @param holder what to tell others who want it, for example "vivarium server, port 2181".
-   * @throws DirectoryLockedError when another process, or this one, already holds it.
+   * Locks a directory for this process. The operating system releases the lock when the process exits or is killed.
+   *
+   * @param holder a description shown to other processes that try to lock it, such as "vivarium server, port 2181"
+   * @throws DirectoryLockedError if any process, including this one, already holds the lock
    */
   lock(directory: string, holder: string): Promise<DiskLock>;
 }
@@ -80,7 +85,7 @@ export interface Disk {
 export class DirectoryLockedError extends Error {
   override readonly name = "DirectoryLockedError";
   readonly directory: string;
-  /** Who has it, as far as is known: "process 4711: vivarium server, port 2181". */
+  /** The lock's holder, if known, such as "process 4711: vivarium server, port 2181". */
   readonly holder: string;
 
   constructor(directory: string, holder: string) {

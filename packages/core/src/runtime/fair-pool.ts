@@ -1,14 +1,17 @@
 import { clientKeyOf } from "./http-client-key.ts";
 
-/** A connection that has not said what it wants after this long is idle. A real client needs less, even across the world. */
+/**
+ * A connection that has sent no request after this long is idle. A real client needs less, even over a long-distance
+ * link.
+ */
 export const IDLE_CONNECTION_MS = 1000;
 
 /**
- * The entries of a shared pool, such as connections, grouped by client address. It chooses which entry yields when the pool
- * is full; the owner of the pool enforces the size.
+ * The entries of a shared pool, such as connections, grouped by client address. It chooses which entry to evict when
+ * the pool is full; the owner of the pool enforces the size.
  *
- * A client has no fixed quota, so many clients behind one address may use the whole pool while no other address needs it.
- * Under contention the addresses converge to equal shares. An IPv6 /64 network counts as one address.
+ * A client has no fixed quota, so many clients behind one address may use the entire pool while no other address needs
+ * it. Under contention the addresses converge to equal shares. An IPv6 /64 network counts as one address.
  */
 export class FairPool<Entry> {
   /** Each entry's client, oldest entry first. */
@@ -40,8 +43,10 @@ export class FairPool<Entry> {
   }
 
   /**
-   * Removes the entry that yields to a new one from `address`. In order of preference, that is the oldest idle entry of the
-   * largest client, any idle entry, or the newest entry of the largest client if it would still hold as many as `address`.
+   * Removes an entry to free a slot for a new one from `address`. In order of preference, it removes the oldest idle
+   * entry of the largest client, any idle entry, or the newest entry of the largest client if that client would still
+   * hold as many as `address`.
+   *
    * @returns the entry, which the caller must close; undefined if the new one has to be refused
    */
   evictFor(address: string, isIdle: (entry: Entry) => boolean): Entry | undefined {

@@ -1,27 +1,27 @@
 /**
- * How many files and sockets this process may have open. Whoever fills them with connections would keep it from opening
- * its own files, so listeners refuse connections before that.
+ * The limit on open files and sockets. A flood of connections could stop the process from opening its data files, so
+ * listeners refuse connections before the limit is reached.
  */
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 
-/** The soft limit of this process, which Node.js has raised to the hard one; -1 where the system does not say. */
+/** Returns this process's soft limit on open files, which Node.js raises to the hard limit, or -1 if it is unknown. */
 export function maxOpenFiles(): number {
   try {
     const limit = /^Max open files +([0-9]+) /m.exec(readFileSync("/proc/self/limits", "utf8"));
     return limit === null ? -1 : Number(limit[1]);
   } catch {
-    // Not on this platform.
+    // This platform has no /proc.
     return -1;
   }
 }
 
-/** Where fewer may be open than this, proportionally fewer stay free; and never more than half of all. */
+/** With a limit below this, proportionally fewer descriptors are reserved. At most half are ever reserved. */
 const FEW_FILES = 256;
 
 /**
- * Up to which descriptor connections may come, if so many are to stay free. The system gives the lowest number that is
- * free, so that the number of a new one tells how many are taken, by whatever part of the process.
+ * Returns the highest descriptor that a connection may have if `spareDescriptors` are to stay free. The operating
+ * system assigns the lowest free number, so a new descriptor's number shows how many the process is using.
  */
 export function lastDescriptorFor(spareDescriptors: number): number {
   const limit = maxOpenFiles();

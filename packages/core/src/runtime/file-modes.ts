@@ -1,7 +1,7 @@
 /**
  * The permissions of every file and directory that Vivarium creates. Snapshots, logs, backups and exports hold all data
- * whatever its ACLs say, so other users get no access. The group can read, for backup agents and log shippers. The umask
- * can only remove permissions.
+ * regardless of its ACLs, so other users get no access. The group can read, for backup agents and log shippers. The
+ * umask can only remove permissions.
  *
  * Existing files and directories keep their mode, and so does a file that is replaced.
  */
@@ -63,7 +63,7 @@ export async function replaceFile(path: string, content: string | Uint8Array): P
   }
 }
 
-/** @returns false if this process is not allowed to */
+/** Changes the owner of a file. Returns false if this process lacks permission. */
 function changeOwner(fd: number, uid: number, gid: number): Promise<boolean> {
   return new Promise((resolve) => fs.fchown(fd, uid, gid, (error) => resolve(error === null)));
 }

@@ -4,7 +4,7 @@ import { freeMemory } from "./free-memory.ts";
 
 const MEGABYTE = 1 << 20;
 
-test("memory that is freed is the system's again at once, without the garbage collector", () => {
+test("freed memory returns to the operating system without a garbage collection", () => {
   const arrays = Array.from({ length: 200 }, () => new Uint8Array(MEGABYTE).fill(1));
   const held = process.memoryUsage.rss();
   for (const array of arrays) freeMemory(array);
@@ -13,7 +13,7 @@ test("memory that is freed is the system's again at once, without the garbage co
   assert.equal(arrays[0]?.length, 0);
 });
 
-test("an array that shares its buffer is left alone", () => {
+test("an array that shares its buffer is not freed", () => {
   const whole = new Uint8Array(MEGABYTE);
   freeMemory(whole.subarray(1));
   assert.equal(whole.length, MEGABYTE);

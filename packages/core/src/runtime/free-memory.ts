@@ -1,14 +1,14 @@
-/**
- * Gives the memory of large byte arrays back to the system at once. The garbage collector does so when it next looks at
- * everything, which it does while much is allocated: in a server that has become quiet, perhaps never.
- *
- * A message takes the memory it transfers with it, and one that nobody can receive is deleted on the spot.
- */
+/** A closed port. A message posted to it is destroyed immediately, together with the buffers that it transfers. */
 import type { MessagePort } from "node:worker_threads";
 
 let nowhere: MessagePort | null = null;
 
-/** @param bytes an array with a buffer of its own, to which nobody looks any more: its length is 0 from now on */
+/**
+ * Returns the memory of a large byte array to the operating system immediately. Otherwise that waits for a full garbage
+ * collection, which may never run in an idle server.
+ *
+ * @param bytes an array that spans its entire buffer and is no longer used; its length becomes 0
+ */
 export function freeMemory(bytes: Uint8Array): void {
   const { buffer, length } = bytes;
   if (!(buffer instanceof ArrayBuffer) || buffer.byteLength !== length) return;

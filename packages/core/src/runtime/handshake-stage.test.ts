@@ -10,7 +10,10 @@ import { VirtualClock } from "./virtual-clock.ts";
 const SERVER = "10.0.0.1";
 const PORT = 2181;
 
-/** Each end says 7 and goes on when it has heard 7; what follows in the same piece is the protocol's. */
+/**
+ * A handshake in which each side sends the byte 7 and waits to receive it. Any further bytes in the chunk are
+ * application data.
+ */
 const seven: Handshake = {
   accept: (connection, onReady) => exchange(connection, onReady),
   dial: (connection, _host, onReady) => exchange(connection, onReady),
@@ -19,7 +22,7 @@ const seven: Handshake = {
 function exchange(connection: Connection, onReady: () => void): void {
   connection.write(Uint8Array.of(7));
   connection.onData = (chunk) => {
-    if (chunk[0] !== 7) return connection.destroy(new Error(`it said ${chunk[0]}`));
+    if (chunk[0] !== 7) return connection.destroy(new Error(`unexpected byte ${chunk[0]}`));
     onReady();
     if (chunk.length > 1) connection.onData(chunk.subarray(1));
   };
@@ -48,7 +51,7 @@ async function given(own: Partial<HandshakeLimits> = {}) {
     stage.accept(connection, () => onConnection(connection));
   });
   await clock.runUntil(listening);
-  /** Someone who connects and then says what the test says. */
+  /** Connects a raw client, which the test controls. */
   const connect = async (host: string) => {
     const connection = network.host(host).connect({ host: SERVER, port: PORT });
     const end = { connection, error: undefined as Error | null | undefined };
@@ -62,7 +65,7 @@ async function given(own: Partial<HandshakeLimits> = {}) {
   return { clock, network, stage, figures, accepted, connect, problems };
 }
 
-test("the protocol hears what comes after the handshake, also in the same piece", async () => {
+test("data after the handshake is delivered, even in the same chunk", async () => {
   const { clock, stage, accepted, connect } = await given();
   const client = await connect("10.0.0.9");
   assert.deepEqual([accepted.length, stage.size], [0, 1]);
@@ -71,10 +74,10 @@ test("the protocol hears what comes after the handshake, also in the same piece"
   await clock.run(0);
   assert.deepEqual([accepted[0]?.heard, stage.size], [[1, 2, 3], 0]);
   await clock.run(10_000);
-  assert.equal(client.error, undefined, "a connection that is through has no deadline");
+  assert.equal(client.error, undefined, "the timeout must not apply after the handshake");
 });
 
-test("who dials talks when both are through, and hears why when the other end is not", async () => {
+test("an outgoing connection becomes ready after the handshake, or reports a timeout", async () => {
   const { clock, network, stage, accepted } = await given();
   const good = network.host("10.0.0.9").connect({ host: SERVER, port: PORT });
   good.onConnect = () => stage.dial(good, SERVER, () => good.write(Uint8Array.of(1)));
@@ -87,36 +90,36 @@ test("who dials talks when both are through, and hears why when the other end is
   const closed = new Promise<Error | null>((resolve) => {
     connection.onClose = resolve;
   });
-  connection.onConnect = () => stage.dial(connection, SERVER, () => assert.fail("nobody has answered"));
+  connection.onConnect = () => stage.dial(connection, SERVER, () => assert.fail("the server has not responded"));
   assert.equal((await clock.runUntil(closed))?.message, "no handshake within 5000 ms");
 });
 
-test("a handshake that fails or takes too long ends its connection, with a line that says why", async () => {
+test("a handshake that fails or times out closes its connection and logs the reason", async () => {
   const { clock, stage, figures, accepted, connect, problems } = await given();
   const wrong = await connect("10.0.0.8");
   await connect("10.0.0.9");
   wrong.connection.write(Uint8Array.of(8));
   await clock.run(5000);
-  assert.deepEqual(problems(), ["it said 8", "no handshake within 5000 ms"]);
+  assert.deepEqual(problems(), ["unexpected byte 8", "no handshake within 5000 ms"]);
   assert.deepEqual([accepted.length, stage.size], [0, 0]);
   assert.deepEqual(figures, { handshakesFailed: 2, handshakesRefused: 0 });
 });
 
-test("who holds a place for long loses it to a newcomer; a crowd that has just come keeps its places", async () => {
+test("at the limit, a slow handshake is evicted for a new connection but recent ones are kept", async () => {
   const { clock, stage, figures, accepted, connect, problems } = await given({ maxHandshakes: 3 });
   for (const host of ["10.0.1.1", "10.0.1.2", "10.0.1.3"]) await connect(host);
   await connect("10.0.0.8");
-  assert.deepEqual(problems(), ["3 connections are still shaking hands"]);
+  assert.deepEqual(problems(), ["3 handshakes are already in progress"]);
   await clock.run(1000);
   const late = await connect("10.0.0.9");
   late.connection.write(Uint8Array.of(7));
   await clock.run(0);
-  assert.equal(problems()[1], "its handshake took long, and others need its place");
+  assert.equal(problems()[1], "the handshake limit is reached, and this handshake was slow");
   assert.deepEqual([accepted.length, stage.size], [1, 2]);
   assert.deepEqual(figures, { handshakesFailed: 2, handshakesRefused: 1 });
 });
 
-test("one address takes no more than its share", async () => {
+test("one address cannot exceed maxHandshakesPerAddress", async () => {
   const { accepted, clock, connect, problems } = await given({
     maxHandshakesPerAddress: 2,
     raisedBy: { all: "all", perAddress: "each" },
@@ -127,11 +130,11 @@ test("one address takes no more than its share", async () => {
   await clock.run(0);
   assert.equal(accepted.length, 1);
   assert.deepEqual(problems(), [
-    "2 connections from its address are still shaking hands; if they are yours, raise each",
+    "2 handshakes from this address are already in progress; if these clients are legitimate, raise each",
   ]);
 });
 
-test("closing ends the handshakes under way, without a word", async () => {
+test("close aborts the handshakes in progress without logging", async () => {
   const { clock, stage, connect, problems } = await given();
   const client = await connect("10.0.0.9");
   stage.close();

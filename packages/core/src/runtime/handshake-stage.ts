@@ -1,10 +1,3 @@
-/**
- * The handshakes under way on one kind of port, within limits: strangers who begin one and never end it cost little, and
- * do not keep others out. @see Handshake
- *
- * When the stage is full, a handshake that has taken too long yields, or else one of the address that holds more than its
- * share (see {@link FairPool}). Otherwise the new connection is refused, so that a burst of reconnects is served in order.
- */
 import type { Clock, Timer } from "./clock.ts";
 import { FairPool } from "./fair-pool.ts";
 import type { Handshake } from "./handshake.ts";
@@ -12,15 +5,15 @@ import type { LogThrottle } from "./log/index.ts";
 import type { Connection } from "./network.ts";
 
 export interface HandshakeLimits {
-  /** Accepted connections that may shake hands at a time; 0 or less: no limit. */
+  /** The maximum number of concurrent handshakes on accepted connections. 0 or less means no limit. */
   readonly maxHandshakes: number;
-  /** The same from one address; 0 or less: no limit. */
+  /** The maximum number of concurrent handshakes from one address. 0 or less means no limit. */
   readonly maxHandshakesPerAddress: number;
-  /** How long one may take, on either side, in milliseconds. */
+  /** The timeout of a handshake, for both accepted and outgoing connections. */
   readonly handshakeTimeoutMs: number;
-  /** One that is younger keeps its place when others want it, in milliseconds: an honest one is through after so long. */
+  /** A handshake younger than this is not evicted for being slow. A legitimate client finishes within this time. */
   readonly fairHandshakeMs: number;
-  /** The settings behind the first two limits, for an operator whose own clients are refused. */
+  /** The names of the settings behind the first two limits, for the log message when clients are refused. */
   readonly raisedBy?: { readonly all: string; readonly perAddress: string };
 }
 
@@ -28,15 +21,15 @@ export const DEFAULT_HANDSHAKE_LIMITS: HandshakeLimits = {
   maxHandshakes: 1000,
   maxHandshakesPerAddress: 0,
   handshakeTimeoutMs: 10_000,
-  // Even across the world.
+  // Enough even over a long-distance link.
   fairHandshakeMs: 1000,
 };
 
-/** What is counted of the handshakes of accepted connections. */
+/** Counters for the handshakes of accepted connections. */
 export interface HandshakeFigures {
-  /** Ended before they were through, whoever was the reason. */
+  /** Handshakes that did not complete, for any reason. */
   handshakesFailed: number;
-  /** Of those, the ones for which there was no room. */
+  /** The failed handshakes that were refused because of a limit. */
   handshakesRefused: number;
 }
 
@@ -54,9 +47,17 @@ interface UnderWay {
   readonly timer: Timer;
 }
 
+/**
+ * Runs the handshakes of one kind of port within limits, so that clients that start a handshake and never finish it use
+ * few resources and cannot lock out other clients.
+ *
+ * At the limit, it evicts a handshake that has taken too long, or else one from an address that holds more than its
+ * share (see {@link FairPool}). Otherwise it refuses the new connection, so that a burst of reconnects is served in
+ * order.
+ */
 export class HandshakeStage implements Handshake {
   readonly #options: HandshakeStageOptions;
-  /** Accepted connections, the oldest first. */
+  /** Accepted connections with a handshake in progress, oldest first. */
   readonly #underWay = new Map<Connection, UnderWay>();
   readonly #perAddress = new Map<string, number>();
   readonly #pool = new FairPool<Connection>();
@@ -65,7 +66,7 @@ export class HandshakeStage implements Handshake {
     this.#options = options;
   }
 
-  /** How many accepted connections shake hands at present. */
+  /** The number of accepted connections with a handshake in progress. */
   get size(): number {
     return this.#underWay.size;
   }
@@ -105,7 +106,7 @@ export class HandshakeStage implements Handshake {
     if (!isReady) timer = this.#limitTime(connection);
   }
 
-  /** Ends the handshakes of accepted connections; who dials gives up by itself. */
+  /** Aborts the handshakes of accepted connections. Outgoing connections are closed by their owners. */
   close(): void {
     for (const [connection, { timer }] of this.#underWay) {
       timer.cancel();
@@ -143,38 +144,44 @@ export class HandshakeStage implements Handshake {
     else this.#perAddress.set(entry.address, left);
   }
 
-  /** Why there is no room for another one; null when there is, or has been made. */
+  /**
+   * Finds a slot for a new handshake, evicting another if necessary. Returns null on success, or the reason for
+   * refusing it.
+   */
   #makeRoom(address: string): string | null {
     const { maxHandshakes, maxHandshakesPerAddress, fairHandshakeMs, raisedBy } = this.#options.limits;
-    const advice = (setting?: string) => (setting === undefined ? "" : `; if they are yours, raise ${setting}`);
+    const advice = (setting?: string) => (setting === undefined ? "" : `; if these clients are legitimate, raise ${setting}`);
     const fromAddress = this.#perAddress.get(address) ?? 0;
     if (maxHandshakesPerAddress > 0 && fromAddress >= maxHandshakesPerAddress) {
-      return `${fromAddress} connections from its address are still shaking hands${advice(raisedBy?.perAddress)}`;
+      return `${fromAddress} handshakes from this address are already in progress${advice(raisedBy?.perAddress)}`;
     }
     if (maxHandshakes <= 0 || this.#underWay.size < maxHandshakes) return null;
     const nowMs = this.#options.clock.monotonicMs();
     const isSlow = (one: Connection) => nowMs - (this.#underWay.get(one)?.sinceMs ?? nowMs) >= fairHandshakeMs;
     const victim = this.#pool.evictFor(address, isSlow);
     if (victim === undefined)
-      return `${this.#underWay.size} connections are still shaking hands${advice(raisedBy?.all)}`;
+      return `${this.#underWay.size} handshakes are already in progress${advice(raisedBy?.all)}`;
     const problem = isSlow(victim)
-      ? "its handshake took long, and others need its place"
+      ? "the handshake limit is reached, and this handshake was slow"
       : "the handshake limit is reached, and its address has the most handshakes in progress";
     victim.destroy(new Error(problem));
     this.#end(victim);
     return null;
   }
 
-  /** @param problem null when it just went, as those do who only look whether a port is open */
+  /** @param problem null if the client simply disconnected, as TCP health checks do */
   #failed({ remoteAddress: client }: Pick<Connection, "remoteAddress">, problem: string | null): void {
     const { log, figures } = this.#options;
     if (figures !== undefined) figures.handshakesFailed++;
     if (problem === null) return;
-    log.warn("a connection ended before its handshake was through", { client, problem });
+    log.warn("a connection closed before its handshake completed", { client, problem });
   }
 }
 
-/** OpenSSL's message buries its reason between addresses and lines of its source. */
+/**
+ * Describes a handshake error. For OpenSSL errors it extracts the reason, which the message hides among addresses and
+ * source locations.
+ */
 function problemOf(error: Error): string {
   if (!("library" in error && "reason" in error)) return error.message;
   return `TLS failed (${error.reason}): compare versions, cipher suites and trust stores of both ends`;

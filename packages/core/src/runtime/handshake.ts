@@ -1,36 +1,38 @@
 /**
- * What is said on a new connection before its protocol may speak: nothing, TLS, or who the other end is. Whoever accepts
- * or dials a connection hands it over here first:
+ * The exchange that precedes the application protocol on a new connection: none, TLS or authentication. Both accepted
+ * and outgoing connections pass through it:
  *
- *   Network ─► Connection ─► HandshakeStage ─ one Handshake ─► protocol
+ *   Network ─► Connection ─► HandshakeStage (runs one Handshake) ─► protocol
  */
 import type { Connection } from "./network.ts";
 
 /**
- * One way to begin a connection. It calls `onReady` once the protocol may speak, which may be at once; within that call
- * the connection's callbacks are set anew, and what of the protocol has already arrived goes to `onData` right after it.
- * When it fails it destroys the connection with an error that says why. `onClose` is never its own.
+ * A way to set up a connection. It calls `onReady`, possibly synchronously, when the protocol can start. `onReady` must
+ * install the connection's callbacks, because protocol data that has already arrived is passed to `onData` right after
+ * it.
+ *
+ * On failure, the handshake destroys the connection with an error. It never sets `onClose`.
  */
 export interface Handshake {
   accept(connection: Connection, onReady: () => void): void;
-  /** @param host the name or address that was dialled, which the other end may have to prove */
+  /** @param host the name or address that was connected to, which the peer's identity may have to match */
   dial(connection: Connection, host: string, onReady: () => void): void;
 }
 
-/** The protocol speaks at once. */
+/** No handshake: the protocol starts immediately. */
 export const plainHandshake: Handshake = {
   accept: (_connection, onReady) => onReady(),
   dial: (_connection, _host, onReady) => onReady(),
 };
 
-/** One for each kind of port that a server has. */
+/** The handshake for each kind of port that a server has. */
 export interface Handshakes {
   readonly clients: Handshake;
   /** On secureClientPort. */
   readonly secureClients: Handshake;
-  /** On the quorum and election ports, accepted and dialled. */
+  /** On the quorum and election ports, for both accepted and outgoing connections. */
   readonly peers: Handshake;
-  /** The server is over: nothing that they need is looked after any more. */
+  /** Releases the handshakes' resources when the server stops. */
   close(): void;
 }
 

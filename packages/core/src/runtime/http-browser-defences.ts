@@ -1,4 +1,4 @@
-/** Defences against requests that a page of another site makes a browser send: CSRF, DNS rebinding and embedding. */
+/** Defences against cross-site browser requests: CSRF, DNS rebinding and embedding. */
 import type { IncomingHttpHeaders } from "node:http";
 
 /** Sent with every response: other sites may not embed it as a script, an image or a frame. */
@@ -54,7 +54,7 @@ export function refuseUnknownHost(headers: IncomingHttpHeaders, policy: BrowserP
   return { status: 421, detail: `${headers.host} is not a known name of this server. ${advice}` };
 }
 
-/** CSRF: only this site and the allowed ones may send a request that changes something. */
+/** CSRF: only this site and the allowed origins may send a state-changing request. */
 export function refuseCrossSite(headers: IncomingHttpHeaders, policy: BrowserPolicy): HttpRefusal | undefined {
   const { origin, referer, host, "sec-fetch-site": site } = headers;
   if (policy.allowedOrigins.has(origin ?? "") || isSameOrigin(headers)) return undefined;
@@ -66,8 +66,9 @@ export function refuseCrossSite(headers: IncomingHttpHeaders, policy: BrowserPol
 }
 
 /**
- * CSRF by a GET that changes something. Over plain HTTP to another machine, a browser sends neither `Origin` nor
- * `Sec-Fetch-Site` with a GET, and a page can suppress `Referer`. A browser that names no sender is therefore refused.
+ * CSRF through a state-changing GET. Over plain HTTP to another machine, a browser sends neither `Origin` nor
+ * `Sec-Fetch-Site` with a GET, and a page can suppress `Referer`. A browser request with none of these headers is
+ * therefore refused.
  */
 export function refuseUnnamedSender(headers: IncomingHttpHeaders): HttpRefusal | undefined {
   if (namesSender(headers) || !isFromBrowser(headers)) return undefined;
@@ -83,7 +84,10 @@ export function mayBeHttps(headers: IncomingHttpHeaders): boolean {
   return "sec-fetch-site" in headers || !isFromBrowser(headers);
 }
 
-/** Whether a page of this very site sent the request. `Sec-Fetch-Site` decides, because a proxy may have changed `Host`. */
+/**
+ * Whether a page of this same origin sent the request. `Sec-Fetch-Site` takes precedence, because a proxy may have
+ * changed `Host`.
+ */
 export function isSameOrigin({ "sec-fetch-site": site, origin, host }: IncomingHttpHeaders): boolean {
   return site === undefined ? origin !== undefined && !isForeign(origin, host) : site === "same-origin";
 }

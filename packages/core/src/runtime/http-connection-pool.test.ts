@@ -3,20 +3,20 @@ import { test } from "node:test";
 import { clientKeyOf } from "./http-client-key.ts";
 import { ConnectionPool } from "./http-connection-pool.ts";
 
-/** A connection is named by its client's letter and a number; "!" makes it busy. The last one is the newcomer. */
+/** A connection is named by its client's letter and a number; "!" makes it busy. The last one is the new connection. */
 const cases: readonly [title: string, alwaysAdmits: boolean, connections: string, closed: string | undefined][] = [
   ["below the limits nothing is closed", false, "a1 a2 b1", undefined],
-  ["at its share a client loses its oldest idle connection", false, "a1! a2 a3 a4! a5", "a2"],
-  ["at its share a client with only busy connections is refused", false, "a1! a2! a3! a4! a5", "a5"],
+  ["at its limit a client loses its oldest idle connection", false, "a1! a2 a3 a4! a5", "a2"],
+  ["at its limit a client with only busy connections is refused", false, "a1! a2! a3! a4! a5", "a5"],
   ["in a full pool the largest client loses an idle connection", false, "b1 a1! a2 a3 c1 d1 e1", "a2"],
   ["in a full pool the largest client loses a busy one if it has no other", false, "b1 a1! a2! a3! c1 d1 e1", "a1"],
-  ["among equal clients an idle connection yields", false, "a1! b1! c1 d1! e1! f1! g1", "c1"],
-  ["among equal clients no busy connection yields", false, "a1! b1! c1! d1! e1! f1! g1", "g1"],
+  ["among equal clients an idle connection is evicted", false, "a1! b1! c1 d1! e1! f1! g1", "c1"],
+  ["among equal clients no busy connection is evicted", false, "a1! b1! c1! d1! e1! f1! g1", "g1"],
   ["a large client takes nothing from a small one", false, "a1! a2! a3! b1! b2! c1 a4", "a4"],
-  ["a health check gets in although its address has only busy connections", true, "a1! a2! a3! a4! a5", "a1"],
+  ["a health check is admitted although its address has only busy connections", true, "a1! a2! a3! a4! a5", "a1"],
   ["a health check that has not sent its request outlives the next connection", true, "a1! a2! a3! a4 a5", "a1"],
   ["a download outlives idle connections from its address", true, "a1! a2 a3 a4 a5", "a2"],
-  ["a health check gets into a pool that many busy clients fill", true, "a1! b1! c1! d1! e1! f1! g1", "a1"],
+  ["a health check is admitted to a pool that is full of busy clients", true, "a1! b1! c1! d1! e1! f1! g1", "a1"],
 ];
 
 for (const [title, alwaysAdmits, connections, closed] of cases) {

@@ -1,8 +1,9 @@
 export interface ConnectionPoolOptions {
   readonly maxConnections: number;
   /**
-   * True: a new connection is always admitted, if need be at the cost of a busy one. For ports with health checks,
-   * which may share an address with an attacker. False: a client whose connections are all busy is refused instead.
+   * If true, a new connection is always admitted, even if a busy one must be closed. This is for ports with health
+   * checks, which may share an address with an attacker. If false, a client whose connections are all busy is refused
+   * instead.
    */
   readonly alwaysAdmits: boolean;
 }
@@ -33,8 +34,8 @@ export class ConnectionPool<Connection> {
   }
 
   /**
-   * Adds an idle connection. A client at its limit gives up one of its own. In a full pool, the client with the most
-   * connections gives up one.
+   * Adds an idle connection. A client at its limit loses one of its connections. In a full pool, the client with the
+   * most connections loses one.
    *
    * @returns the connection to close, which is no longer in the pool: an older one, or the new one if it is refused
    */
@@ -60,7 +61,7 @@ export class ConnectionPool<Connection> {
     return victim;
   }
 
-  /** Also makes the connection the newest in that state. Ignores one that is not in the pool. */
+  /** Sets a connection's state and makes it the newest in that state. Ignores a connection that is not in the pool. */
   mark(connection: Connection, state: "idle" | "busy"): void {
     const client = this.#owners.get(connection);
     if (client === undefined) return;
@@ -79,8 +80,8 @@ export class ConnectionPool<Connection> {
   }
 
   /**
-   * With `alwaysAdmits`, the larger set yields. A client that kept all but one connection busy could otherwise push a
-   * health check from its address out of the last slot before the request has arrived.
+   * With `alwaysAdmits`, the victim comes from the larger set. A client that kept all but one connection busy could
+   * otherwise push a health check from its address out of the last slot before the request has arrived.
    */
   #victimOf({ idle, busy }: Client<Connection>): Connection | undefined {
     return oldest(this.#options.alwaysAdmits && busy.size > idle.size ? busy : idle);

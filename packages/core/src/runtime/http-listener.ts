@@ -28,24 +28,24 @@ import { listeningAddress, refused } from "./node-network.ts";
 export interface HttpListenOptions
   extends Required<Pick<ListenOptions, "host" | "port" | "spareDescriptors">>,
     ConnectionPoolOptions {
-  /** Gets the requests that passed all checks. */
+  /** Handles the requests that pass all checks. */
   readonly handle: RequestListener;
-  /** Puts TLS under the server before it listens. */
+  /** Adds TLS to the server before it starts listening. */
   readonly tls?: { layUnder(server: Server): void } | undefined;
   /** The most connections that the client at an address may hold; Infinity for no limit. */
   readonly maxConnectionsOf: (address: string) => number;
   /** How long a connection stays open between requests; 0 for no limit. */
   readonly idleTimeoutMs: number;
-  /** How long a whole request may take to arrive. */
+  /** How long a complete request may take to arrive. */
   readonly requestTimeoutMs: number;
   /** Names of this server besides `host` and the machine's host name; see {@link BrowserPolicy}. */
   readonly allowedHosts: readonly string[];
   readonly allowedOrigins?: readonly string[] | undefined;
-  /** Paths that are served under any `Host`. They must expose nothing worth stealing. */
+  /** Paths that are served under any `Host`. They must expose nothing sensitive. */
   readonly healthCheckPaths?: readonly string[] | undefined;
   /** Whether a GET or HEAD request changes something, so that the CSRF check applies to it as to other methods. */
   readonly changesState?: ((request: IncomingMessage) => boolean) | undefined;
-  /** Whether the client spoke HTTPS to a trusted proxy. Default: it did not. */
+  /** Whether the client used HTTPS to reach a trusted proxy. Default false. */
   readonly isForwardedHttps?: ((request: IncomingMessage) => boolean) | undefined;
   readonly logger: Logger;
 }
@@ -59,7 +59,7 @@ export interface HttpListener {
 /** How long the headers of a request may take to arrive. */
 const HEADERS_TIMEOUT_MS = 10_000;
 const TIMEOUT_CHECK_INTERVAL_MS = 2000;
-/** Requests of one connection that wait for the responses to earlier ones. */
+/** The maximum number of requests per connection that wait for the responses to earlier ones. */
 const MAX_PIPELINED = 128;
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
 
@@ -71,7 +71,11 @@ const underUnknownHost = new WeakSet<IncomingMessage>();
  */
 export const hasUnknownHost = (request: IncomingMessage): boolean => underUnknownHost.has(request);
 
-/** @throws the error of listening, such as EADDRINUSE */
+/**
+ * Starts an HTTP server.
+ *
+ * @throws the listen error, such as EADDRINUSE
+ */
 export async function listenForHttp(options: HttpListenOptions): Promise<HttpListener> {
   // Loaded on demand: clients and servers without an HTTP port import this package too.
   const { createServer, STATUS_CODES } = await import("node:http");
@@ -139,8 +143,8 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
 }
 
 const PARSE_ERRORS: Readonly<Record<string, HttpRefusal>> = {
-  HPE_HEADER_OVERFLOW: { status: 431, detail: "The address and the headers are too long together." },
-  ERR_HTTP_REQUEST_TIMEOUT: { status: 408, detail: "The request did not arrive in time. Send it at once." },
+  HPE_HEADER_OVERFLOW: { status: 431, detail: "The URL and headers are too large." },
+  ERR_HTTP_REQUEST_TIMEOUT: { status: 408, detail: "The request did not arrive in time. Send it without pausing." },
 };
 
 function refusalOf(
@@ -162,7 +166,10 @@ function refusalOf(
   return refuseCrossSite(headers, policy) ?? refuseUnnamedSender(headers);
 }
 
-/** Node starts all pipelined requests at once: a thousand reads of a large node would be a thousand copies of it. */
+/**
+ * Serializes pipelined requests. Node.js starts them all at once, so a thousand reads of a large node would make a
+ * thousand copies of it.
+ */
 function oneAtATime(listener: RequestListener): RequestListener {
   const waiting = new WeakMap<Socket, number>();
   return (request, response) => {
@@ -186,7 +193,7 @@ interface PooledConnection {
   response: ServerResponse | undefined;
 }
 
-/** Reports the sockets of one port to its pool, and closes those that the pool gives up. */
+/** Reports the sockets of one port to its pool, and closes those that the pool evicts. */
 class Connections {
   readonly #options: HttpListenOptions;
   readonly #log: LogThrottle;

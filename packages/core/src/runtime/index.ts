@@ -1,4 +1,7 @@
-/** The ports to the outside world: Clock, Random, Network, Disk, each as an interface with its forms. */
+/**
+ * The I/O interfaces Clock, Random, Network and Disk, with their Node.js and in-memory implementations, plus logging
+ * and the HTTP listener.
+ */
 
 export {
   escapeControls,

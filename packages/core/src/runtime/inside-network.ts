@@ -1,24 +1,24 @@
-/**
- * A way to a server from within its own process, for a gateway that has met the client itself. No socket leads here, so the
- * server can take the gateway's word for who that is.
- */
 import type { Clock } from "./clock.ts";
 import { MemoryNetwork } from "./memory-network.ts";
 import type { Connection, ConnectOptions, Listener, ListenOptions, Network, Security } from "./network.ts";
 
-/** For whom a connection is made. */
+/** The remote client on whose behalf a connection is opened. */
 export interface Guest {
   readonly address: string;
-  /** Undefined: it has come without TLS. */
+  /** Undefined if the client did not use TLS. */
   readonly security: Security | undefined;
 }
 
-/** There is one listener, and all connections lead to it, whatever they dial. */
+/** The address of the only listener. Every connection goes here, regardless of its target. */
 const DOOR = { host: "127.0.0.1", port: 1 };
 
+/**
+ * Connects a gateway to a server in the same process. No socket can reach this network, so the server can trust the
+ * client address and TLS identity that the gateway reports.
+ */
 export class InsideNetwork implements Network {
   readonly #memory: MemoryNetwork;
-  /** By the ports that they dial from, until they have arrived. */
+  /** The TLS details of connections that are not yet accepted, by their local port. */
   readonly #arriving = new Map<number, Security>();
 
   constructor(clock: Clock) {
@@ -36,7 +36,7 @@ export class InsideNetwork implements Network {
     return this.from({ address: DOOR.host, security: undefined }).connect(options);
   }
 
-  /** The network for a client that acts for this guest. */
+  /** Returns a network whose connections appear to come from the given caller. */
   from({ address, security }: Guest): Pick<Network, "connect"> {
     const connect = () => {
       const connection = this.#memory.host(address).connect(DOOR);

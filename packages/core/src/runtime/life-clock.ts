@@ -1,15 +1,15 @@
 /**
- * The clock of one life of a process on a machine whose clock goes on: nothing that was due later happens once the life
- * is over. For servers that are killed in tests.
+ * The clock of one run of a process, for servers that tests kill. Once `isKilled` is set its timers no longer fire,
+ * while the underlying clock keeps running.
  */
 import { broken } from "../base/index.ts";
 import type { Clock, Timer } from "./clock.ts";
 
 export class LifeClock implements Clock {
   isOver = false;
-  /** How much later it is at each look, as if what happens between two looks took time. */
+  /** How far each call of `monotonicMs` advances this clock, to simulate the time that computation takes. */
   lookMs = 0;
-  /** A mistake in the program, which shows when it has looked so many times. */
+  /** Simulates a bug: the call of `monotonicMs` that counts this down to 0 throws an InvariantError. */
   looksToFault = Number.POSITIVE_INFINITY;
   #aheadMs = 0;
   readonly #clock: Clock;

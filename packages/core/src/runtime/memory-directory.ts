@@ -1,10 +1,10 @@
-/** The names in a directory of a MemoryDisk, and which of them a power failure would leave as they were. */
+/** A directory of a MemoryDisk. It tracks unsynced changes to its names, which a power failure may undo. */
 import type { MemoryFile } from "./memory-file.ts";
 import type { Random } from "./random.ts";
 
 export class MemoryDirectory {
   readonly #entries = new Map<string, MemoryFile>();
-  /** What names that changed since the last sync stood for at that time; null for nothing. */
+  /** For each name changed since the last sync, the file that it referred to then, or null if it did not exist. */
   readonly #before = new Map<string, MemoryFile | null>();
 
   get(name: string): MemoryFile | undefined {
@@ -24,7 +24,7 @@ export class MemoryDirectory {
     this.#entries.set(name, file);
   }
 
-  /** False: there was no such name. */
+  /** Returns false if the name did not exist. */
   delete(name: string): boolean {
     this.#remember(name);
     return this.#entries.delete(name);
@@ -43,7 +43,7 @@ export class MemoryDirectory {
     this.#before.delete(name);
   }
 
-  /** Names that were not synced appear or vanish one by one, as `random` decides. */
+  /** Simulates a power failure: each unsynced change is independently kept or undone at random. */
   crash(random: Random): void {
     for (const [name, file] of this.#before) {
       if (random.int(2) === 0) continue;

@@ -1,4 +1,4 @@
-/** What a MemoryDisk does that a real one does only when things go wrong. */
+/** Tests the failure behaviour of MemoryDisk. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryDisk, SeededRandom, VirtualClock } from "./index.ts";
@@ -18,7 +18,7 @@ async function read(disk: MemoryDisk, path: string): Promise<Uint8Array | null> 
   return bytes;
 }
 
-test("after a crash, synced content under a synced name is whole", async () => {
+test("after a crash, synced content under a synced name is intact", async () => {
   for (let seed = 1; seed < 50; seed++) {
     const { disk, settle } = makeDisk(seed);
     const write = async () => {
@@ -54,7 +54,7 @@ test("after crashes, unsynced sectors and names are sometimes kept, sometimes lo
   for (const [outcome, count] of Object.entries(outcomes)) assert.ok(count > 0, `never ${outcome}`);
 });
 
-test("what a failed sync should have made safe stays unsafe, even if a later sync succeeds", async () => {
+test("data whose sync failed can still be lost after a later sync succeeds", async () => {
   let lost = 0;
   for (let seed = 1; seed < 20; seed++) {
     const { disk, settle } = makeDisk(seed);
@@ -75,22 +75,22 @@ test("what a failed sync should have made safe stays unsafe, even if a later syn
   assert.ok(lost > 0);
 });
 
-test("a full disk refuses writes; a killed process leaves what it wrote, and no lock", async () => {
+test("a full disk rejects writes, and killing the process keeps its data and releases its lock", async () => {
   const { disk, settle } = makeDisk();
   disk.capacityBytes = 1000;
   const write = async () => {
-    await disk.lock("/", "first life");
+    await disk.lock("/", "first process");
     const file = await disk.open("/a", "create");
     await file.write(new Uint8Array(900).fill(1), 0);
     await assert.rejects(file.write(new Uint8Array(200), 900), { code: "ENOSPC" });
   };
   await settle(write());
   disk.kill();
-  await settle(disk.lock("/", "second life"));
+  await settle(disk.lock("/", "second process"));
   assert.equal((await settle(read(disk, "/a")))?.length, 900);
 });
 
-test("a slow sync answers by the clock, and never after a crash", async () => {
+test("a slow sync completes after its delay, and never after a crash", async () => {
   const { clock, disk, settle } = makeDisk();
   const file = await settle(disk.open("/a", "create"));
   disk.syncDelayMs = 100;

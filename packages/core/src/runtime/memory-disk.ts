@@ -1,8 +1,3 @@
-/**
- * A disk in memory that forgets as a real one may. `crash` takes the power away: unsynced sectors are kept or lost one
- * by one, names that were not synced with their directory appear or vanish one by one, and everything that the dead
- * process still waited for never answers. Faults on demand: a full disk, failing operations, slow syncs.
- */
 import { basename, dirname, join, resolve } from "node:path";
 import type { Clock } from "./clock.ts";
 import { DirectoryLockedError, type Disk, type DiskFile, type DiskLock, type FileInfo, OpenMode } from "./disk.ts";
@@ -28,23 +23,28 @@ export type DiskOperation =
 export interface MemoryDiskOptions {
   clock: Clock;
   random: Random;
-  /** More than this, by the sizes of all files, is ENOSPC. Default: no limit. */
+  /** A write fails with ENOSPC if the total size of all files would exceed this. Default: no limit. */
   capacityBytes?: number;
 }
 
+/**
+ * An in-memory disk that can lose data as a real one does. `crash` simulates a power failure: each unsynced sector and
+ * name is kept or lost at random, and pending operations never complete. It can also inject faults: a full disk,
+ * failing operations and slow syncs.
+ */
 export class MemoryDisk implements Disk {
   capacityBytes: number;
   /** How long a sync takes. */
   syncDelayMs = 0;
   /** How long a read of a file takes. */
   readDelayMs = 0;
-  /** Asked before every operation: a code such as "EIO" makes it fail; null lets it pass. */
+  /** Called before every operation. Return an error code such as "EIO" to fail it, or null to let it proceed. */
   fault: (operation: DiskOperation, path: string) => string | null = () => null;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #directories = new Map([["/", new MemoryDirectory()]]);
   readonly #locks = new Map<string, string>();
-  /** Counts crashes: what belongs to an earlier life gets no answer. */
+  /** Incremented by each kill or crash. Operations started in an earlier generation never complete. */
   #life = 0;
 
   constructor(options: MemoryDiskOptions) {
@@ -53,7 +53,7 @@ export class MemoryDisk implements Disk {
     this.capacityBytes = options.capacityBytes ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The power fails: the process that used this disk is gone, and what it had not synced perhaps too. */
+  /** Simulates a power failure: the process is killed, and unsynced changes may be lost. */
   crash(): void {
     this.kill();
     const files = new Set<MemoryFile>();
@@ -64,7 +64,7 @@ export class MemoryDisk implements Disk {
     for (const file of files) file.crash(this.#random);
   }
 
-  /** The process is killed, but the machine goes on: nothing that was written is lost. */
+  /** Simulates killing the process while the machine keeps running. No written data is lost. */
   kill(): void {
     this.#life++;
     this.#locks.clear();
@@ -151,7 +151,7 @@ export class MemoryDisk implements Disk {
     });
   }
 
-  /** Directories survive a crash at once: losing whole directories is not part of this model. */
+  /** New directories are durable immediately, because this model does not simulate losing them. */
   makeDirectory(path: string): Promise<void> {
     return this.perform("makeDirectory", path, () => this.#makeDirectory(path));
   }
@@ -200,7 +200,9 @@ export class MemoryDisk implements Disk {
     return this.#directory(dirname(path));
   }
 
-  /** Does `act` unless the disk fails, and answers later, as a disk does; after a crash never. */
+  /**
+   * Runs `act` asynchronously, unless a fault is injected. The promise never settles if the process is killed first.
+   */
   perform<T>(
     operation: DiskOperation,
     path: string,
@@ -230,7 +232,7 @@ export class MemoryDisk implements Disk {
     if (this.usedBytes + extra > this.capacityBytes) throw failure("ENOSPC", "write", path);
   }
 
-  /** By the sizes of all files. */
+  /** The total size of all files. */
   get usedBytes(): number {
     let used = 0;
     for (const directory of this.#directories.values()) for (const file of directory.files()) used += file.size;

@@ -1,26 +1,29 @@
-/**
- * The content of a file of a MemoryDisk, and what of it a power failure would leave. For every sector that was written
- * since the last sync, the file remembers what the sector held before; a crash puts some of them back.
- */
 import type { Random } from "./random.ts";
 
 export const SECTOR_BYTES = 512;
 
-/** A sync under way: what its sectors held before, and the size it makes safe. */
+/** A sync in progress: the previous content of its sectors, and the file size that it makes durable. */
 export interface PendingSync {
   readonly before: Map<number, Uint8Array>;
   readonly size: number;
 }
 
+/**
+ * A file of a MemoryDisk. It keeps the previous content of every sector written since the last sync, and a crash
+ * restores some of those sectors.
+ */
 export class MemoryFile {
   #bytes = new Uint8Array(0);
   #size = 0;
   #durableSize = 0;
-  /** What unsynced sectors held when last synced. */
+  /** The last synced content of each unsynced sector. */
   #before = new Map<number, Uint8Array>();
-  /** The same of syncs under way. */
+  /** The syncs in progress, oldest first. */
   readonly #syncs = new Set<PendingSync>();
-  /** The same of sectors whose sync failed: the operating system gave up on them, and no sync saves them unless they are written again. */
+  /**
+   * The previous content of sectors whose sync failed. The operating system has dropped those writes, so a later sync
+   * does not persist them unless they are written again.
+   */
   readonly #doomed = new Map<number, Uint8Array>();
   modifiedMs = 0;
 
@@ -68,7 +71,7 @@ export class MemoryFile {
 
   endSync(sync: PendingSync): void {
     if (!this.#syncs.has(sync)) return;
-    // It covers those that were begun before it, whether or not anybody still waits for them.
+    // A sync also covers all syncs that started before it, even abandoned ones.
     for (const earlier of this.#syncs) {
       this.#syncs.delete(earlier);
       for (const sector of earlier.before.keys()) this.#doomed.delete(sector);
@@ -82,7 +85,10 @@ export class MemoryFile {
     for (const [sector, content] of sync.before) this.#doomed.set(sector, content);
   }
 
-  /** Unsynced sectors are all kept, all lost or each kept or lost, and so are changes of size, as `random` decides. */
+  /**
+   * Simulates a power failure. At random, unsynced sectors are all kept, all lost, or kept and lost individually. An
+   * unsynced size change may be lost too.
+   */
   crash(random: Random): void {
     const size = this.#size === this.#durableSize ? this.#size : this.#sizeAfterCrash(random);
     const syncing = [...this.#syncs].reverse().map((sync) => sync.before);
@@ -122,7 +128,7 @@ export class MemoryFile {
     }
   }
 
-  /** Room for whole sectors, zero where nothing was written. */
+  /** Grows the buffer to hold `size` bytes, rounded up to a full sector. New space is zeroed. */
   #makeRoom(size: number): void {
     const needed = Math.ceil(size / SECTOR_BYTES) * SECTOR_BYTES;
     if (needed <= this.#bytes.length) return;

@@ -1,15 +1,15 @@
-/** How much memory this process holds, and how much it may hold. */
+/** Reports this process's memory usage and limits. */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 
 export interface MemoryGauge {
-  /** What it may hold in bytes: the memory of the machine, or less where its control group (cgroup) says so. It may change. */
+  /** The memory available in bytes: that of the machine, or the cgroup limit if lower. It may change at run time. */
   readonly totalBytes: number;
-  /** What its objects may take: V8 ends the process beyond that (`--max-old-space-size`). */
+  /** The V8 heap limit (`--max-old-space-size`). V8 aborts the process beyond it. */
   readonly heapBytes: number;
-  /** What it holds, in bytes. */
+  /** Returns the resident set size in bytes. */
   residentBytes(): number;
-  /** What is left of its address space, in bytes: infinite unless limited (`ulimit -v`). */
+  /** Returns the remaining address space in bytes, which is infinite unless limited with `ulimit -v`. */
   addressSpaceLeftBytes(): number;
   /** Undefined where garbage collection cannot be forced. */
   readonly collector?: GarbageCollector;
@@ -39,7 +39,7 @@ const v8Collector: GarbageCollector = {
   },
 };
 
-/** For servers that share a process, as in a simulation: none of them ever has too little. */
+/** A gauge that reports unlimited memory, for servers that share a process, as in the simulator. */
 export const boundlessMemory: MemoryGauge = {
   totalBytes: Number.POSITIVE_INFINITY,
   heapBytes: Number.POSITIVE_INFINITY,
@@ -47,7 +47,7 @@ export const boundlessMemory: MemoryGauge = {
   addressSpaceLeftBytes: () => Number.POSITIVE_INFINITY,
 };
 
-/** Asking costs several files; a container may be given more or less while it runs. */
+/** How long `totalBytes` is cached. Reading it opens several files, but a container can be resized while it runs. */
 const TOTAL_GOOD_FOR_MS = 1000;
 
 export class NodeMemoryGauge implements MemoryGauge {
@@ -64,7 +64,7 @@ export class NodeMemoryGauge implements MemoryGauge {
     const nowMs = performance.now();
     if (nowMs - this.#askedMs < TOTAL_GOOD_FOR_MS) return this.#totalBytes;
     this.#askedMs = nowMs;
-    // 0 where nothing is known of a limit, and an absurd number where there is none.
+    // constrainedMemory() returns 0 if the limit is unknown, and a huge number if there is none.
     this.#totalBytes = Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
     return this.#totalBytes;
   }
@@ -87,7 +87,7 @@ function find(file: string, pattern: RegExp): string | undefined {
   try {
     return pattern.exec(readFileSync(file, "utf8"))?.[1];
   } catch {
-    // Not on this platform.
+    // This platform has no /proc.
     return undefined;
   }
 }

@@ -1,11 +1,3 @@
-/**
- * Networks in memory: hosts with addresses, joined by cables that delay, stall and break on demand. Bytes arrive in
- * order. Everything happens by the clock, so a virtual one makes every run alike.
- *
- * There is nothing here but cables, which is what a test of two ends wants to read. The simulator has its own form of the port
- * (`simulation/world/sim-network.ts`), because there the ends have operating systems: those accept, keep bytes and answer for
- * programs that are frozen or dead, and machines without power answer nothing. One contract (`probe/contracts`) holds for both.
- */
 import type { Clock } from "./clock.ts";
 import {
   type Connection,
@@ -18,7 +10,7 @@ import {
 
 export interface MemoryNetworkOptions {
   clock: Clock;
-  /** How long bytes travel from one host to another. Default: no time. */
+  /** The one-way latency between two hosts. Default 0. */
   latencyMs?: (from: string, to: string) => number;
 }
 
@@ -27,17 +19,25 @@ interface Endpoint {
   readonly onConnection: (connection: Connection) => void;
 }
 
-/** Where `write` begins to return false. */
+/** `write` returns false once this many bytes are buffered. */
 const HIGH_WATER_BYTES = 64 * 1024;
 const FIRST_EPHEMERAL_PORT = 49152;
 const nothing = (): void => {};
 
+/**
+ * An in-memory network for tests, with configurable latency, network partitions and connection resets. Bytes arrive in
+ * order. All events are scheduled on the clock, so runs are deterministic with a virtual clock.
+ *
+ * It models only the links between hosts. The simulator has a separate Network implementation that also models
+ * operating systems, which accept connections and buffer bytes for paused or dead processes, and machines without
+ * power. Both pass the same contract tests.
+ */
 export class MemoryNetwork {
   readonly clock: Clock;
   readonly latencyMs: (from: string, to: string) => number;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #connections = new Set<MemoryConnection>();
-  /** With what waits for each to heal. */
+  /** The partitioned links, each with the actions to run when it heals. */
   readonly #cut = new Map<string, (() => void)[]>();
   #nextPort = FIRST_EPHEMERAL_PORT;
 
@@ -47,8 +47,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * The network as the host with this address sees it. One with several is in as many networks: it listens where it is told, and
-   * dials from the address that has most in common with the one that it dials.
+   * Returns the network as seen by the host with these addresses. A host with several addresses listens on the
+   * requested one, and connects from the one that shares the longest prefix with the target.
    */
   host(address: string, ...others: string[]): Network {
     const own = [address, ...others];
@@ -62,19 +62,19 @@ export class MemoryNetwork {
     };
   }
 
-  /** Nothing from `from` reaches `to` any more; neither end is told. */
+  /** Creates a one-way network partition: nothing from `from` reaches `to`. Neither side is notified. */
   cut(from: string, to: string): void {
     if (!this.isCut(from, to)) this.#cut.set(`${from} ${to}`, []);
   }
 
-  /** What was held back arrives, and all goes on. */
+  /** Heals a partition and delivers the data that it held back. */
   heal(from: string, to: string): void {
     for (const action of this.#cut.get(`${from} ${to}`) ?? []) this.clock.defer(action);
     this.#cut.delete(`${from} ${to}`);
     for (const connection of [...this.#connections]) connection.deliver();
   }
 
-  /** Soon, or when the cut is healed: not even a reset crosses it. */
+  /** Runs `action` soon, or after the link heals if it is partitioned. Not even a reset crosses a partition. */
   whenLinked(from: string, to: string, action: () => void): void {
     const waiting = this.#cut.get(`${from} ${to}`);
     if (waiting === undefined) this.clock.defer(action);
@@ -85,14 +85,14 @@ export class MemoryNetwork {
     return this.#cut.has(`${from} ${to}`);
   }
 
-  /** Breaks all connections of a host, as its death would. */
+  /** Resets all connections of a host, as if its process had died. */
   reset(address: string): void {
     for (const connection of [...this.#connections]) {
       if (connection.localAddress === address) connection.abort("ECONNRESET");
     }
   }
 
-  /** Without latency, soon: the timers of a real clock take a millisecond at least. */
+  /** Runs `action` after a delay. A delay of 0 uses `defer`, because a real timer takes at least a millisecond. */
   after(delayMs: number, action: () => void): void {
     if (delayMs > 0) this.clock.setTimer(delayMs, action);
     else this.clock.defer(action);
@@ -139,13 +139,13 @@ export class MemoryNetwork {
   }
 }
 
-/** How many characters two addresses begin with alike. */
+/** Returns the length of the common prefix of two addresses. */
 function common(one: string, other: string): number {
   const at = [...one].findIndex((character, index) => character !== other[index]);
   return at === -1 ? one.length : at;
 }
 
-/** A piece on its way; null says that no more follows. */
+/** A chunk in transit. Null bytes mark the end of the stream. */
 interface Parcel {
   readonly bytes: Uint8Array | null;
   readonly arrivesMs: number;
@@ -166,7 +166,7 @@ class MemoryConnection implements Connection {
   readonly #network: MemoryNetwork;
   readonly #lendsInput: boolean;
   #peer: MemoryConnection | null = null;
-  /** What was sent from here and has not yet arrived there. */
+  /** Chunks that were sent but not yet delivered. */
   readonly #outgoing: Parcel[] = [];
   #paused = false;
   #wantsDrain = false;
@@ -184,7 +184,7 @@ class MemoryConnection implements Connection {
     this.#peer = peer;
     this.remoteAddress = peer.localAddress;
     this.remotePort = peer.localPort;
-    // What was written before the connection stood sets out now.
+    // Send the data that was written before the connection was established.
     if (this.#outgoing.length > 0) this.#network.clock.defer(() => this.deliver());
   }
 
@@ -205,7 +205,7 @@ class MemoryConnection implements Connection {
     this.#network.after(arrivesMs - clock.monotonicMs(), () => this.deliver());
   }
 
-  /** Hands over what has arrived, unless the cable is cut or the other end does not want it now. */
+  /** Delivers the chunks that are due, unless the link is partitioned or the peer is paused. */
   deliver(): void {
     const peer = this.#peer;
     if (peer === null) return;
@@ -262,7 +262,7 @@ class MemoryConnection implements Connection {
     if (peer !== null) this.#network.whenLinked(this.localAddress, this.remoteAddress, () => peer.abort("ECONNRESET"));
   }
 
-  /** The connection breaks: both ends hear of it. */
+  /** Fails the connection with an error on both sides. */
   abort(code: string, message = `${code}: the connection broke`): void {
     const peer = this.#peer;
     this.#close(failure(code, message));

@@ -6,7 +6,7 @@ import { NameLookup } from "./name-lookup.ts";
 const at = (address: string): LookupAddress[] => [{ address, family: 4 }];
 const failure = (code: string): Error => Object.assign(new Error(code), { code });
 
-/** Answers in their turn; the last one over and over. */
+/** Creates a NameLookup whose resolver returns these results in order and then repeats the last one. */
 function asking(...answers: (LookupAddress[] | Error | "nothing")[]) {
   const questions: string[] = [];
   const ask = (host: string): Promise<LookupAddress[]> => {
@@ -18,13 +18,13 @@ function asking(...answers: (LookupAddress[] | Error | "nothing")[]) {
   return { names: new NameLookup({ ask, patienceMs: 5 }), questions };
 }
 
-test("a name is looked up anew each time", async () => {
+test("a name is resolved again on each lookup", async () => {
   const { names } = asking(at("10.0.0.1"), at("10.0.0.2"));
   assert.deepEqual(await names.addresses("zk1"), at("10.0.0.1"));
   assert.deepEqual(await names.addresses("zk1"), at("10.0.0.2"));
 });
 
-test("the last answer holds while there is no other", async () => {
+test("the last result is used while DNS is unavailable", async () => {
   for (const trouble of ["nothing", failure("EAI_AGAIN"), failure("EAI_FAIL")] as const) {
     const { names } = asking(at("10.0.0.1"), trouble);
     await names.addresses("zk1");
@@ -32,7 +32,7 @@ test("the last answer holds while there is no other", async () => {
   }
 });
 
-test("a name that does not exist any more is unknown, but this machine's own still holds", async () => {
+test("a name that no longer exists fails, but a local name keeps its last address", async () => {
   const { names } = asking(at("10.0.0.1"), failure("ENOTFOUND"));
   await names.addresses("zk1");
   await assert.rejects(names.addresses("zk1"), /ENOTFOUND/);
@@ -40,7 +40,7 @@ test("a name that does not exist any more is unknown, but this machine's own sti
   await assert.rejects(names.ownAddresses("zk2"), /ENOTFOUND/);
 });
 
-test("about a name one question is under way at a time", async () => {
+test("only one query per name is in flight", async () => {
   const { names, questions } = asking(at("10.0.0.1"), "nothing");
   await names.addresses("zk1");
   for (let i = 0; i < 3; i++) assert.deepEqual(await names.addresses("zk1"), at("10.0.0.1"));

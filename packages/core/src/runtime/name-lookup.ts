@@ -1,33 +1,33 @@
-/**
- * Host names become addresses, each time anew, because servers move. The operating system answers only a few questions at a time,
- * and not all of them soon. So a name that nobody knows, or a name server that is gone, must not keep others waiting:
- *
- *   - about each name one question is under way at a time, however many ask;
- *   - when there is no answer in time, or none at all for now, the last one still holds.
- *
- * A name that is said not to exist is unknown, whatever it was: its address may be somebody else's now.
- */
 import { ADDRCONFIG, type LookupAddress } from "node:dns";
 import { lookup } from "node:dns/promises";
 
 const PATIENCE_MS = 1000;
-/** The answer that there is no such name; anything else may be otherwise in a moment. */
+/** The error code for a name that does not exist. All other errors may be temporary. */
 const NO_SUCH_NAME = "ENOTFOUND";
 
 export interface NameLookupOptions {
-  /** Default: the operating system. */
+  /** The resolver. Default: the operating system's. */
   readonly ask?: (host: string) => Promise<LookupAddress[]>;
-  /** For an answer, before the last one is taken. Default 1000. */
+  /** How long to wait for a query before using the last result. Default 1000. */
   readonly patienceMs?: number;
 }
 
+/**
+ * Resolves host names on every use, because servers can change address. The operating system runs only a few lookups at
+ * a time, and some are slow. So that an unknown name or an unreachable DNS server does not delay other lookups:
+ *
+ *   - only one query per name is in flight, shared by all callers;
+ *   - if a query times out or fails temporarily, the last result is used.
+ *
+ * If DNS reports that a name does not exist, the lookup fails, because its old address may now belong to another host.
+ */
 export class NameLookup {
   readonly #ask: (host: string) => Promise<LookupAddress[]>;
   readonly #patienceMs: number;
   readonly #underWay = new Map<string, Promise<LookupAddress[]>>();
   readonly #known = new Map<string, LookupAddress[]>();
 
-  /** By default only families of which this machine has an address are asked for, as `net.connect` does. */
+  /** Like `net.connect`, the default resolver queries only the address families that this machine has. */
   constructor({
     ask = (host) => lookup(host, { all: true, hints: ADDRCONFIG }),
     patienceMs = PATIENCE_MS,
@@ -36,7 +36,11 @@ export class NameLookup {
     this.#patienceMs = patienceMs;
   }
 
-  /** At least one address. @throws the operating system's error */
+  /**
+   * Returns at least one address.
+   *
+   * @throws the resolver's error
+   */
   async addresses(host: string): Promise<LookupAddress[]> {
     const answer = this.#answer(host);
     const known = this.#known.get(host);
@@ -55,7 +59,10 @@ export class NameLookup {
     }
   }
 
-  /** The same for a name of this machine, whose address is tried out by listening there: it holds until there is another. */
+  /**
+   * Like {@link addresses}, for a name of this machine. It uses the last result even if the name no longer exists,
+   * because listening on the address verifies it.
+   */
   async ownAddresses(host: string): Promise<LookupAddress[]> {
     const known = this.#known.get(host);
     return this.addresses(host).catch((error: Error) => {

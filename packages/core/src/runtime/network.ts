@@ -1,155 +1,166 @@
-/**
- * Byte streams between two ends, as TCP gives them: in order, without boundaries, and cut off at any moment.
- *
- * A connection tells its owner what happens through four plain properties, set before any of them can be called:
- * directly in `onConnection`, or directly after `connect`. Order: onConnect (only `connect`), then any number of
- * onData and onDrain, onEnd at most once, then, whatever happened, onClose exactly once and nothing after it.
- */
 import type { Socket } from "node:net";
 
-/** What a handshake has found out about the other end. */
+/** The result of a TLS handshake. */
 export interface Security {
   /** For example "TLSv1.3". */
   readonly protocol: string;
-  /** The certificate that the other end has proven to hold; null when it has shown none. */
+  /** The peer's certificate, or null if it presented none. */
   readonly certificate: PeerCertificate | null;
   /**
    * Present on an accepted quorum or election connection whose certificate still has to be matched with the server that
    * it claims to be.
    *
    * @param hosts the configured hosts of that server; empty for an unlisted server, which is verified by its address
-   * @returns why the connection must be refused, or null
+   * @returns the reason to refuse the connection, or null
    */
   readonly verifyServer?: (hosts: readonly string[]) => Promise<string | null>;
 }
 
 export interface PeerCertificate {
-  /** The subject's name as RFC 2253 writes it, and Java: "CN=bob,O=Example". */
+  /** The subject name in RFC 2253 format, as in Java: "CN=bob,O=Example". */
   readonly subject: string;
-  /** Its subject alternative names, each with its kind by the number of X.509: 1 mail, 2 DNS, 6 URI, 7 IP address. */
+  /** The subject alternative names. `kind` is the X.509 tag: 1 email, 2 DNS, 6 URI, 7 IP address. */
   readonly alternativeNames: readonly { readonly kind: number; readonly name: string }[];
 }
 
-/** How TLS begins on a connection that stands. */
+/** Options for upgrading an established connection to TLS. */
 export interface StartTls {
-  /** Lays TLS over the socket, and calls `onSecure` when both ends agree. */
+  /** Wraps the socket in TLS, and calls `onSecure` when the handshake completes. */
   wrap(socket: Socket, onSecure: () => void): Socket;
-  /** What was read already and belongs to TLS. */
+  /** Bytes of the TLS handshake that were already read from the connection. */
   readonly received?: Uint8Array;
 }
 
+/**
+ * A TCP-like byte stream: ordered, without message boundaries, and liable to break at any time.
+ *
+ * The owner sets the callback properties synchronously, in `onConnection` or right after `connect`. They are called in
+ * this order: `onConnect` (outgoing connections only), any number of `onData` and `onDrain`, `onEnd` at most once, and
+ * finally `onClose` exactly once.
+ */
 export interface Connection {
-  /** The other end as numbers ("127.0.0.1", "::1"); an IPv4 address never appears in its IPv6 form. "" until connected. */
+  /** The peer's IP address, such as "127.0.0.1" or "::1", never in IPv4-mapped form. Empty until connected. */
   readonly remoteAddress: string;
   readonly remotePort: number;
   readonly localAddress: string;
   readonly localPort: number;
-  /** Bytes written here that the operating system has not yet taken. */
+  /** The number of written bytes that the operating system has not yet accepted. */
   readonly bufferedBytes: number;
-  /** Set by the handshake that this connection began with, if there was one. */
+  /** Set by the connection's handshake, if it had one. */
   security?: Security;
-  /** True: the other end is in this process, and has limits of its own. */
+  /** True if the peer is in this process and enforces its own limits. */
   readonly isInside?: boolean;
 
   onConnect: () => void;
-  /** `chunk` is this callback's to keep, unless the connection lends its input. */
+  /** Receives data. The callback may keep `chunk`, unless the connection uses `zeroCopyReads`. */
   onData: (chunk: Uint8Array) => void;
-  /** All of what made `write` return false has left. */
+  /** Called when the send buffer is empty again after `write` returned false. */
   onDrain: () => void;
-  /** The other end will send no more. Does `end()` unless replaced. */
+  /** Called when the peer has finished sending. By default it calls `end()`. */
   onEnd: () => void;
-  /** It is over; `error` says why unless both ends agreed. Nothing more will be sent or received. */
+  /** Called once the connection is closed. `error` is null after a clean shutdown. */
   onClose: (error: Error | null) => void;
 
   /**
-   * Sends all of `bytes`, which must not change until they have left. False: more is waiting than is good, so stop until
-   * onDrain. After `end` or `destroy`, and after the connection broke, it does nothing.
+   * Sends `bytes`, which must not change until they have been sent. Returns false to signal backpressure: the caller
+   * should stop writing until `onDrain`. Does nothing after `end`, `destroy` or a connection failure.
    */
   write(bytes: Uint8Array): boolean;
-  /** No onData until `resume`; the other end is slowed down in turn. */
+  /** Suspends `onData` until `resume`, which applies backpressure to the peer. */
   pause(): void;
   resume(): void;
   /**
-   * From here on bytes go through TLS; `onConnect` tells when it stands, `onClose` with an error when it does not. Only
-   * connections of Node.js can.
+   * Upgrades the connection to TLS. `onConnect` is called on success, and `onClose` with an error on failure. Only
+   * Node.js connections support this.
    */
   startTls?(start: StartTls): void;
-  /** Sends what is waiting, then says that no more follows. The connection closes when both ends have done so. */
+  /** Flushes the buffered data and ends the stream. The connection closes once both sides have ended. */
   end(): void;
-  /** Closes now; what is waiting is lost. `onClose` gets the reason, if there is one. */
+  /** Closes immediately and discards buffered data. `onClose` receives `reason`. */
   destroy(reason?: Error): void;
 }
 
 export interface Listener {
   readonly host: string;
   readonly port: number;
-  /** Accepts no more; connections that exist stay. */
+  /** Stops accepting connections. Existing connections stay open. */
   close(): Promise<void>;
 }
 
 export interface ListenOptions {
-  /** Address or name to listen on; without it, and for 0.0.0.0 as for ::, every address of this machine: see isEveryAddress. */
+  /**
+   * The address or name to listen on. If it is omitted, 0.0.0.0 or ::, the listener binds to all addresses; see
+   * {@link isWildcardAddress}.
+   */
   host?: string;
-  /** 0: any free port; see `Listener.port`. */
+  /** 0 selects a free port; see `Listener.port`. */
   port: number;
-  /** Connections that may wait to be accepted. Default: the operating system's. */
+  /** The maximum number of connections waiting to be accepted. Default: the operating system's. */
   backlog?: number;
-  /** Others who say so too may listen on the same port, and each gets a share of the connections. Default false. */
+  /** Sets SO_REUSEPORT, so that several listeners can share the port and its connections. Default false. */
   reusePort?: boolean;
-  /** The operating system probes idle connections and breaks those whose other end has vanished. Default false. */
+  /** Enables TCP keep-alive, which closes idle connections whose peer has disappeared. Default false. */
   keepAlive?: boolean;
   /**
-   * What `onData` gets is lent: it lies in memory that is used again as soon as the call returns, so what is to be kept
-   * has to be copied. It saves an allocation for each read of each connection. Default false.
+   * Enables zero-copy reads, which saves an allocation per read. The chunk passed to `onData` is then borrowed: its
+   * memory is reused as soon as the callback returns, so the callback must copy anything that it keeps. Default false.
    */
   lendsInput?: boolean;
   /**
-   * After input, the event loop looks for more for this long before it sleeps, as long as input comes that quickly. A
-   * request for speed: without `lendsInput`, and where no second processor is free, it is not heeded. Default 0.
+   * How long the event loop busy-polls after input before it sleeps, while input keeps arriving that quickly. Ignored
+   * without zero-copy reads or on a single CPU. Default 0.
    */
   busyPollMs?: number;
   /**
-   * So many file descriptors stay free, for whatever else the process opens: a connection that would take one of them is
-   * closed at once, and `onError` is told. Half of all at most. Default 0.
+   * The number of file descriptors to keep free for the rest of the process, at most half of the limit. A connection
+   * that would use one is closed immediately and reported to `onError`. Default 0.
    */
   spareDescriptors?: number;
-  /** Accepting failed, for example because too few file descriptors are left; the listener goes on. */
+  /**
+   * Called when accepting a connection fails, for example because too few file descriptors are left. The listener stays
+   * open.
+   */
   onError?: (error: Error) => void;
 }
 
 export interface ConnectOptions {
   host: string;
   port: number;
-  /** Gives up, with an error, when not connected after this time. Default: the operating system's patience. */
+  /**
+   * The connection fails with ETIMEDOUT if it is not established within this time. Default: the operating system's
+   * timeout.
+   */
   timeoutMs?: number;
   /** The local address to connect from. */
   localAddress?: string;
-  /** As for listening. */
+  /** See {@link ListenOptions.zeroCopyReads}. */
   lendsInput?: boolean;
 }
 
 export interface Network {
-  /** Rejects with a `code`, as Node.js does: EADDRINUSE, EACCES, ENOTFOUND. */
+  /** Starts a listener. Rejects with a Node.js error `code` such as EADDRINUSE, EACCES or ENOTFOUND. */
   listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener>;
-  /** Returns at once; onConnect or onClose tells what came of it, never within this call. */
+  /** Starts connecting and returns immediately. `onConnect` or `onClose` reports the outcome asynchronously. */
   connect(options: ConnectOptions): Connection;
 }
 
-/** Asks a connection to speak TLS; one that cannot is closed. */
+/** Upgrades a connection to TLS, or closes it if it does not support TLS. */
 export function startTls(connection: Connection, start: StartTls): void {
-  if (connection.startTls === undefined) connection.destroy(new Error("this network does not speak TLS"));
+  if (connection.startTls === undefined) connection.destroy(new Error("this network does not support TLS"));
   else connection.startTls(start);
 }
 
 /**
- * 0.0.0.0 and ::, however written: every address of a machine, IPv4 and IPv6 alike, as Java takes them. Good to listen on,
- * and nowhere to connect to.
+ * Whether `host` is 0.0.0.0 or ::, in any notation. As in Java, both mean all IPv4 and IPv6 addresses of the machine.
+ * Such an address is valid for listening but not for connecting.
  */
 export function isEveryAddress(host: string): boolean {
   return /^(0+(\.0+){0,3}|[0:]*::?[0:]*)$/.test(host);
 }
 
-/** For networks in memory: takes back what was lent, so that whoever goes on reading it notices. */
+/**
+ * Overwrites a borrowed chunk after `onData` returns, so that tests detect a use-after-free. For in-memory networks.
+ */
 export function takeBack(lent: Uint8Array): void {
   lent.fill(0xa5);
 }

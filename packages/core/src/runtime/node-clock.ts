@@ -1,4 +1,4 @@
-/** The Clock of the operating system. */
+/** The operating system's clock and Node.js timers. */
 import { acceptPriority } from "./accept-priority.ts";
 import type { Clock, Timer, TimerOptions } from "./clock.ts";
 
@@ -20,7 +20,7 @@ export class NodeClock implements Clock {
   }
 }
 
-/** Node fires a longer delay at once, so longer ones are waited for in parts. */
+/** Node.js fires a timer with a longer delay immediately, so longer delays are split into several timers. */
 const LONGEST_DELAY_MS = 2 ** 31 - 1;
 
 class NodeTimer implements Timer {

@@ -1,4 +1,4 @@
-/** A lock dies with its process, however that dies. */
+/** Tests that a directory lock excludes other processes and is released when its process dies. */
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";

@@ -1,12 +1,13 @@
 /**
- * One process per data directory, held by the operating system so that a killed process leaves no lock behind.
+ * Locks a data directory for one process. The operating system holds the lock, so a killed process leaves no stale
+ * lock.
  *
- * Linux takes two locks. An flock on the directory holds across network and PID namespaces, so between containers. A
- * listening socket in the abstract namespace, named after the directory's identity (device, inode, birth), holds within one
- * network namespace: it excludes older versions of Vivarium, and `holderOf` can test it without taking it.
- * macOS and Windows open the lock file with the exclusive flag that libuv passes on.
+ * Linux uses two locks. An flock on the directory works across network and PID namespaces, and therefore between
+ * containers. A listening socket in the abstract namespace, named after the directory's device, inode and birth time,
+ * works within one network namespace: it excludes older versions of Vivarium, and `holderOf` can test it without taking
+ * it. macOS and Windows open the lock file with an exclusive flag that libuv passes through.
  *
- * The file vivarium.lock only says who holds the directory; Apache ZooKeeper does not look at it.
+ * The file vivarium.lock only describes the holder. Apache ZooKeeper ignores it.
  */
 import { once } from "node:events";
 import fs from "node:fs";
@@ -26,7 +27,12 @@ const EXCLUSIVE: Partial<Record<NodeJS.Platform, number>> = {
   win32: 0x1000_0000,
 };
 
-/** @param flockProgram see `flockDirectory`. @throws DirectoryLockedError */
+/**
+ * Locks a directory for this process.
+ *
+ * @param flockProgram see `flockDirectory`
+ * @throws DirectoryLockedError if the directory is already locked
+ */
 export async function lockDirectory(directory: string, holder: string, flockProgram?: string): Promise<DiskLock> {
   const file = path.join(directory, LOCK_FILE);
   const text = `process ${process.pid}: ${holder}`;
@@ -68,7 +74,10 @@ async function lockByFlockAndSocket(
   }
 }
 
-/** Who has the directory now, without disturbing him. The file that a killed process has left does not count: its number may be another's. */
+/**
+ * Returns the process that holds a directory's lock, without taking the lock. A file left by a killed process is
+ * ignored, because its PID may have been reused.
+ */
 export async function holderOf(directory: string): Promise<{ pid: number; holder: string } | undefined> {
   const file = path.join(directory, LOCK_FILE);
   const exclusive = EXCLUSIVE[process.platform];
@@ -84,7 +93,7 @@ export async function holderOf(directory: string): Promise<{ pid: number; holder
 
 async function isListenedOn(directory: string): Promise<boolean> {
   const socket = net.connect(await socketName(directory));
-  // A process that stands still lets its queue of callers fill up.
+  // EAGAIN means that the holder is paused and its listen backlog is full.
   const isThere = await once(socket, "connect").then(
     () => true,
     ({ code }) => code === "EAGAIN",

@@ -1,4 +1,3 @@
-/** Files by node:fs. Every call runs in Node's thread pool, so that a slow disk never holds up the event loop. */
 import fs from "node:fs";
 import { mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -8,6 +7,7 @@ import { lockDirectory } from "./node-directory-lock.ts";
 
 const FLAGS: Record<OpenMode, string> = { read: "r", create: "w+", update: "r+" };
 
+/** A Disk backed by node:fs. Every call runs in the thread pool, so a slow disk never blocks the event loop. */
 export class NodeDisk implements Disk {
   readonly #hasDurableWrites: boolean;
 
@@ -56,7 +56,8 @@ export class NodeDisk implements Disk {
   }
 
   async makeDirectory(path: string): Promise<void> {
-    // One level at a time: Node's own recursion never ends where directories cannot be made, as under /proc.
+    // Create one level at a time. Node's recursive mkdir loops forever where directories cannot be created, as under
+    // /proc.
     try {
       await mkdir(path, FileMode.directory);
     } catch (error) {
@@ -74,7 +75,7 @@ export class NodeDisk implements Disk {
   }
 
   async syncDirectory(path: string): Promise<void> {
-    // Windows keeps names safe by itself and cannot open a directory for this.
+    // Windows makes directory changes durable by itself, and cannot open a directory to sync it.
     if (process.platform === "win32") return;
     const directory = await open(path, "r");
     try {
@@ -97,11 +98,14 @@ interface Writing {
   readonly reject: (error: Error) => void;
 }
 
-/** On bare descriptors: the log calls write and datasync thousands of times a second, and FileHandle costs more. */
+/**
+ * Uses raw file descriptors, because the log calls write and datasync thousands of times per second and FileHandle is
+ * slower.
+ */
 class NodeFile implements DiskFile {
   readonly path: string;
   readonly #fd: number;
-  /** A second descriptor, on which every write is durable by itself: one trip to the disk instead of two. */
+  /** A second descriptor, opened with O_DSYNC, so that a durable write takes one system call instead of two. */
   #durableFd: number | null = null;
 
   /** Whether a write with O_DSYNC survives a power failure. */
@@ -137,7 +141,7 @@ class NodeFile implements DiskFile {
     return new Promise((resolve, reject) => this.#writeFrom({ fd, bytes, position, resolve, reject }, 0));
   }
 
-  /** The operating system may take less than everything in one go. */
+  /** Writes the bytes from offset `from`, and continues after a partial write. */
   #writeFrom(work: Writing, from: number): void {
     const { fd, bytes, position, resolve, reject } = work;
     const left = bytes.length - from;

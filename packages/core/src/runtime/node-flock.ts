@@ -22,7 +22,7 @@ const CHILD_FD = 3;
  * @throws the error of the operating system if the directory cannot be opened
  */
 export async function flockDirectory(directory: string, program = "flock"): Promise<FlockResult> {
-  // A bare descriptor: a FileHandle would be closed, and the lock lost, if it were garbage collected.
+  // Use a raw descriptor. A FileHandle would be closed, and the lock lost, if it were garbage collected.
   const fd = await promisify(fs.open)(directory, "r");
   let closing: Promise<void> | undefined;
   const release = (): Promise<void> => {

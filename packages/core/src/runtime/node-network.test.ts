@@ -8,7 +8,7 @@ const addresses = Object.values(networkInterfaces()).flatMap((one) => (one ?? []
 const loopbacks = ["127.0.0.1", "::1"].filter((address) => addresses.includes(address));
 
 for (const host of [undefined, "0.0.0.0", "::", "0:0:0:0:0:0:0:0"]) {
-  test(`listening on ${host ?? "no host in particular"} is listening on ${loopbacks.join(" and ")}`, async () => {
+  test(`a listener on ${host ?? "the default host"} accepts connections on ${loopbacks.join(" and ")}`, async () => {
     const network = new NodeNetwork();
     const listener = await network.listen({ ...(host && { host }), port: 0 }, (connection) => connection.end());
     const reached = loopbacks.map(async (address) => {
@@ -23,12 +23,12 @@ for (const host of [undefined, "0.0.0.0", "::", "0:0:0:0:0:0:0:0"]) {
   });
 }
 
-test("every address is not an address", () => {
+test("wildcard addresses are recognized in every notation", () => {
   for (const host of ["0.0.0.0", "0", "::", "::0", "0:0:0:0:0:0:0:0"]) assert.ok(isEveryAddress(host), host);
   for (const host of ["10.0.0.0", "::1", "localhost", "0.example", "fe80::"]) assert.ok(!isEveryAddress(host), host);
 });
 
-test("a host is reached by its name, and one that nobody knows is told of", async () => {
+test("a host name is resolved, and an unknown name is reported as an error", async () => {
   const network = new NodeNetwork();
   const listener = await network.listen({ host: "localhost", port: 0 }, (connection) => connection.end());
   const outcome = (host: string) =>

@@ -1,7 +1,3 @@
-/**
- * TCP by node:net. Nagle's algorithm is off: the house writes once per turn of the event loop, so waiting for more only
- * adds delay.
- */
 import net from "node:net";
 import { availableParallelism } from "node:os";
 import { acceptPriority } from "./accept-priority.ts";
@@ -21,9 +17,9 @@ import {
 
 const IPV4_IN_IPV6 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i;
 const nothing = (): void => {};
-/** One for the process, as the operating system's few answers at a time are. */
+/** Shared by the entire process, like the operating system's limited capacity for lookups. */
 const names = new NameLookup();
-/** As `net.connect` asks for it: all addresses, of which it tries one after the other, or the first. */
+/** The `lookup` option of `net.connect`, which requests either all addresses, to try in turn, or only the first. */
 const lookup: net.LookupFunction = (host, { all = false }, callback) => {
   names.addresses(host).then(
     (addresses) => {
@@ -35,14 +31,20 @@ const lookup: net.LookupFunction = (host, { all = false }, callback) => {
   );
 };
 
-/** Node.js before 22.12 passes over the option in silence, and the second listener would only hear that the port is in use. */
+/**
+ * Node.js before 22.12 silently ignores `reusePort`, and the second listener would fail with a confusing EADDRINUSE.
+ */
 function requireReusePort(): void {
   const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
   if (process.platform === "linux" && (major > 22 || (major === 22 && minor >= 12))) return;
-  const problem = `reusePort needs Linux and Node.js 22.12 or later; this is ${process.version} on ${process.platform}. Leave it out.`;
+  const problem = `reusePort needs Linux and Node.js 22.12 or later; this is ${process.version} on ${process.platform}. Remove the setting.`;
   throw Object.assign(new Error(problem), { code: "ENOTSUP", syscall: "listen" });
 }
 
+/**
+ * A Network backed by node:net. Nagle's algorithm is disabled, because callers already batch their writes per
+ * event-loop turn.
+ */
 export class NodeNetwork implements Network {
   async listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener> {
     const { port, backlog, keepAlive = false, lendsInput = false, busyPollMs = 0, onError = nothing } = options;
@@ -78,27 +80,30 @@ export class NodeNetwork implements Network {
   }
 }
 
-/** Closes a connection for which there is no room. */
+/** Closes a connection because file descriptors are running out, and returns the error to report. */
 export function refused(socket: net.Socket): Error {
   const from = plainAddress(socket.remoteAddress);
   socket.destroy();
   return new Error(
-    `closed one from ${from}, because this process has few file descriptors left: raise its limit (ulimit -n, LimitNOFILE)`,
+    `closed a connection from ${from} because this process has few file descriptors left: raise its limit (ulimit -n, LimitNOFILE)`,
   );
 }
 
-/** Undefined stands for both families, where there are both; "0.0.0.0" would be IPv4 alone to Node.js. */
+/**
+ * Resolves the address to listen on. Returns undefined for a wildcard, which makes Node.js listen on both IPv4 and
+ * IPv6; "0.0.0.0" would be IPv4 only.
+ */
 export async function listeningAddress(host: string | undefined): Promise<string | undefined> {
   if (host === undefined || isEveryAddress(host)) return undefined;
   if (net.isIP(host) !== 0) return host;
-  // A name may have addresses of both families. Java takes the IPv4 one, and so do those who only have that in their files.
+  // A name may have both IPv4 and IPv6 addresses. Prefer IPv4, as Java does, because some peers know only that address.
   const addresses = await names.ownAddresses(host);
   return (addresses.find(({ family }) => family === 4) ?? addresses[0])?.address;
 }
 
 /**
- * Reads of all connections of all listeners that lend their input go here: the operating system fills it, the owner of
- * the connection looks at it, and the next read fills it again. Large, because large values come in fewer pieces then.
+ * The size of the read buffer shared by all connections with zero-copy reads. Each read overwrites the previous one. It
+ * is large so that large values arrive in fewer chunks.
  */
 const INPUT_BYTES = 256 << 10;
 let input: Uint8Array | null = null;
@@ -106,7 +111,7 @@ let input: Uint8Array | null = null;
 /** Who has sent a record of TLS as large as this gets memory for the next ones. Most clients never do. */
 const LARGE_RECORD_BYTES = 4096;
 
-/** On Windows reads of several connections are under way at once, and each needs memory of its own. */
+/** On Windows, reads of several connections are in flight at once, so they cannot share a buffer. */
 const canLend = process.platform !== "win32";
 
 function newBusyPoll(forMs: number): BusyPoll | null {
@@ -159,7 +164,7 @@ class NodeListener implements Listener {
   }
 
   close(): Promise<void> {
-    // Node's callback waits for the last connection as well, but only the port is closed here.
+    // Do not wait for the callback of `close`, which also waits for all connections to end.
     this.#server.close();
     return Promise.resolve();
   }
@@ -189,7 +194,7 @@ class NodeConnection implements Connection {
     this.#hear(socket);
   }
 
-  /** What the socket under TLS still says is for TLS alone, but for its errors. */
+  /** Forwards a socket's events. Once TLS wraps the socket, only its errors are still relevant. */
   #hear(socket: net.Socket): void {
     const isTop = () => socket === this.#socket;
     socket.on("data", (chunk: Buffer) => this.#streamed(chunk));
@@ -197,7 +202,7 @@ class NodeConnection implements Connection {
     socket.on("end", () => isTop() && this.onEnd());
     socket.on("error", (error) => {
       this.#error ??= error;
-      // A socket of TLS outlives a damaged record.
+      // A TLS socket does not close by itself after a corrupt record.
       socket.destroy();
     });
     socket.on("close", () => isTop() && this.onClose(this.#error));
@@ -208,7 +213,7 @@ class NodeConnection implements Connection {
       this.#lendsRecords = true;
       lendRecords(this.#socket, (bytes) => this.onData(bytes));
     }
-    // No Buffer: its `slice` does not copy, and code that meets both kinds of array is slower.
+    // Pass a plain Uint8Array. Buffer's `slice` does not copy, and code that sees both types runs slower.
     this.onData(new Uint8Array(buffer, byteOffset, length));
   }
 
@@ -240,7 +245,7 @@ class NodeConnection implements Connection {
     socket.once("close", () => clearTimeout(timeout));
   }
 
-  /** Kept, because the socket forgets them when it closes. */
+  /** Saves the addresses, which the socket no longer reports after it closes. */
   #learnAddresses(): void {
     const socket = this.#socket;
     this.remoteAddress = plainAddress(socket.remoteAddress);
@@ -249,13 +254,16 @@ class NodeConnection implements Connection {
     this.localPort = socket.localPort ?? 0;
   }
 
-  /** TLS says late that something has left, and nobody waits for that: only what a drain will follow counts. */
+  /** TLS reports completed writes late and without an event. Count buffered bytes only if a drain event will follow. */
   get bufferedBytes(): number {
     const socket = this.#socket;
     return this.#isSecure && !socket.writableNeedDrain ? 0 : socket.writableLength;
   }
 
-  /** TLS encrypts at once if nothing waits. Otherwise it reads the bytes later, when their memory may be in use again. */
+  /**
+   * TLS encrypts immediately if its queue is empty. Otherwise it reads the bytes later, when the caller may have reused
+   * them, so they are copied.
+   */
   write(bytes: Uint8Array): boolean {
     const socket = this.#socket;
     const isReadLater = this.#isSecure && (socket.writableLength > 0 || socket.connecting);
@@ -271,7 +279,7 @@ class NodeConnection implements Connection {
   }
 
   end(): void {
-    // Of a socket that is gone, Node would make an error that nobody wants, and its stack.
+    // Calling `end` on a closed socket would create an unused error with a costly stack trace.
     if (this.#socket.writable) this.#socket.end();
   }
 

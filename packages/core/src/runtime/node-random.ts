@@ -1,10 +1,10 @@
-/** Randomness that nobody can guess. */
 import { randomBytes, randomInt } from "node:crypto";
 import type { Random } from "./random.ts";
 
-/** Drawn at a time: each call of the system costs some 20 µs, however few bytes are wanted. */
+/** Random bytes are fetched in batches of this size, because each call costs about 20 µs regardless of its size. */
 const POOL_BYTES = 4096;
 
+/** Cryptographically secure randomness from node:crypto. */
 export class NodeRandom implements Random {
   #pool: Uint8Array = new Uint8Array(0);
   #used = 0;
@@ -17,7 +17,7 @@ export class NodeRandom implements Random {
     }
     const drawn = this.#pool.subarray(this.#used, this.#used + size);
     const bytes = drawn.slice();
-    // What is given away stays nowhere else.
+    // Erase the returned bytes from the pool.
     drawn.fill(0);
     this.#used += size;
     return bytes;

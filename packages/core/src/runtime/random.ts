@@ -1,7 +1,10 @@
-/** Randomness: for ids, tie-breaking and jitter. The form decides whether it can be guessed or repeated. */
+/**
+ * A source of randomness for IDs, tie-breaking and jitter. An implementation is either cryptographically secure or
+ * seeded.
+ */
 export interface Random {
-  /** `size` random bytes in memory of their own. */
+  /** Returns `size` random bytes in a new array. */
   bytes(size: number): Uint8Array;
-  /** A whole number, 0 <= n < `below`; `below` from 1 to 2^32. */
+  /** Returns an integer n with 0 <= n < `below`. `below` must be from 1 to 2^32. */
   int(below: number): number;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "./index.ts";
 
-test("a seed repeats itself, and its named streams do not depend on each other", () => {
+test("a seed gives a repeatable sequence, and forked streams are independent", () => {
   const draw = (random: SeededRandom) => [random.int(1000), random.int(1000), ...random.bytes(4)];
   assert.deepEqual(draw(new SeededRandom(42)), draw(new SeededRandom(42)));
   assert.notDeepEqual(draw(new SeededRandom(42)), draw(new SeededRandom(43)));

@@ -1,11 +1,11 @@
-/**
- * Randomness that one seed repeats exactly, for tests and the simulator: Chris Doty-Humphrey's sfc32, which is small,
- * fast in 32-bit arithmetic and passes PractRand. Never for anything that must not be guessed.
- */
 import type { Random } from "./random.ts";
 
 const WARM_UP_ROUNDS = 15;
 
+/**
+ * A deterministic random number generator for tests and the simulator. It is Chris Doty-Humphrey's sfc32, which is
+ * small, fast in 32-bit arithmetic and passes PractRand. It is not cryptographically secure.
+ */
 export class SeededRandom implements Random {
   readonly #seed: number;
   #a: number;
@@ -21,7 +21,7 @@ export class SeededRandom implements Random {
     for (let i = 0; i < WARM_UP_ROUNDS; i++) this.#next();
   }
 
-  /** A stream of its own for one purpose: what is drawn from it leaves the other streams of the seed unchanged. */
+  /** Returns an independent named stream. Drawing from it does not affect the seed's other streams. */
   fork(name: string): SeededRandom {
     let hash = 0x811c9dc5;
     for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193);

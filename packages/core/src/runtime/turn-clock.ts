@@ -1,6 +1,6 @@
 /**
- * What time it is in this turn of the event loop: read at the first question and kept until the turn's output leaves,
- * because a turn may answer hundreds of requests and each of them is only counted by it.
+ * Caches the time for one event-loop turn. The clock is read on first use and cached until `endTurn`, because one turn
+ * may serve hundreds of requests that need the time only for statistics.
  */
 import type { Clock } from "./clock.ts";
 

@@ -1,10 +1,6 @@
-/**
- * A clock that moves only when told to. Callbacks run in the order of (time due, time of asking), so one program and
- * one seed always give one history.
- */
 import type { Clock, Timer } from "./clock.ts";
 
-/** Some moment in 2024: tests see times that look like times. */
+/** A time in 2024, so that tests see realistic timestamps. */
 const DEFAULT_START_MS = 1_720_000_000_000;
 
 class VirtualTimer implements Timer {
@@ -23,11 +19,15 @@ class VirtualTimer implements Timer {
   }
 }
 
+/**
+ * A clock that advances only on request. Callbacks run in order of their due time and then of their creation, so runs
+ * are deterministic.
+ */
 export class VirtualClock implements Clock {
   #nowMs = 0;
   #wallOffsetMs: number;
   #sequence = 0;
-  /** A binary heap: no parent is due after its children. */
+  /** A binary min-heap ordered by due time. */
   readonly #heap: VirtualTimer[] = [];
 
   constructor(options: { wallMs?: number } = {}) {
@@ -42,7 +42,7 @@ export class VirtualClock implements Clock {
     return Math.floor(this.#wallOffsetMs + this.#nowMs);
   }
 
-  /** Sets the clock on the wall forward or back, as an operator or NTP may. Timers do not notice. */
+  /** Moves the wall clock forward or back, as an operator or NTP might. Timers are not affected. */
   jumpWall(byMs: number): void {
     this.#wallOffsetMs += byMs;
   }
@@ -57,21 +57,21 @@ export class VirtualClock implements Clock {
     this.setTimer(0, callback);
   }
 
-  /** Milliseconds until the next callback is due, or null if none is. */
+  /** Returns the milliseconds until the next callback is due, or null if none is scheduled. */
   nextDueMs(): number | null {
     this.#dropCancelled();
     const next = this.#heap[0];
     return next === undefined ? null : next.dueMs - this.#nowMs;
   }
 
-  /** Moves time on by `ms` and runs what becomes due, including what that asks for in turn. */
+  /** Advances the time by `ms` and runs the callbacks that become due, including any that they schedule. */
   advance(ms: number): void {
     const untilMs = this.#nowMs + ms;
     while (this.#runNext(untilMs)) {}
     this.#nowMs = untilMs;
   }
 
-  /** As `advance`, but lets promises settle after every callback: for code that awaits. */
+  /** Like {@link advance}, but lets promises settle after each callback. Use it for asynchronous code. */
   async run(ms: number): Promise<void> {
     const untilMs = this.#nowMs + ms;
     do await settled();
@@ -79,7 +79,11 @@ export class VirtualClock implements Clock {
     this.#nowMs = untilMs;
   }
 
-  /** Runs until `promise` settles. @throws if nothing is left to do and it has not. */
+  /**
+   * Advances the time until `promise` settles.
+   *
+   * @throws if no timers remain and the promise is still pending
+   */
   async runUntil<T>(promise: Promise<T>): Promise<T> {
     let done = false;
     const finish = (): void => {
@@ -109,7 +113,7 @@ export class VirtualClock implements Clock {
   }
 }
 
-/** Once all promises that can settle have. */
+/** Resolves after all pending microtasks have run. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
@@ -131,7 +135,7 @@ function push(heap: VirtualTimer[], timer: VirtualTimer): void {
   heap[at] = timer;
 }
 
-/** Takes the first one out. */
+/** Removes the earliest timer. */
 function pop(heap: VirtualTimer[]): void {
   const last = heap.pop();
   if (last === undefined || heap.length === 0) return;

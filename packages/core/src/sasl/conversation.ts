@@ -1,38 +1,44 @@
 /**
- * The two sides of a SASL conversation (RFC 4422), as machines that take a token and give the next one. Who carries the
- * tokens is not their business: a client's connection, or that of another server.
+ * The two sides of a SASL exchange (RFC 4422), as state machines that take a token and return the next one. They are
+ * independent of the transport, which may be a client or a quorum connection.
  *
- *   client.respond(nothing) ─► token ─► server.respond ─► token ─► client.respond ─► ... until both are complete
+ *   client.respond(empty) ─► token ─► server.respond ─► token ─► client.respond ─► ... until both are complete
  */
 
-/** The side that wants to know who the other one is. */
+/** The side that authenticates its peer. */
 export interface SaslServer {
-  /** Takes the client's token; null: there is nothing more to say. @throws SaslError when the client has proven nothing */
+  /**
+   * Processes the client's token and returns the next challenge, or null if there is none.
+   *
+   * @throws SaslError if authentication fails
+   */
   respond(token: Uint8Array): Uint8Array | null;
-  /** The name that the client has proven; undefined while the conversation goes on. */
+  /** The authenticated user; undefined until the exchange has succeeded. */
   readonly user: string | undefined;
-  /** Gives back what the system holds for a conversation that is broken off; only Kerberos has such. */
+  /** Releases the native resources of an aborted exchange. Only Kerberos has any. */
   dispose?(): void;
 }
 
-/** The side that proves who it is, and by some mechanisms learns that the server knows its secret too. */
+/** The side that authenticates itself. Some mechanisms also authenticate the server to it. */
 export interface SaslClient {
   readonly mechanism: string;
   /**
-   * Takes the server's token, at first an empty one; null: there is nothing to answer. A promise where others have to be
-   * asked, as Kerberos' key distribution centre. @throws SaslError, or the promise rejects with one
+   * Processes the server's token, which is empty on the first call, and returns the response, or null if there is none.
+   * Returns a promise if it has to contact another service, such as the Kerberos KDC.
+   *
+   * @throws SaslError, or the promise rejects with one
    */
   respond(token: Uint8Array): Uint8Array | null | Promise<Uint8Array | null>;
-  /** It has proven itself, as far as it can know. */
+  /** Whether the client's side of the exchange has succeeded. */
   readonly isComplete: boolean;
-  /** As the server's. */
+  /** See {@link SaslServer.dispose}. */
   dispose?(): void;
 }
 
-/** The other side has sent nonsense, or has not proven what it claims. Its message holds no secrets. */
+/** The peer sent a malformed token or failed to authenticate. The message contains no secrets. */
 export class SaslError extends Error {
   override readonly name = "SaslError";
 }
 
-/** Longer tokens are nobody's who means well; Kerberos' can carry long lists of groups. */
+/** The maximum size of a token. It is large because Kerberos tickets can carry long lists of groups. */
 export const MAX_TOKEN_BYTES = 64 * 1024;

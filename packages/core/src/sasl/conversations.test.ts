@@ -1,4 +1,4 @@
-// Both sides of each mechanism: against the RFCs' own examples, against one another, and against those who lie.
+// Tests the client and server of each mechanism against the RFC examples, each other, and malicious peers.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -37,7 +37,7 @@ const mechanisms = {
   },
 };
 
-/** Lets the two talk; returns the number of tokens. */
+/** Runs an exchange and returns the number of tokens that the client sent. */
 function converse(client: SaslClient, server: SaslServer): number {
   let token: Uint8Array | null = new Uint8Array(0);
   for (let tokens = 0; ; tokens++) {
@@ -72,7 +72,7 @@ test("SCRAM-SHA-256: the example of RFC 7677, section 3", () => {
 });
 
 for (const [name, { client, server }] of Object.entries(mechanisms)) {
-  test(`${name}: who knows the password is who he says, and learns that the server knows it`, () => {
+  test(`${name}: the correct password authenticates both client and server`, () => {
     for (const [user, password] of [
       ["bob", "secret"],
       ["Jürgen", "süß"],
@@ -85,7 +85,7 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
     }
   });
 
-  test(`${name}: a wrong password, and a name that nobody has, are refused in the same words`, () => {
+  test(`${name}: a wrong password and an unknown user fail with the same message`, () => {
     const refusals = [
       ["bob", "Secret"],
       ["bob", ""],
@@ -104,7 +104,7 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
     assert.deepEqual(new Set(refusals), new Set(["wrong user or password"]));
   });
 
-  test(`${name}: nonsense is refused at every step, and proves nothing`, () => {
+  test(`${name}: malformed tokens are rejected at every step`, () => {
     const nonsense = [
       "",
       "\0",
@@ -134,7 +134,7 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
     }
   });
 
-  test(`${name}: what was said to one server proves nothing to another`, () => {
+  test(`${name}: a replayed exchange is rejected`, () => {
     const [heard, fresh] = [server(), server()];
     const said: Uint8Array[] = [];
     const overheard: SaslServer = {
@@ -146,11 +146,11 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
     };
     converse(client("bob", "secret"), overheard);
     fresh.respond(said[0] as Uint8Array);
-    assert.throws(() => fresh.respond(said[1] as Uint8Array), /another question/);
-    assert.throws(() => heard.respond(said[1] as Uint8Array), /behind the end/);
+    assert.throws(() => fresh.respond(said[1] as Uint8Array), /does not match the challenge/);
+    assert.throws(() => heard.respond(said[1] as Uint8Array), /after the exchange completed/);
   });
 
-  test(`${name}: a server that does not know the password is found out`, () => {
+  test(`${name}: the client rejects a server that does not know the password`, () => {
     const one = client("bob", "other");
     const impostor = server();
     const challenge = impostor.respond(one.respond(new Uint8Array(0)) as Uint8Array) as Uint8Array;
@@ -160,7 +160,7 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
   });
 }
 
-test("a password that is stored hashed opens SCRAM, and not DIGEST-MD5", () => {
+test("a stored verifier works for SCRAM but not for DIGEST-MD5", () => {
   const { "DIGEST-MD5": digest, "SCRAM-SHA-256": scram } = mechanisms;
   const server = scram.server();
   converse(scram.client("eve", "hidden"), server);
@@ -171,7 +171,7 @@ test("a password that is stored hashed opens SCRAM, and not DIGEST-MD5", () => {
   assert.throws(() => converse(scram.client("eve", hashed), scram.server()), /wrong user or password/);
 });
 
-test("SCRAM: the question to a stranger looks like any other, at each try", () => {
+test("SCRAM: the challenge for an unknown user looks normal and keeps its salt", () => {
   const ask = (user: string) => text(new ScramServer({ accounts, random }).respond(bytes(`n,,n=${user},r=abc`)));
   const pattern = /^r=abc[^,]{24},s=([^,]{24}),i=4096$/;
   const [bob, stranger, again, other] = ["bob", "carol", "carol", "dave"].map((user) => pattern.exec(ask(user))?.[1]);
@@ -180,7 +180,7 @@ test("SCRAM: the question to a stranger looks like any other, at each try", () =
   assert.notEqual(stranger, other);
 });
 
-test("what Java's server and clients write can be read", () => {
+test("the directives that Java's server and clients write are parsed", () => {
   const challenge =
     'realm="zk-sasl-md5",nonce="uH03qcNe0Ql3yIMWA18zw5sObE7Imt8UCViwvW+F",charset=utf-8,algorithm=md5-sess';
   assert.deepEqual(Object.fromEntries(readDirectives(bytes(challenge))), {
@@ -198,7 +198,7 @@ test("what Java's server and clients write can be read", () => {
   );
 });
 
-test("SCRAM is known by its first token", () => {
+test("SCRAM is recognized by its first token", () => {
   const cases: [string, boolean][] = [
     ["n,,n=a,r=b", true],
     ["y,,n=a", true],

@@ -1,10 +1,11 @@
 /**
- * DIGEST-MD5 (RFC 2831), which Apache's servers and all their clients speak: both know the password, the client shows that
- * it does by a hash over it and two nonces, and so does the server in return. No security layer.
+ * DIGEST-MD5 (RFC 2831), which Apache's servers and all their clients support. Both sides know the password, and each
+ * demonstrates that by sending a hash of it and two nonces. There is no security layer.
  *
  *   client: (empty)  ─►  server: realm, nonce  ─►  client: username, cnonce, response  ─►  server: rspauth
  *
- * The RFC was withdrawn: whoever hears it can try passwords, and the server must know them. SCRAM-SHA-256 is the better one.
+ * The mechanism is obsolete (RFC 6331): an eavesdropper can guess passwords offline, and the server must store them.
+ * Prefer SCRAM-SHA-256.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { Random } from "../runtime/index.ts";
@@ -27,7 +28,7 @@ export interface DigestProof {
   readonly cnonce: string;
   /** Service and host, "zookeeper/zk-sasl-md5". */
   readonly uri: string;
-  /** As whom the client wants to act, when it says so. */
+  /** The authorization ID, if the client sent one. */
   readonly authzid?: string | undefined;
 }
 
@@ -37,13 +38,13 @@ const md5 = (...parts: readonly (string | Uint8Array)[]): Buffer => {
   return hash.digest();
 };
 
-/** Names and passwords are hashed as Latin-1 when they can be, whatever was sent. */
+/** Encodes a name or password for hashing: as Latin-1 if possible, regardless of the charset on the wire. */
 function narrow(text: string): Buffer {
   const isLatin = [...text].every((letter) => letter <= "\u00ff");
   return Buffer.from(text, isLatin ? "latin1" : "utf8");
 }
 
-/** The hash that the client sends, or with `byServer` the one that it gets in return. */
+/** Computes the client's `response`, or with `byServer` the server's `rspauth`. */
 export function digestResponse(proof: DigestProof, { byServer = false } = {}): string {
   const { nonce, cnonce, uri, authzid } = proof;
   const secret = md5(narrow(proof.user), ":", narrow(proof.realm), ":", narrow(proof.password));
@@ -61,9 +62,9 @@ const newNonce = (random: Pick<Random, "bytes">): string => Buffer.from(random.b
 
 export interface DigestServerOptions {
   readonly accounts: Accounts;
-  /** Server name, which is the realm too: "zk-sasl-md5". */
+  /** The server name, which is also the realm: "zk-sasl-md5". */
   readonly host: string;
-  /** "zookeeper", "zookeeper-quorum". */
+  /** The service name: "zookeeper" or "zookeeper-quorum". */
   readonly service: string;
   readonly random: Pick<Random, "bytes">;
 }
@@ -81,9 +82,9 @@ export class DigestMd5Server implements SaslServer {
     return this.#user;
   }
 
-  /** Whatever the first token holds is answered with the challenge, as Java does. */
+  /** Responds to the first token with the challenge regardless of its content, as Java does. */
   respond(token: Uint8Array): Uint8Array {
-    if (this.#user !== undefined) throw new SaslError("a token behind the end of the conversation");
+    if (this.#user !== undefined) throw new SaslError("received a SASL token after the exchange completed");
     if (this.#nonce !== undefined) return this.#judge(token, this.#nonce);
     this.#nonce = newNonce(this.#options.random);
     return writeDirectives({
@@ -99,7 +100,7 @@ export class DigestMd5Server implements SaslServer {
     const given = readDirectives(token);
     const [user, cnonce] = [given.get("username"), given.get("cnonce")];
     const uri = given.get("digest-uri") ?? "";
-    if (user === undefined || cnonce === undefined) throw new SaslError("a DIGEST-MD5 response without its parts");
+    if (user === undefined || cnonce === undefined) throw new SaslError("the DIGEST-MD5 response is missing username or cnonce");
     const realm = given.get("realm") ?? "";
     const isForUs =
       given.get("nonce") === nonce &&
@@ -108,7 +109,7 @@ export class DigestMd5Server implements SaslServer {
       realm === host &&
       uri.toLowerCase() === `${service}/${host}`;
     if (!isForUs) {
-      throw new SaslError(`a DIGEST-MD5 response to another question (digest-uri "${uri}", realm "${realm}")`);
+      throw new SaslError(`the DIGEST-MD5 response does not match the challenge (digest-uri "${uri}", realm "${realm}")`);
     }
     const { password } = accounts.of(user);
     const proof = { user, realm, password, nonce, cnonce, uri, authzid: given.get("authzid") };
@@ -150,7 +151,7 @@ export class DigestMd5Client implements SaslClient {
     if (this.#proof !== undefined) return this.#finish(given.get("rspauth"), this.#proof);
     const nonce = given.get("nonce");
     if (nonce === undefined)
-      throw new SaslError(`the server asks nothing that DIGEST-MD5 could answer. ${FIPS_MODE_ADVICE}`);
+      throw new SaslError(`the server did not send a DIGEST-MD5 challenge. ${FIPS_MODE_ADVICE}`);
     const { user, password, host, service, random } = this.#options;
     const realm = given.get("realm") ?? host;
     const proof = { user, realm, password, nonce, cnonce: newNonce(random), uri: `${service}/${host}` };

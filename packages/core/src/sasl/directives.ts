@@ -1,22 +1,22 @@
-/** The text of DIGEST-MD5's tokens: `name=value,name="quoted value"`, in any order. RFC 2831, section 7.1. */
+/** The format of DIGEST-MD5 tokens: `name=value,name="quoted value"`, in any order. See RFC 2831, section 7.1. */
 import { SaslError } from "./conversation.ts";
 
 /** The longest token that the RFC allows. */
 const MAX_BYTES = 4096;
-/** Blanks behind = are taken all at once: giving them back one by one would take quadratic time. */
+/** The lookahead consumes all spaces after `=`. Backtracking over them would take quadratic time. */
 const DIRECTIVE =
   /[ \t\r\n]*([A-Za-z0-9-]+)[ \t]*=[ \t]*(?![ \t])(?:"((?:[^"\\]|\\[\s\S])*)"|([^",\s]*))[ \t\r\n]*(?:,|$)/y;
 
-/** Values by name in lower case, decoded by what `charset` says. A name that comes twice counts once, the first time. */
+/** Parses a token into values by lowercase name, decoded according to `charset`. The first of duplicate names wins. */
 export function readDirectives(token: Uint8Array): Map<string, string> {
-  if (token.length > MAX_BYTES) throw new SaslError(`a DIGEST-MD5 token of ${token.length} bytes`);
+  if (token.length > MAX_BYTES) throw new SaslError(`a DIGEST-MD5 token of ${token.length} bytes exceeds the limit of ${MAX_BYTES}`);
   const text = Buffer.from(token).toString("latin1");
   const values = new Map<string, string>();
   let at = 0;
   while (at < text.length) {
     DIRECTIVE.lastIndex = at;
     const match = DIRECTIVE.exec(text);
-    if (match === null) throw new SaslError("a DIGEST-MD5 token that cannot be read");
+    if (match === null) throw new SaslError("malformed DIGEST-MD5 token");
     at = DIRECTIVE.lastIndex;
     const [, name = "", quoted, bare = ""] = match;
     const key = name.toLowerCase();
@@ -26,7 +26,7 @@ export function readDirectives(token: Uint8Array): Map<string, string> {
   return new Map([...values].map(([name, value]) => [name, Buffer.from(value, "latin1").toString("utf8")]));
 }
 
-/** Values of these names are quoted, as Java's SASL does it. */
+/** The directives whose values are quoted, as in Java's SASL implementation. */
 const QUOTED = new Set(["username", "realm", "nonce", "cnonce", "digest-uri", "authzid"]);
 
 export function writeDirectives(values: Readonly<Record<string, string>>): Uint8Array {

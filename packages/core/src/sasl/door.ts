@@ -1,7 +1,3 @@
-/**
- * Where others log in. ZooKeeper's protocols do not name the mechanism, and so the first token tells it: SCRAM's and
- * Kerberos' can be known, and whatever else comes is answered with the challenge of DIGEST-MD5, as Apache's servers do.
- */
 import type { Random } from "../runtime/index.ts";
 import { Accounts } from "./accounts.ts";
 import type { SaslServer } from "./conversation.ts";
@@ -12,9 +8,9 @@ import { isScram, ScramServer } from "./scram.ts";
 export interface DoorOptions {
   /** Passwords or SCRAM verifiers by user. */
   readonly users: Iterable<readonly [user: string, secret: string]>;
-  /** As whom Kerberos knows this server; undefined: only passwords. */
+  /** This server's Kerberos identity. If undefined, only passwords are accepted. */
   readonly kerberos: KerberosLogin | undefined;
-  /** Names that are fixed between Apache's servers and whoever logs in to them. */
+  /** The SASL service name. It and `host` have fixed values that Apache's servers and clients expect. */
   readonly service: string;
   readonly host: string;
   readonly random: Pick<Random, "bytes">;
@@ -25,12 +21,17 @@ interface Mechanisms extends Omit<DoorOptions, "kerberos"> {
   readonly kerberos: (() => SaslServer) | undefined;
 }
 
-/** A token of GSS-API begins like this. */
+/** The first byte of an initial GSS-API token. */
 const GSSAPI_TAG = 0x60;
 
+/**
+ * Creates the server side of each SASL exchange. ZooKeeper's protocols do not name the mechanism, so it is detected
+ * from the first token. SCRAM and Kerberos tokens are recognizable, and any other token gets a DIGEST-MD5 challenge, as
+ * on Apache's servers.
+ */
 export class Door {
   readonly #mechanisms: Mechanisms;
-  /** The realm of this machine's own Kerberos; "" without one. */
+  /** The default Kerberos realm of this machine, or "" if there is none. */
   readonly defaultRealm: string;
 
   private constructor(mechanisms: Mechanisms, defaultRealm: string) {
@@ -38,7 +39,12 @@ export class Door {
     this.defaultRealm = defaultRealm;
   }
 
-  /** @throws KerberosMissingError, and SaslError when there is no key for the principal: nobody could log in */
+  /**
+   * Creates a factory, and loads Kerberos if it is configured.
+   *
+   * @throws KerberosMissingError if Kerberos is not installed
+   * @throws SaslError if the keytab has no key for the principal
+   */
   static async open(options: DoorOptions): Promise<Door> {
     const accounts = new Accounts(options.users, options.random);
     if (options.kerberos === undefined) return new Door({ ...options, accounts, kerberos: undefined }, "");
@@ -46,7 +52,10 @@ export class Door {
     return new Door({ ...options, accounts, kerberos: kerberos.acceptor(options.kerberos) }, kerberos.defaultRealm);
   }
 
-  /** The conversation that begins with this token, which is yet to be given to it. */
+  /**
+   * Returns the server for the mechanism that this first token belongs to. The caller must still pass the token to
+   * `respond`.
+   */
   begin(token: Uint8Array): SaslServer {
     const { kerberos } = this.#mechanisms;
     if (token[0] === GSSAPI_TAG && kerberos !== undefined) return kerberos();

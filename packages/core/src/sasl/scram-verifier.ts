@@ -1,4 +1,7 @@
-/** What a server keeps of a password for SCRAM-SHA-256: enough to recognize who knows it, not enough to be him. RFC 5802, section 3. */
+/**
+ * The data that a server stores for SCRAM-SHA-256. It is enough to verify a client but not to impersonate one. See RFC
+ * 5802, section 3.
+ */
 import { createHash, createHmac, pbkdf2Sync } from "node:crypto";
 
 export interface ScramVerifier {
@@ -8,9 +11,9 @@ export interface ScramVerifier {
   readonly serverKey: Uint8Array;
 }
 
-/** Of new verifiers; the least that RFC 7677 wants. */
+/** The iteration count of new verifiers, which is the minimum in RFC 7677. */
 export const ITERATIONS = 4096;
-/** What others may ask of us: more would hold the process up. */
+/** The highest iteration count that a client accepts. More would block the process for too long. */
 export const MAX_ITERATIONS = 100_000;
 const KEY_BYTES = 32;
 
@@ -27,14 +30,14 @@ export function makeVerifier(password: string, salt: Uint8Array, iterations: num
   return { iterations, salt, storedKey: sha256(hmac(salted, "Client Key")), serverKey: hmac(salted, "Server Key") };
 }
 
-/** A salt that belongs to a name, for one who has none. */
+/** Derives a stable salt for an unknown user. */
 export function saltOf(key: Uint8Array, name: string): Uint8Array {
   return hmac(key, name).subarray(0, 16);
 }
 
 const PATTERN = /^SCRAM-SHA-256\$(\d{1,7}):([A-Za-z0-9+/=]+)\$([A-Za-z0-9+/=]{44}):([A-Za-z0-9+/=]{44})$/;
 
-/** Undefined: the text is none, but perhaps a password. */
+/** Parses a verifier. Returns undefined if the text is not a verifier, in which case it may be a plain password. */
 export function readVerifier(text: string): ScramVerifier | undefined {
   const [, iterations, salt = "", storedKey = "", serverKey = ""] = PATTERN.exec(text) ?? [];
   if (iterations === undefined) return undefined;

@@ -1,8 +1,8 @@
 /**
- * SCRAM-SHA-256 (RFC 5802, RFC 7677): the server keeps a verifier instead of the password, and what is sent tells neither to
- * who listens. No channel binding.
+ * SCRAM-SHA-256 (RFC 5802, RFC 7677), without channel binding. The server stores a verifier instead of the password,
+ * and the messages reveal neither of them to an eavesdropper.
  *
- *   client: name, nonce  ─►  server: both nonces, salt, iterations  ─►  client: proof  ─►  server: its own proof
+ *   client: name, nonce  ─►  server: both nonces, salt, iterations  ─►  client: proof  ─►  server: signature
  */
 import { timingSafeEqual } from "node:crypto";
 import type { Random } from "../runtime/index.ts";
@@ -20,21 +20,24 @@ const isSame = (a: Uint8Array, b: Uint8Array): boolean => a.length === b.length 
 const utf8 = (text: string): Uint8Array => Buffer.from(text, "utf8");
 
 function textOf(token: Uint8Array): string {
-  if (token.length > MAX_BYTES) throw new SaslError(`a SCRAM token of ${token.length} bytes`);
+  if (token.length > MAX_BYTES) throw new SaslError(`a SCRAM token of ${token.length} bytes exceeds the limit of ${MAX_BYTES}`);
   return Buffer.from(token).toString("utf8");
 }
 
-/** "n,,", "y,," and what may stand in it: a name to act as. */
+/**
+ * The client-first message: the GS2 header ("n,," or "y,,", optionally with an authorization ID), the user and the
+ * nonce.
+ */
 const FIRST = /^([ny],(?:a=([^,]*))?,)(n=([^,]+),r=([!-+\--~]+)(?:,.*)?)$/;
 const readName = (text: string): string => text.replace(/=2C/g, ",").replace(/=3D/g, "=");
 const writeName = (text: string): string => text.replace(/=/g, "=3D").replace(/,/g, "=2C");
 
-/** Whether a client's first token is SCRAM's: no other mechanism's begins like it. */
+/** Whether a client's first token is a SCRAM message. No other mechanism's token starts the same way. */
 export function isScram(token: Uint8Array): boolean {
   return /^[nyp][,=]/.test(Buffer.from(token.subarray(0, 2)).toString("latin1"));
 }
 
-/** What a server has asked a client. */
+/** The server's state after it has sent its challenge. */
 interface Asked {
   readonly user: string;
   readonly account: Account;
@@ -60,15 +63,15 @@ export class ScramServer implements SaslServer {
   }
 
   respond(token: Uint8Array): Uint8Array {
-    if (this.#user !== undefined) throw new SaslError("a token behind the end of the conversation");
+    if (this.#user !== undefined) throw new SaslError("received a SASL token after the exchange completed");
     const text = textOf(token);
     return utf8(this.#asked === undefined ? this.#ask(text) : this.#judge(text, this.#asked));
   }
 
   #ask(text: string): string {
     const [, header, actsAs, bare, name, clientNonce] = FIRST.exec(text) ?? [];
-    if (header === undefined || name === undefined) throw new SaslError("a SCRAM message that cannot be read");
-    if (actsAs !== undefined && actsAs !== name) throw new SaslError("nobody may act as somebody else");
+    if (header === undefined || name === undefined) throw new SaslError("malformed SCRAM message");
+    if (actsAs !== undefined && actsAs !== name) throw new SaslError("the authorization ID must be the same as the user name");
     const user = readName(name);
     const account = this.#accounts.of(user);
     const nonce = `${clientNonce}${newNonce(this.#random)}`;
@@ -81,7 +84,7 @@ export class ScramServer implements SaslServer {
   #judge(text: string, { user, account, header, nonce, messages }: Asked): string {
     const [, bare, binding, answered, proof] = /^(c=([^,]+),r=([^,]+)(?:,[^p].*)?),p=([^,]+)$/.exec(text) ?? [];
     if (proof === undefined || answered !== nonce || binding !== Buffer.from(header).toString("base64")) {
-      throw new SaslError("a SCRAM message that answers another question");
+      throw new SaslError("the SCRAM response does not match the challenge");
     }
     const { storedKey, serverKey } = account.scram;
     const signed = `${messages},${bare}`;
@@ -126,11 +129,11 @@ export class ScramClient implements SaslClient {
   #prove(question: string, { nonce, bare }: { nonce: string; bare: string }): string {
     const [, both = "", salt = "", count] = /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(question) ?? [];
     if (count === undefined) {
-      throw new SaslError("the server does not speak SCRAM-SHA-256; Apache ZooKeeper's needs mechanism DIGEST-MD5");
+      throw new SaslError("the server does not support SCRAM-SHA-256; for Apache ZooKeeper, use the mechanism DIGEST-MD5");
     }
     const iterations = Number(count);
     if (!both.startsWith(nonce) || iterations > MAX_ITERATIONS) {
-      throw new SaslError("the server's SCRAM message answers another question");
+      throw new SaslError("the server's SCRAM challenge has the wrong nonce or too many iterations");
     }
     if (iterations < ITERATIONS) {
       throw new SaslError(`the server asks for ${iterations} iterations, which would make the password easy to guess`);

@@ -114,5 +114,5 @@ test("the DIGEST-MD5 server refuses a response without a client nonce", () => {
     nc: "00000001",
     "digest-uri": "zookeeper/zk-sasl-md5",
   };
-  assert.throws(() => server.respond(writeDirectives(fields)), /without its parts/);
+  assert.throws(() => server.respond(writeDirectives(fields)), /missing username or cnonce/);
 });

@@ -1,4 +1,4 @@
-/** Heartbeats as they arrive over networks of several kinds, drawn from a seed. */
+/** One heartbeat in a trace generated from a seed and a network model. */
 import { SeededRandom } from "../../runtime/index.ts";
 
 export interface Heartbeat {
@@ -7,9 +7,12 @@ export interface Heartbeat {
   readonly arrivedMs: number;
 }
 
-/** Evenly between 0 and 1, neither included. */
+/** Returns a uniformly distributed number strictly between 0 and 1. */
 type Chance = () => number;
-/** Makes the function that says how long each heartbeat takes, in their order; Infinity for one that is lost. */
+/**
+ * A network model. It creates a function that is called for each heartbeat in order and returns its delay, or Infinity
+ * if it is lost.
+ */
 export type Network = (chance: Chance) => (sentMs: number) => number;
 
 export const LOST = Number.POSITIVE_INFINITY;
@@ -18,7 +21,7 @@ const STEPS = 2 ** 32;
 export const exponential = (chance: Chance, mean: number): number => -mean * Math.log(chance());
 export const normal = (chance: Chance): number => Math.sqrt(exponential(chance, 2)) * Math.cos(2 * Math.PI * chance());
 
-/** Of `count` that are sent, those that arrive. None overtakes another, as on a TCP connection. */
+/** Sends `count` heartbeats and returns the ones that arrive. They arrive in order, as on a TCP connection. */
 export function trace(network: Network, options: { intervalMs: number; count: number; seed: number }): Heartbeat[] {
   const random = new SeededRandom(options.seed);
   const delayOf = network(() => (random.int(STEPS) + 0.5) / STEPS);
@@ -34,7 +37,7 @@ export function trace(network: Network, options: { intervalMs: number; count: nu
   return heartbeats;
 }
 
-/** Those of docs/failure-detection.md, for one heartbeat a second. */
+/** The network models in docs/failure-detection.md, for one heartbeat per second. */
 export const NETWORKS: readonly { name: string; about: string; network: Network }[] = [
   {
     name: "Normal",

@@ -1,19 +1,19 @@
-/** How good a detector is on a trace, by the metrics of Chen, Toueg and Aguilera (2002), section 2. */
+/** A detector's quality of service on a trace, using the metrics of Chen, Toueg and Aguilera (2002), section 2. */
 import type { FailureDetector } from "../failure-detector.ts";
 import type { Heartbeat } from "./networks.ts";
 
 export interface Quality {
-  /** T_D: from a crash right after a heartbeat was sent, the worst moment, until the suspicion; the mean and the longest. */
+  /** T_D: the mean time from a crash to the suspicion, in the worst case of a crash just after sending a heartbeat. */
   readonly detectionMs: number;
   readonly longestDetectionMs: number;
-  /** λ_M: how often the living sender came to be suspected. */
+  /** λ_M: the rate of false suspicions. */
   readonly mistakesPerHour: number;
-  /** P_A: the share of the time in which it was trusted. */
+  /** P_A: the fraction of time during which the sender was trusted. */
   readonly availability: number;
 }
 
 export const HOUR_MS = 3_600_000;
-/** Heartbeats that only fill the windows. */
+/** The number of initial heartbeats that only fill the windows and are not measured. */
 const UNJUDGED = 1000;
 
 export function qualityOf(detector: Omit<FailureDetector, "suspicion">, heartbeats: readonly Heartbeat[]): Quality {
@@ -30,7 +30,7 @@ export function qualityOf(detector: Omit<FailureDetector, "suspicion">, heartbea
     const deadlineMs = detector.deadline();
     detectionsMs += deadlineMs - sentMs;
     longestDetectionMs = Math.max(longestDetectionMs, deadlineMs - sentMs);
-    // A heartbeat that is stale when it arrives ends no mistake, and so begins no other.
+    // A heartbeat that is already stale on arrival does not end the current mistake, so no new mistake begins.
     const goesOn = isSuspected && deadlineMs <= arrivedMs;
     isSuspected = nextMs > deadlineMs;
     if (isSuspected && !goesOn) mistakes++;

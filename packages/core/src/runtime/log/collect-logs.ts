@@ -1,4 +1,3 @@
-// A logger that keeps its records in memory, for tests and the simulator.
 
 import { createLogger, type Logger, type LogLevel, type LogRecord } from "./logger.ts";
 
@@ -8,6 +7,7 @@ export interface CollectedLogs {
   readonly records: readonly LogRecord[];
 }
 
+/** Creates a logger that keeps its records in memory, for tests and the simulator. */
 export function collectLogs(options: { readonly level?: LogLevel; readonly now?: () => number } = {}): CollectedLogs {
   const { level = "debug", now = () => 0 } = options;
   const records: LogRecord[] = [];

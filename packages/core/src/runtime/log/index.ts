@@ -1,4 +1,4 @@
-// Logging: the port the server speaks through, its formats, and the throttle for repeated lines.
+// Logging: the Logger interface, line formats, log files and throttling of repeated lines.
 
 export { type CollectedLogs, collectLogs } from "./collect-logs.ts";
 export { jsonFormat, type LineFormat, type TextFormatOptions, textFormat } from "./line-format.ts";

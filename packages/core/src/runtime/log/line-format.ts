@@ -1,10 +1,10 @@
-// A log record as one line of text: for people, or JSON for programs.
+// Formats a log record as one line of text or JSON.
 //
 //   text   2026-11-23T10:15:02.114Z WARN  fsync was slow  ms=1820 file=log.1a
 //   JSON   {"time":"2026-11-23T10:15:02.114Z","level":"warn","message":"fsync was slow","ms":1820,"file":"log.1a"}
 //
-// Invariant: one record is exactly one line, whatever a client put into a path or a name: control characters are escaped, so
-// that a client cannot forge a line or a terminal sequence. Credentials in URLs are hidden.
+// Invariant: one record is exactly one line. Control characters are escaped, so that a client cannot use a path or name
+// to forge a line or a terminal sequence. Credentials in URLs are redacted.
 
 import { styleText } from "node:util";
 import { escapeControls, redactUrlsIn } from "../../base/index.ts";
@@ -15,7 +15,7 @@ export type LineFormat = (record: LogRecord) => string;
 export interface TextFormatOptions {
   /** Colours the level, for a terminal. Default false. */
   readonly colour?: boolean;
-  /** Adds where errors come from, for finding a fault. Default false. */
+  /** Includes the stack traces of errors. Default false. */
   readonly stacks?: boolean;
 }
 
@@ -24,7 +24,7 @@ const levelColours = { error: "red", warn: "yellow", info: "green", debug: "gray
   string
 >;
 
-/** Lines for people. */
+/** Returns the human-readable format. */
 export function textFormat(options: TextFormatOptions = {}): LineFormat {
   const { colour = false, stacks = false } = options;
   return ({ timeMs, level, message, fields }) => {
@@ -61,7 +61,7 @@ function framesOf(error: Error): string {
   return frames.map((line) => line.slice("    at ".length)).join(" < ");
 }
 
-// Blanks, quotes and = would make a field's end unclear.
+// Spaces, quotes and = would make the end of an unquoted field ambiguous.
 function quoteIfNeeded(text: string): string {
   return /^[^\s"=\p{C}]+$/u.test(text) ? text : JSON.stringify(text).replace(unprintable, escaped);
 }

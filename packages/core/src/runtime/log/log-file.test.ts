@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { openLogFile } from "./log-file.ts";
 
-test("a log file is put aside when it is full, the oldest goes, and no line is lost for a disk that fails", () => {
+test("a full log file is rotated, the oldest is deleted, and lines go to the fallback if the disk fails", () => {
   const folder = mkdtempSync(join(tmpdir(), "vivarium-log-"));
   const elsewhere: string[] = [];
   const write = openLogFile({

@@ -1,8 +1,3 @@
-/**
- * A file for log lines, put aside when it has grown: `vivarium.log` becomes `vivarium.log.1`, that `vivarium.log.2`, and so on.
- * Unlike the audit log's, each line is written before the caller goes on, for the last ones of a process are those that count.
- * The file is opened for each, so logrotate or a person may move, cut or delete it at any time.
- */
 import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { FileMode } from "../file-modes.ts";
@@ -10,13 +5,22 @@ import { FileMode } from "../file-modes.ts";
 export interface LogFileOptions {
   readonly path: string;
   readonly maxBytes: number;
-  /** How many are kept beside the one that is written; 1 or more. */
+  /** The number of rotated files to keep in addition to the current one. At least 1. */
   readonly maxFiles: number;
-  /** Gets the lines that the disk does not take. */
+  /** Receives the lines that cannot be written to the file. */
   otherwise(line: string): void;
 }
 
-/** @returns what writes a line, and never throws. @throws the error of the disk when it cannot be written now */
+/**
+ * Opens a log file that is rotated by size: `vivarium.log` becomes `vivarium.log.1`, which becomes `vivarium.log.2`,
+ * and so on.
+ *
+ * Lines are written synchronously, because the last lines before a crash matter most. The file is reopened for each
+ * line, so logrotate or an operator may move, truncate or delete it at any time.
+ *
+ * @returns a function that writes one line and never throws
+ * @throws the file system error if the file cannot be written now
+ */
 export function openLogFile({ path, maxBytes, maxFiles, otherwise }: LogFileOptions): (line: string) => void {
   mkdirSync(dirname(path), { recursive: true, mode: FileMode.directory });
   appendFileSync(path, "", { mode: FileMode.file });

@@ -1,33 +1,35 @@
-// Keeps a flood of equal lines from filling the log: of each kind, the first few in an interval are written, the rest counted.
-//
-// A client that sends nonsense gets one line, but nothing stops ten thousand clients, or one that reconnects forever. The
-// count is not lost: the next line of that kind, or flush(), tells how many were left out.
-// Invariant: at most `burst` lines per kind and interval, and at most `maxKinds` kinds remembered.
 
 import type { LogFields, Logger } from "./logger.ts";
 
 export interface LogThrottleOptions {
   readonly logger: Logger;
-  /** Milliseconds on any clock that does not jump back. */
+  /** Returns the time in milliseconds on a monotonic clock. */
   readonly now: () => number;
-  /** Lines of one kind written per interval. Default 10. */
+  /** The number of lines written per message and interval. Default 10. */
   readonly burst?: number;
   /** Default 10 000. */
   readonly intervalMs?: number;
-  /** Kinds told apart; beyond it, all further ones share one allowance. Default 100. */
+  /** The number of distinct messages tracked. All further messages share one allowance. Default 100. */
   readonly maxKinds?: number;
 }
 
 type Level = "info" | "warn" | "error";
 
 interface Allowance {
-  /** Of the last line that was left out. */
+  /** The level of the last suppressed line. */
   level: Level;
   startedMs: number;
   written: number;
   suppressed: number;
 }
 
+/**
+ * Rate-limits repeated log lines. For each message, the first few lines in an interval are written and the rest are
+ * counted. The next line with that message, or `flush`, reports the count. Without this, many misbehaving clients, or
+ * one that keeps reconnecting, could fill the log.
+ *
+ * Invariant: at most `burst` lines per message and interval, and at most `maxKinds` messages are tracked.
+ */
 export class LogThrottle {
   readonly #logger: Logger;
   readonly #now: () => number;
@@ -44,17 +46,17 @@ export class LogThrottle {
     this.#maxKinds = options.maxKinds ?? 100;
   }
 
-  /** Writes a warning, unless its kind has had enough; the message is the kind. */
+  /** Logs a warning, unless this message has used up its allowance. */
   warn(message: string, fields: LogFields = {}): void {
     this.#write("warn", message, fields);
   }
 
-  /** The same at level error. */
+  /** Like {@link warn}, at level error. */
   error(message: string, fields: LogFields = {}): void {
     this.#write("error", message, fields);
   }
 
-  /** The same at level info. */
+  /** Like {@link warn}, at level info. */
   info(message: string, fields: LogFields = {}): void {
     this.#write("info", message, fields);
   }
@@ -65,7 +67,7 @@ export class LogThrottle {
     this.#logger[level](message, suppressed === 0 ? fields : { ...fields, alsoSuppressed: suppressed });
   }
 
-  /** Writes what is still untold, one line per kind; call now and then, and before stopping. */
+  /** Logs the counts of suppressed lines, one line per message. Call it periodically and before stopping. */
   flush(): void {
     const now = this.#now();
     for (const [message, kind] of this.#kinds) {
@@ -75,7 +77,7 @@ export class LogThrottle {
     }
   }
 
-  /** The lines left out before this one, or undefined when this one is to be left out too. */
+  /** Returns the number of lines suppressed before this one, or undefined if this one must be suppressed too. */
   #admit(level: Level, message: string): number | undefined {
     const now = this.#now();
     const kind = this.#allowanceOf(message, now);

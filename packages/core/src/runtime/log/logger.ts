@@ -1,21 +1,21 @@
-// What the server says about itself: the Logger port, and the logger behind it.
+// The Logger interface and its implementation.
 //
-// Place in the flow: whoever starts a server hands it a Logger; the command makes one that writes lines to standard error
-// (line-format.ts), tests and the simulator one that collects records. The logger itself reads no clock and writes nowhere:
-// both are injected. A record's message is a fixed sentence; what varies stands in its fields, so that lines can be counted.
+// The code that starts a server passes it a Logger. The CLI's logger writes lines to standard error (line-format.ts),
+// while tests and the simulator collect records. The clock and the output are both injected. A record's message is a
+// fixed sentence and variable values go in its fields, so that lines can be searched for and counted.
 //
-// Levels say what an operator has to do:
-//   error  needs a human now: data at risk, the server is stopping or cannot start
-//   warn   will need one: slow disk, limits reached, a client or peer misbehaved, a setting without effect
-//   info   the life of the server: started, recovered, snapshot written, stopping
-//   debug  everything else, for finding a fault
+// The level shows what an operator has to do:
+//   error  act now: data is at risk, or the server is stopping or cannot start
+//   warn   investigate: slow disk, limit reached, misbehaving client or peer, setting without effect
+//   info   lifecycle events: started, recovered, snapshot written, stopping
+//   debug  everything else, for troubleshooting
 
 export const LogLevel = { error: 0, warn: 1, info: 2, debug: 3 } as const;
 export type LogLevel = keyof typeof LogLevel;
 
 export const logLevels: readonly LogLevel[] = ["error", "warn", "info", "debug"];
 
-/** Named values of one line. An Error may stand under any name; its message and stack are kept. */
+/** The named values of one line. Any field may hold an Error, whose message and stack are kept. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
 export interface Logger {
@@ -23,9 +23,9 @@ export interface Logger {
   warn(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
   debug(message: string, fields?: LogFields): void;
-  /** Whether lines of this level go anywhere: ask before building costly fields. */
+  /** Whether lines of this level are logged. Check it before building expensive fields. */
   enabled(level: LogLevel): boolean;
-  /** The same logger with these fields on each line, before the line's own. */
+  /** Returns a logger that adds these fields to each line, before the line's fields. */
   child(fields: LogFields): Logger;
 }
 
@@ -37,11 +37,13 @@ export interface LogRecord {
 }
 
 export interface LoggerOptions {
-  /** Lines above this level are dropped. Default `info`. */
+  /** Lines more verbose than this level are dropped. Default `info`. */
   readonly level?: LogLevel;
   /** Milliseconds since 1970. */
   readonly now: () => number;
-  /** Gets every record that is not dropped, synchronously: what was logged before an exit has been written. */
+  /**
+   * Receives every record that is not dropped. It is called synchronously, so no record is lost when the process exits.
+   */
   readonly write: (record: LogRecord) => void;
 }
 
@@ -67,7 +69,7 @@ export function createLogger(options: LoggerOptions): Logger {
   return withFields({});
 }
 
-/** A logger for those who want to hear nothing. */
+/** A logger that discards everything. */
 export const silentLogger: Logger = {
   error() {},
   warn() {},

@@ -9,7 +9,7 @@ const record = (fields: LogRecord["fields"], message = "fsync was slow"): LogRec
   return { timeMs: Date.UTC(2026, 10, 23, 10, 15, 2, 114), level: "warn", message, fields };
 };
 
-test("a logger writes its own level and those above it, and says so", () => {
+test("a logger writes its level and more severe ones, and reports them as enabled", () => {
   for (const [index, threshold] of logLevels.entries()) {
     const { logger, records } = collectLogs({ level: threshold });
     for (const level of logLevels) logger[level]("line");
@@ -25,19 +25,19 @@ test("a logger writes its own level and those above it, and says so", () => {
   }
 });
 
-test("a child's fields stand before the line's own, and the line's own win", () => {
+test("a child's fields come first, and a line's fields override them", () => {
   const { logger, records } = collectLogs();
   logger.child({ connection: "a", port: 1 }).child({ session: "s" }).info("opened", { port: 2 });
   assert.deepEqual(records[0]?.fields, { connection: "a", port: 2, session: "s" });
 });
 
-test("the clock is the injected one", () => {
+test("records use the injected clock", () => {
   const times: number[] = [];
   createLogger({ now: () => 42, write: ({ timeMs }) => times.push(timeMs) }).info("x");
   assert.deepEqual(times, [42]);
 });
 
-test("silentLogger and its children take everything and say nothing", () => {
+test("silentLogger and its children discard everything", () => {
   silentLogger.child({ a: 1 }).error("x");
   assert.equal(silentLogger.enabled("error"), false);
 });
@@ -57,11 +57,11 @@ test("text lines show each kind of value in a readable form", () => {
   }
 });
 
-test("a terminal gets the level in colour", () => {
+test("the colour option colours the level", () => {
   assert.ok(textFormat({ colour: true })(record({})).includes(" \u001b[33mWARN \u001b[39m fsync"));
 });
 
-test("an error's stack is in the text only when asked for, on the same line", () => {
+test("the stacks option adds an error's stack on the same line", () => {
   const error = new Error("broken");
   assert.doesNotMatch(textFormat()(record({ error })), /logging\.test/);
   const line = textFormat({ stacks: true })(record({ error }));
@@ -78,7 +78,7 @@ test("no value can break a line or reach the terminal as a control sequence", ()
   assert.doesNotMatch(textFormat()(record({ path: nasty }, nasty)).trimEnd(), /[\p{Cc}\p{Cf}\u2028]/u);
 });
 
-test("JSON lines keep values as they are, and can always be written", () => {
+test("JSON lines preserve values and tolerate circular ones", () => {
   const loop: { self?: unknown } = {};
   loop.self = loop;
   const error = new Error("no", { cause: new Error("disk full") });
@@ -96,7 +96,7 @@ test("JSON lines keep values as they are, and can always be written", () => {
   assert.deepEqual(line.deep, { big: "1" });
 });
 
-test("a throttle writes the first lines of a kind, counts the rest, and tells the count later", () => {
+test("a throttle writes the first lines of a message, counts the rest, and reports the count later", () => {
   let now = 0;
   const { logger, records } = collectLogs();
   const throttle = new LogThrottle({ logger, now: () => now, burst: 2, intervalMs: 100 });
@@ -121,7 +121,7 @@ test("a throttle writes the first lines of a kind, counts the rest, and tells th
   assert.deepEqual(records[5]?.fields, { alsoSuppressed: 1 });
 });
 
-test("a throttle remembers a bounded number of kinds", () => {
+test("a throttle tracks a bounded number of messages", () => {
   const { logger, records } = collectLogs();
   const throttle = new LogThrottle({ logger, now: () => 0, burst: 1, maxKinds: 3 });
   for (let i = 0; i < 100; i++) throttle.warn(`kind ${i}`);

@@ -1,7 +1,3 @@
-/**
- * Who we are to Kerberos, and the contexts that begin with it. A server's keytab is read when a client comes, so one that
- * was renewed is used at once; a client's tickets are kept in this process and renewed by the library.
- */
 import { SaslError } from "../conversation.ts";
 import { type Library, loadLibrary } from "./library.ts";
 import { GssapiClient, GssapiServer, type GssContext, type GssStep } from "./mechanism.ts";
@@ -9,11 +5,14 @@ import { GssapiClient, GssapiServer, type GssContext, type GssStep } from "./mec
 type Handle = unknown;
 
 export interface KerberosLogin {
-  /** "zookeeper/host@REALM". Left out: for a server any key of its keytab, for a client whoever has the tickets. */
+  /**
+   * For example "zookeeper/host@REALM". By default a server accepts any key in its keytab, and a client uses the
+   * principal of its ticket cache.
+   */
   readonly principal: string | undefined;
-  /** Left out: the system's, /etc/krb5.keytab; or for a client the tickets of kinit. */
+  /** By default a server uses /etc/krb5.keytab, and a client uses the tickets from kinit. */
   readonly keyTab: string | undefined;
-  /** Where a client's tickets are, when not where kinit puts them. */
+  /** A client's ticket cache, if it is not kinit's default. */
   readonly ticketCache: string | undefined;
 }
 
@@ -26,14 +25,18 @@ const INITIATE = 1;
 const ACCEPT = 2;
 const FOR_EVER = 0xffffffff;
 const CONTINUE_NEEDED = 1;
-/** Both sides prove themselves; messages are neither repeated, reordered nor changed. */
+/** Requests mutual authentication, replay detection, sequence checking and integrity. */
 const FLAGS = 2 | 4 | 8 | 32;
-/** Bits of a major status that are errors. */
+/** The bits of a major status that indicate an error. */
 const ERRORS = 0xffff0000;
 const [BY_GSS, BY_KERBEROS] = [1, 2];
 
 let loaded: Kerberos | undefined;
 
+/**
+ * Creates Kerberos clients and servers. A server reads its keytab for each client, so a renewed keytab takes effect
+ * immediately. A client's tickets are cached in this process and renewed by the library.
+ */
 export class Kerberos {
   readonly #library: Library;
 
@@ -41,7 +44,11 @@ export class Kerberos {
     this.#library = library;
   }
 
-  /** The same at each call. @throws KerberosMissingError when koffi or the system's library is not there */
+  /**
+   * Loads the library and returns a shared instance.
+   *
+   * @throws KerberosMissingError if koffi or the system's library is not installed
+   */
   static async load(): Promise<Kerberos> {
     loaded ??= new Kerberos(await loadLibrary());
     return loaded;
@@ -51,7 +58,11 @@ export class Kerberos {
     return this.#library.defaultRealm();
   }
 
-  /** Logs clients in. @throws SaslError when there is no key for the principal */
+  /**
+   * Returns a function that creates the server side of an exchange.
+   *
+   * @throws SaslError if the keytab has no key for the principal
+   */
   acceptor(login: KerberosLogin): () => GssapiServer {
     const settings = login.keyTab === undefined ? {} : { keytab: login.keyTab };
     const begin = () => new Acceptor(this.#library, login.principal, settings);
@@ -59,7 +70,9 @@ export class Kerberos {
     return () => new GssapiServer(begin());
   }
 
-  /** Logs in to a service, "zookeeper@host". Nothing is asked of anybody before the first `respond`. */
+  /**
+   * Creates a client for a service such as "zookeeper@host". It does not contact the KDC before the first `respond`.
+   */
   client(login: KerberosLogin, service: string): GssapiClient {
     const { principal, keyTab, ticketCache } = login;
     const cache = ticketCache ?? (keyTab === undefined ? undefined : `MEMORY:vivarium-${principal ?? ""}`);
@@ -87,13 +100,17 @@ const storeOf = (settings: Settings) => {
 
 const input = (bytes: Uint8Array) => ({ length: bytes.length, value: bytes });
 
-/** Calls the library. @throws SaslError with what it says, such as "Clock skew too great" */
+/**
+ * Calls the library and checks the status.
+ *
+ * @throws SaslError with the library's message, such as "Clock skew too great"
+ */
 function check(library: Library, call: (minor: [number]) => number): number {
   const minor: [number] = [0];
   return judge(library, call(minor), minor[0]);
 }
 
-/** The same on another thread, for calls that may take their time. */
+/** Like {@link check}, but on a worker thread, for calls that may block. */
 async function checkLater(library: Library, call: Library["initiate"], values: readonly unknown[]): Promise<number> {
   const minor: [number] = [0];
   const major = await new Promise<number>((resolve, reject) => {
@@ -116,7 +133,7 @@ function describe(library: Library, status: number, by: number | undefined): str
   return Buffer.from(take(library, text)).toString("utf8");
 }
 
-/** Copies what the library gave, and gives it back. */
+/** Copies a buffer that the library allocated, and releases it. */
 function take(library: Library, given: unknown[]): Uint8Array {
   const { length, value } = given[0] as { length: number | bigint; value: unknown };
   const size = Number(length);
@@ -125,7 +142,7 @@ function take(library: Library, given: unknown[]): Uint8Array {
   return bytes;
 }
 
-/** What both sides have. */
+/** The part of a security context that the client and server share. */
 class Context {
   protected readonly library: Library;
   protected readonly handle: Handle[] = [null];
@@ -198,7 +215,7 @@ interface InitiatorOptions {
   readonly target: { readonly name: string; readonly type: typeof PRINCIPAL };
 }
 
-/** Everything that may ask the key distribution centre does so on a thread of its own. */
+/** The client's context. Calls that may contact the KDC run on a worker thread. */
 class Initiator extends Context implements GssContext<Promise<GssStep>> {
   readonly #options: InitiatorOptions;
   readonly #credential: Handle[] = [null];

@@ -1,8 +1,8 @@
 /**
- * The system's Kerberos, MIT's libgssapi_krb5, called through koffi. Both are needed by nobody but those who configure
- * Kerberos: koffi is looked for when it is, and what is missing is said. Tickets are the library's to get, keep and renew.
+ * Bindings to MIT Kerberos (libgssapi_krb5) through koffi. Both are optional and are loaded only when Kerberos is
+ * configured. The library acquires, caches and renews tickets.
  *
- * C facts: RFC 2744; gss_acquire_cred_from, MIT Kerberos 1.11 and later.
+ * The C API is defined in RFC 2744. gss_acquire_cred_from needs MIT Kerberos 1.11 or later.
  */
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import type * as koffi from "koffi";
 
 type Koffi = typeof koffi;
 
-/** Kerberos cannot be used on this machine as it is; the message says what to do. */
+/** A dependency of Kerberos is missing on this machine. The message explains how to install it. */
 export class KerberosMissingError extends Error {
   override readonly name = "KerberosMissingError";
 }
@@ -22,7 +22,10 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
 };
 const KRB5 = { linux: "libkrb5.so.3" } as Readonly<Record<string, string>>;
 
-/** From the working directory, where an operator installs it, or from where this package is. */
+/**
+ * Imports koffi from this package's location, or else from the working directory, where an operator may have installed
+ * it.
+ */
 async function importKoffi(): Promise<Koffi> {
   const name = "koffi";
   const from = join(process.cwd(), "package.json");
@@ -37,7 +40,7 @@ async function importKoffi(): Promise<Koffi> {
   }
 }
 
-/** The functions of the library that SASL needs, with the types that go through them. */
+/** Loads the library and binds the functions that SASL needs. */
 export async function loadLibrary() {
   const ffi = await importKoffi();
   const { struct, pointer, out, inout } = ffi;
@@ -49,7 +52,7 @@ export async function loadLibrary() {
   const [bytes, oid, handle] = [pointer(Bytes), pointer(Oid), "void *"];
   const [number, newHandle, newBytes] = [out(pointer("uint32_t")), out(pointer("void *")), out(pointer(Bytes))];
   const theirHandle = inout(pointer("void *"));
-  /** All of them return the major status and write the minor one to their first argument. */
+  /** Each function returns the major status and writes the minor status to its first argument. */
   const call = (name: string, ...types: koffi.TypeObject[] | unknown[]) =>
     library.func(name, "uint32_t", [number, ...types] as koffi.TypeObject[]);
   return {
@@ -113,7 +116,7 @@ function open(ffi: Koffi, names: readonly string[]): koffi.LibraryHandle {
     try {
       return ffi.load(name);
     } catch {
-      // The next one, or the message below.
+      // Try the next name.
     }
   }
   throw new KerberosMissingError(
@@ -123,7 +126,7 @@ function open(ffi: Koffi, names: readonly string[]): koffi.LibraryHandle {
   );
 }
 
-/** Of krb5.conf; "" where it names none. */
+/** Returns the default realm from krb5.conf, or "" if there is none. */
 function readDefaultRealm(ffi: Koffi): string {
   const name = KRB5[process.platform];
   if (name === undefined) return "";

@@ -1,5 +1,5 @@
-// Both sides of GSSAPI over contexts that only pretend: who goes first, what is said when, and that memory is given back.
-// The real ones are in `npm run interop -- --only sasl`.
+// Tests the GSSAPI client and server with fake contexts: the order of tokens, and that contexts are released. `npm run
+// interop -- --only sasl` tests them with real Kerberos.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ import { GssapiClient, GssapiServer, type GssContext, type GssStep } from "./mec
 const SEAL = 0x5e;
 const text = (token: Uint8Array | null) => Buffer.from(token ?? []).toString();
 
-/** Says these tokens, the last of which establishes the context. */
+/** A context that returns these tokens in order. The last one establishes the context. */
 class Pretended implements GssContext<GssStep> {
   readonly #tokens: string[];
   released = 0;
@@ -51,7 +51,7 @@ const later = (context: Pretended): GssContext<Promise<GssStep>> => ({
   release: () => context.release(),
 });
 
-test("both prove themselves, agree on no layer, and give back what they held", async () => {
+test("both sides authenticate, negotiate no security layer, and release their contexts", async () => {
   for (const [ofClient, ofServer, tokens] of [
     [["ticket", ""], ["proof"], 3],
     [["ticket", ""], ["more", "proof"], 4],
@@ -74,13 +74,13 @@ test("both prove themselves, agree on no layer, and give back what they held", a
   }
 });
 
-test("whatever goes wrong proves nothing, and gives back what was held", () => {
+test("every failure throws and releases the context", () => {
   const cases: [tokens: string[], wanted: RegExp][] = [
     [["wrong"], /Clock skew/],
     [["ticket", "unsealed"], /modified/],
     [["ticket", "^"], /security layer/],
     [["ticket", "^\x02\0\0\0"], /security layer/],
-    [["ticket", "^\x01\0\0\0", ""], /behind the end/],
+    [["ticket", "^\x01\0\0\0", ""], /after the exchange completed/],
   ];
   for (const [tokens, wanted] of cases) {
     const context = new Pretended("");
@@ -93,7 +93,7 @@ test("whatever goes wrong proves nothing, and gives back what was held", () => {
   }
 });
 
-test("a client that is given up while others are asked for it gives back when they have answered", async () => {
+test("a client that is disposed during a step releases its context when the step finishes", async () => {
   const context = new Pretended("ticket", "");
   const client = new GssapiClient(later(context));
   const answer = client.respond(new Uint8Array(0));

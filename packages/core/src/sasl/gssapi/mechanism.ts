@@ -1,30 +1,34 @@
 /**
- * GSSAPI (RFC 4752): Kerberos proves both sides to one another, then they agree on a layer over what follows. Here that is
- * none, as between Apache's server and its clients; TLS is for that.
+ * The GSSAPI mechanism (RFC 4752). Kerberos authenticates both sides, which then negotiate a security layer. As in
+ * Apache ZooKeeper, no security layer is used; use TLS to protect the connection.
  *
- *   client: ticket  ─►  server: its proof  ─►  client: (empty)  ─►  server: "no layer"  ─►  client: "no layer"
+ *   client: ticket  ─►  server: AP-REP  ─►  client: (empty)  ─►  server: "no layer"  ─►  client: "no layer"
  */
 import { type SaslClient, SaslError, type SaslServer } from "../conversation.ts";
 
-/** One context of GSS-API, of either side. Its owner releases it, for its memory is not JavaScript's. */
+/** A GSS-API security context of a client or server. It holds native memory, so its owner must release it. */
 export interface GssContext<Step> {
-  /** Takes the other side's token. @throws SaslError, or rejects with one */
+  /**
+   * Processes the peer's token.
+   *
+   * @throws SaslError, or rejects with one
+   */
   step(token: Uint8Array): Step;
-  /** Protects bytes against change, once the context is established. */
+  /** Adds integrity protection to `bytes`. The context must be established. */
   wrap(bytes: Uint8Array): Uint8Array;
   unwrap(bytes: Uint8Array): Uint8Array;
-  /** The principal of the side that began. */
+  /** Returns the client's principal. */
   initiator(): string;
   release(): void;
 }
 
 export interface GssStep {
-  /** For the other side; empty: nothing to say. */
+  /** The token to send to the peer; empty if there is none. */
   readonly token: Uint8Array;
   readonly isEstablished: boolean;
 }
 
-/** The layers that are offered or chosen in the first byte, and in the others the longest message: none. */
+/** The first byte is the bit mask of security layers (1 means none). The other three are the maximum message size. */
 const NO_LAYER = Uint8Array.of(1, 0, 0, 0);
 
 export class GssapiServer implements SaslServer {
@@ -50,7 +54,7 @@ export class GssapiServer implements SaslServer {
         case "choice":
           return this.#finish(token);
         default:
-          throw new SaslError("a token behind the end of the conversation");
+          throw new SaslError("received a SASL token after the exchange completed");
       }
     } catch (error) {
       this.dispose();
@@ -71,7 +75,9 @@ export class GssapiServer implements SaslServer {
     return this.#context.wrap(NO_LAYER);
   }
 
-  /** Behind the choice the client may say as whom it wants to act; who it is has been proven, and nothing else counts. */
+  /**
+   * The client may append an authorization ID to its choice. That is ignored: only the authenticated principal counts.
+   */
   #finish(token: Uint8Array): null {
     const choice = this.#context.unwrap(token);
     if (choice[0] !== NO_LAYER[0] || choice.length < NO_LAYER.length) {
@@ -93,7 +99,7 @@ export class GssapiClient implements SaslClient {
   readonly #context: GssContext<Promise<GssStep>>;
   #isEstablished = false;
   #isComplete = false;
-  /** A step is on its way in another thread, which must not lose its memory. */
+  /** True while a step runs on another thread. The context must not be released until it finishes. */
   #isBusy = false;
   #isOver = false;
   #isReleased = false;
