@@ -3,11 +3,11 @@
  * server does comes from its word `srvr`, which every server answers, so that there is something to see without one too.
  */
 import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
+import type { TlsOptions } from "@vivarium/core/runtime";
 import { hostText, parseConnectString } from "./connect-string.ts";
 import type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
 import { fourLetterWord } from "./four-letter-word.ts";
 import { locateMembers } from "./locate-members.ts";
-import type { TlsOptions } from "./node-tls-network.ts";
 import type { ZooKeeper } from "./zookeeper.ts";
 
 /** One server of an ensemble, as it was when it was asked. */

@@ -1,7 +1,6 @@
 /** Four-letter words: what a server says about itself on its client port, outside any session. */
-import { type Network, NodeNetwork } from "@vivarium/core/runtime";
+import { type Network, NodeNetwork, NodeTlsNetwork, type TlsOptions } from "@vivarium/core/runtime";
 import { hostText, parseHosts } from "./connect-string.ts";
-import { NodeTlsNetwork, type TlsOptions } from "./node-tls-network.ts";
 
 /** Of `fourLetterWord`. */
 export interface FourLetterWordOptions {

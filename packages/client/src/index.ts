@@ -14,7 +14,7 @@ export {
   type Stat,
   ZooKeeperError,
 } from "@vivarium/core/protocol";
-export type { Clock, Random, Timer } from "@vivarium/core/runtime";
+export type { Clock, Random, Timer, TlsOptions } from "@vivarium/core/runtime";
 export { acl, digestAcl, digestId, ipAcl, parsePerms, worldAcl } from "./acl.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type * from "./call-options.ts";
@@ -47,7 +47,6 @@ export * from "./errors.ts";
 export { type FourLetterWordOptions, fourLetterWord } from "./four-letter-word.ts";
 export type { EnsurePathOptions } from "./helpers.ts";
 export type { PasswordLogin, SaslOptions, TicketLogin } from "./login.ts";
-export type { TlsOptions } from "./node-tls-network.ts";
 export type { CreateResult, GetAclResult, GetChildrenResult, GetDataResult } from "./operations.ts";
 export type { ClientLogger, ClientOptions } from "./options.ts";
 export { Patience, patiently, type WaitOptions, type Wanted } from "./patience.ts";

@@ -3,10 +3,11 @@
  * that the user named. Members that share a machine have different ports; there each of the named servers tells which one it is, by
  * the session that it gives, whose id begins with the server's.
  */
+
+import type { TlsOptions } from "@vivarium/core/runtime";
 import { hostText, parseConnectString } from "./connect-string.ts";
 import { memberHost } from "./ensemble-config.ts";
 import type { EnsembleMember } from "./ensemble-members.ts";
-import type { TlsOptions } from "./node-tls-network.ts";
 import { connect } from "./zookeeper.ts";
 
 export interface LocateOptions {

@@ -1,14 +1,22 @@
 /** Everything a client can be told, its defaults, and what is refused. */
 import { choiceProblem, type DetectorChoice } from "@vivarium/core/failure-detector";
 import type { ACL } from "@vivarium/core/protocol";
-import { type Clock, type Network, NodeClock, NodeNetwork, NodeRandom, type Random } from "@vivarium/core/runtime";
+import {
+  type Clock,
+  type Network,
+  NodeClock,
+  NodeNetwork,
+  NodeRandom,
+  NodeTlsNetwork,
+  type Random,
+  type TlsOptions,
+} from "@vivarium/core/runtime";
 import { identityProblem } from "./arguments.ts";
 import type { BackoffOptions } from "./backoff.ts";
 import type { IdentityProof } from "./credentials.ts";
 import { ClientOptionError } from "./errors.ts";
 import { type Names, namesProblem } from "./known-options.ts";
 import { type SaslOptions, saslProblem } from "./login.ts";
-import { NodeTlsNetwork, type TlsOptions } from "./node-tls-network.ts";
 import type { SrvResolver } from "./server-list.ts";
 import type { SessionEvent, SessionInfo } from "./session-event.ts";
 import type { ClientTracer } from "./spans.ts";

@@ -79,7 +79,7 @@ test("a server that cannot log anybody in, or does not answer, is left for the n
   await none.run(1000);
   const [first] = none.events;
   assert.equal(first?.type, "connectFailed");
-  assert.match(first.error.message, /SASL: the server asks nothing that DIGEST-MD5 could answer/);
+  assert.match(first.error.message, /SASL: the server did not send a DIGEST-MD5 challenge/);
   asksWho(none.server, servers("secret")["DIGEST-MD5"]);
   await none.run(10_000);
   assert.equal(none.zk.state, "connected", "as soon as it can");

@@ -1,4 +1,3 @@
-
 /** When the queue becomes empty, a backing array longer than this is released. */
 const KEPT_ITEMS = 64;
 /** The backing array is compacted only when more than this many slots before the head are unused. */

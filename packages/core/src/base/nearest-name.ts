@@ -1,4 +1,3 @@
-
 /**
  * Returns the case-insensitive Damerau-Levenshtein distance: the number of insertions, deletions, substitutions and
  * adjacent transpositions between two words.

@@ -77,7 +77,9 @@ function readWhole(reader: Reader): ElectionGreeting | undefined {
   const serverId = readServerId(reader);
   const size = reader.int();
   if (size <= 0 || size > MAX_GREETING_ADDRESS_BYTES) {
-    throw new ProtocolError(`server ${serverId} sent ${size} bytes of addresses; expected 1 to ${MAX_GREETING_ADDRESS_BYTES}`);
+    throw new ProtocolError(
+      `server ${serverId} sent ${size} bytes of addresses; expected 1 to ${MAX_GREETING_ADDRESS_BYTES}`,
+    );
   }
   if (reader.remaining < size) return undefined;
   const at = reader.skip(size);

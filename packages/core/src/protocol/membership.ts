@@ -134,7 +134,8 @@ export function parseMembership(text: string): VersionedMembership | { readonly 
       byId.set(id, member);
     } else if (kind === "group" || kind === "weight") {
       const values = parseGroupLine(value);
-      if (id === undefined || values === undefined) return { problem: `"${line}" must contain only numeric IDs and values` };
+      if (id === undefined || values === undefined)
+        return { problem: `"${line}" must contain only numeric IDs and values` };
       if (kind === "group") groups.set(id, values);
       else weights.set(id, values[0] as number);
     }

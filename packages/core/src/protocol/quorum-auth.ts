@@ -44,7 +44,8 @@ export function readQuorumAuth(reader: Reader, maxTokenBytes: number): QuorumAut
   if (isQuorumAuth(reader) === false) throw new ProtocolError("received a non-SASL packet during SASL authentication");
   if (reader.remaining < HEADER_BYTES) return undefined;
   const size = reader.view.getInt32(reader.offset + HEADER_BYTES - 4);
-  if (size > maxTokenBytes) throw new ProtocolError(`a SASL token of ${size} bytes exceeds the limit of ${maxTokenBytes}`);
+  if (size > maxTokenBytes)
+    throw new ProtocolError(`a SASL token of ${size} bytes exceeds the limit of ${maxTokenBytes}`);
   if (reader.remaining < HEADER_BYTES + Math.max(size, 0)) return undefined;
   reader.skip(MAGIC_BYTES);
   return { status: reader.int(), token: reader.buffer() };

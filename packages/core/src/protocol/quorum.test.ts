@@ -51,7 +51,11 @@ test("recorded election greetings decode correctly and re-encode to the same byt
     const version = greeting.addresses.length > 1 ? p.ELECTION_PROTOCOL_V2 : p.ELECTION_PROTOCOL_V1;
     assert.equal(new Reader(p.encodeElectionGreeting(greeting)).number(), version);
     for (let size = 0; size < input.length; size++) {
-      assert.equal(p.readElectionGreeting(new Reader(input, 0, size)), undefined, `${size} bytes are an incomplete greeting`);
+      assert.equal(
+        p.readElectionGreeting(new Reader(input, 0, size)),
+        undefined,
+        `${size} bytes are an incomplete greeting`,
+      );
     }
   }
 });

@@ -1,4 +1,3 @@
-
 /** The weight of the latest gap in the moving average of gaps between inputs. */
 const GAP_WEIGHT = 1 / 8;
 /** An idle turn that takes longer than this was preempted by another process, or ran other work. */

@@ -6,10 +6,25 @@ import { FairPool } from "./fair-pool.ts";
 for (const { title, entries, newcomer, evicted } of [
   { title: "the largest client's newest entry is evicted", entries: ["a", "b", "b", "c"], newcomer: "d", evicted: 2 },
   { title: "a client does not displace itself", entries: ["a", "b", "b"], newcomer: "b", evicted: undefined },
-  { title: "nothing is evicted when shares differ by one", entries: ["a", "b", "b"], newcomer: "a", evicted: undefined },
+  {
+    title: "nothing is evicted when shares differ by one",
+    entries: ["a", "b", "b"],
+    newcomer: "a",
+    evicted: undefined,
+  },
   { title: "an idle entry is evicted before a busy one", entries: ["b", "b", "a?"], newcomer: "c", evicted: 2 },
-  { title: "an idle entry is evicted for a new one from the same address", entries: ["a", "a?"], newcomer: "a", evicted: 1 },
-  { title: "the largest client's idle entries are evicted first", entries: ["a?", "b?", "b?"], newcomer: "b", evicted: 1 },
+  {
+    title: "an idle entry is evicted for a new one from the same address",
+    entries: ["a", "a?"],
+    newcomer: "a",
+    evicted: 1,
+  },
+  {
+    title: "the largest client's idle entries are evicted first",
+    entries: ["a?", "b?", "b?"],
+    newcomer: "b",
+    evicted: 1,
+  },
   { title: "an IPv6 /64 is one client", entries: ["fd00::1", "fd00::5:0:0:2"], newcomer: "fd00:0:0:1::1", evicted: 1 },
   { title: "two IPv6 /64s are two clients", entries: ["fd00::1", "fd00:0:0:1::1"], newcomer: "a", evicted: undefined },
 ]) {

@@ -2,8 +2,10 @@
  * The limit on open files and sockets. A flood of connections could stop the process from opening its data files, so
  * listeners refuse connections before the limit is reached.
  */
-import { readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
+import { devNull } from "node:os";
+import { descriptorOf } from "./node-internals.ts";
 
 /** Returns this process's soft limit on open files, which Node.js raises to the hard limit, or -1 if it is unknown. */
 export function maxOpenFiles(): number {
@@ -30,8 +32,20 @@ export function lastDescriptorFor(spareDescriptors: number): number {
   return limit - 1 - Math.floor(Math.min(spare, limit / 2));
 }
 
-/** The descriptor of an accepted socket; -1 where it has none, as on Windows. */
-export function descriptorOf(socket: Socket): number {
-  const { _handle: handle } = socket as Socket & { _handle?: { fd?: number } | null };
-  return handle?.fd ?? -1;
+/** Whether a socket that was just accepted uses a descriptor beyond the result of {@link lastDescriptorFor}. */
+export function usesSpareDescriptor(socket: Socket, lastDescriptor: number): boolean {
+  if (lastDescriptor === Number.POSITIVE_INFINITY) return false;
+  return (descriptorOf(socket) ?? lowestFreeDescriptor() - 1) > lastDescriptor;
+}
+
+/** Finds the lowest free descriptor by opening a file. All lower ones are in use. */
+function lowestFreeDescriptor(): number {
+  try {
+    const fd = openSync(devNull, "r");
+    closeSync(fd);
+    return fd;
+  } catch (error) {
+    // Any other error reveals nothing about descriptors, and must not cause connections to be refused.
+    return (error as NodeJS.ErrnoException).code === "EMFILE" ? Number.POSITIVE_INFINITY : 0;
+  }
 }

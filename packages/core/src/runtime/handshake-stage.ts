@@ -150,7 +150,8 @@ export class HandshakeStage implements Handshake {
    */
   #makeRoom(address: string): string | null {
     const { maxHandshakes, maxHandshakesPerAddress, fairHandshakeMs, raisedBy } = this.#options.limits;
-    const advice = (setting?: string) => (setting === undefined ? "" : `; if these clients are legitimate, raise ${setting}`);
+    const advice = (setting?: string) =>
+      setting === undefined ? "" : `; if these clients are legitimate, raise ${setting}`;
     const fromAddress = this.#perAddress.get(address) ?? 0;
     if (maxHandshakesPerAddress > 0 && fromAddress >= maxHandshakesPerAddress) {
       return `${fromAddress} handshakes from this address are already in progress${advice(raisedBy?.perAddress)}`;

@@ -8,7 +8,7 @@ import type { AddressInfo, Socket } from "node:net";
 import { hostname } from "node:os";
 import type { Duplex } from "node:stream";
 import { acceptPriority } from "./accept-priority.ts";
-import { descriptorOf, lastDescriptorFor } from "./file-descriptors.ts";
+import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
 import {
   type BrowserPolicy,
   DEFENSIVE_HEADERS,
@@ -216,7 +216,7 @@ class Connections {
     const address = socket.remoteAddress;
     if (address === undefined) return void socket.destroy();
     const key = clientKeyOf(address);
-    if (descriptorOf(socket) > this.#lastDescriptor) {
+    if (usesSpareDescriptor(socket, this.#lastDescriptor)) {
       this.#onError(refused(socket));
       // Frees a descriptor for the client's next attempt.
       this.#pool.evictFor(key)?.socket.destroy();

@@ -60,7 +60,8 @@ export {
 export { NodeClock } from "./node-clock.ts";
 export { holderOf, LOCK_FILE } from "./node-directory-lock.ts";
 export { NodeDisk } from "./node-disk.ts";
-export { NodeNetwork } from "./node-network.ts";
+export { setNodeInternalsEnabled } from "./node-internals.ts";
+export { NodeNetwork, NodeTlsNetwork, type TlsOptions } from "./node-network.ts";
 export { NodeRandom } from "./node-random.ts";
 export type { Random } from "./random.ts";
 export { SeededRandom } from "./seeded-random.ts";

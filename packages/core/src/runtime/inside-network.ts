@@ -28,7 +28,8 @@ export class InsideNetwork implements Network {
   listen(_options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener> {
     return this.#memory.host(DOOR.host).listen(DOOR, (connection) => {
       const security = this.#arriving.get(connection.remotePort);
-      onConnection(Object.assign(connection, { isInside: true }, security && { security }));
+      const details: Partial<Connection> = security === undefined ? { isInside: true } : { isInside: true, security };
+      onConnection(Object.assign(connection, details));
     });
   }
 

@@ -1,9 +1,10 @@
+import { readFile } from "node:fs/promises";
 import net from "node:net";
 import { availableParallelism } from "node:os";
+import type tls from "node:tls";
 import { acceptPriority } from "./accept-priority.ts";
 import { BusyPoll } from "./busy-poll.ts";
-import { descriptorOf, lastDescriptorFor } from "./file-descriptors.ts";
-import { lendRecords } from "./lent-records.ts";
+import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
 import { NameLookup } from "./name-lookup.ts";
 import {
   type Connection,
@@ -14,6 +15,7 @@ import {
   type Network,
   type StartTls,
 } from "./network.ts";
+import { reopenWithOnread } from "./node-internals.ts";
 
 const IPV4_IN_IPV6 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i;
 const nothing = (): void => {};
@@ -49,16 +51,16 @@ export class NodeNetwork implements Network {
   async listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener> {
     const { port, backlog, keepAlive = false, lendsInput = false, busyPollMs = 0, onError = nothing } = options;
     if (options.reusePort) requireReusePort();
-    const lends = lendsInput && canLend;
+    const isZeroCopy = lendsInput && CAN_SHARE_READ_BUFFER;
     const poll = newBusyPoll(busyPollMs);
     const host = await listeningAddress(options.host);
     const lastDescriptor = lastDescriptorFor(options.spareDescriptors ?? 0);
     const server = net.createServer(
-      { allowHalfOpen: true, noDelay: true, keepAlive, pauseOnConnect: lends },
+      { allowHalfOpen: true, noDelay: true, keepAlive, pauseOnConnect: isZeroCopy },
       (socket) => {
         acceptPriority.accepted();
-        if (descriptorOf(socket) > lastDescriptor) return onError(refused(socket));
-        onConnection(lends ? lendingConnection(socket, poll) : new NodeConnection(socket));
+        if (usesSpareDescriptor(socket, lastDescriptor)) return onError(refused(socket));
+        onConnection(isZeroCopy ? acceptZeroCopy(socket, poll) : new NodeConnection(socket));
       },
     );
     return new Promise((resolve, reject) => {
@@ -74,9 +76,71 @@ export class NodeNetwork implements Network {
   connect(options: ConnectOptions): Connection {
     const { host, port, localAddress, timeoutMs, lendsInput = false } = options;
     const to = { host, port, localAddress, lookup, noDelay: true, allowHalfOpen: true };
-    if (!lendsInput || !canLend) return new NodeConnection(net.connect(to), timeoutMs);
-    const { onread, lendTo } = lentInput(null);
-    return lendTo(new NodeConnection(net.connect({ ...to, onread }), timeoutMs));
+    if (!lendsInput || !CAN_SHARE_READ_BUFFER) return new NodeConnection(net.connect(to), timeoutMs);
+    const onread = readIntoSharedBuffer((chunk) => connection.onData(chunk));
+    const connection: Connection = new NodeConnection(net.connect({ ...to, onread }), timeoutMs);
+    return connection;
+  }
+}
+
+/**
+ * A client's TLS settings. Files are read on each connection attempt, so a renewed certificate takes effect without a
+ * restart.
+ */
+export interface TlsOptions {
+  /** A PEM file with the trusted CA certificates. Default: the CAs that Node.js trusts. */
+  caFile?: string;
+  /** A PEM file with the client's certificate chain, for mutual TLS. */
+  certFile?: string;
+  /** A PEM file with the client's private key, for mutual TLS. */
+  keyFile?: string;
+  /** The trusted CA certificates in PEM format, instead of `caFile`. */
+  ca?: string | Buffer;
+  /** The client's certificate chain in PEM format, instead of `certFile`. */
+  cert?: string | Buffer;
+  /** The client's private key in PEM format, instead of `keyFile`. */
+  key?: string | Buffer;
+  /** The passphrase of an encrypted private key. */
+  passphrase?: string;
+  /** The name that the server's certificate must match. Default: the host connected to. */
+  serverName?: string;
+  /** If false, any server certificate is accepted. This is insecure, so use it only for experiments. Default true. */
+  rejectUnauthorized?: boolean;
+  /** The lowest TLS version to accept, such as "TLSv1.3". Default: that of Node.js. */
+  minVersion?: tls.SecureVersion;
+}
+
+/** Opens TLS connections, such as a client's to the secureClientPort. `onConnect` is called after the TLS handshake. */
+export class NodeTlsNetwork implements Pick<Network, "connect"> {
+  readonly #options: TlsOptions;
+
+  constructor(options: TlsOptions) {
+    this.#options = options;
+  }
+
+  connect(target: ConnectOptions): Connection {
+    const connection = new NodeConnection(null);
+    this.#loadOptions(target)
+      .then((options) => connection.connectTls(options))
+      .catch((error: Error) =>
+        connection.onClose(new Error(`the TLS files cannot be read: ${error.message}`, { cause: error })),
+      );
+    return connection;
+  }
+
+  async #loadOptions({ host, port }: ConnectOptions): Promise<tls.ConnectionOptions> {
+    const { caFile, certFile, keyFile, serverName, ...otherOptions } = this.#options;
+    const isAddress = /^[\d.]+$|:/.test(host);
+    const servername = serverName ?? (isAddress ? undefined : host);
+    return {
+      host,
+      port,
+      ...(servername === undefined ? {} : { servername }),
+      ...otherOptions,
+      ...(caFile === undefined ? {} : { ca: await readFile(caFile) }),
+      ...(certFile === undefined ? {} : { cert: await readFile(certFile) }),
+      ...(keyFile === undefined ? {} : { key: await readFile(keyFile) }),
+    };
   }
 }
 
@@ -105,50 +169,35 @@ export async function listeningAddress(host: string | undefined): Promise<string
  * The size of the read buffer shared by all connections with zero-copy reads. Each read overwrites the previous one. It
  * is large so that large values arrive in fewer chunks.
  */
-const INPUT_BYTES = 256 << 10;
-let input: Uint8Array | null = null;
-
-/** Who has sent a record of TLS as large as this gets memory for the next ones. Most clients never do. */
-const LARGE_RECORD_BYTES = 4096;
+const READ_BUFFER_BYTES = 256 << 10;
+let sharedReadBuffer: Uint8Array | null = null;
 
 /** On Windows, reads of several connections are in flight at once, so they cannot share a buffer. */
-const canLend = process.platform !== "win32";
+const CAN_SHARE_READ_BUFFER = process.platform !== "win32";
 
 function newBusyPoll(forMs: number): BusyPoll | null {
   if (forMs === 0 || availableParallelism() === 1) return null;
   return new BusyPoll({ forMs, now: () => performance.now(), defer: setImmediate });
 }
 
-/** For a socket that lends its input to the connection that `lendTo` names. */
-function lentInput(poll: BusyPoll | null) {
-  let connection: NodeConnection | null = null;
-  input ??= new Uint8Array(INPUT_BYTES);
+/** Returns a socket's `onread` option for zero-copy reads. The chunk is valid only until `onData` returns. */
+function readIntoSharedBuffer(onData: (chunk: Uint8Array) => void): net.OnReadOpts {
+  sharedReadBuffer ??= new Uint8Array(READ_BUFFER_BYTES);
   const callback = (size: number, bytes: Uint8Array): boolean => {
-    poll?.input();
-    connection?.onData(bytes.subarray(0, size));
+    onData(bytes.subarray(0, size));
     return true;
   };
-  const lendTo = (owner: NodeConnection): NodeConnection => {
-    connection = owner;
-    owner.lendsInput = true;
-    return owner;
-  };
-  return { onread: { buffer: input, callback }, lendTo };
+  return { buffer: sharedReadBuffer, callback };
 }
 
-/**
- * Node.js takes `onread` for sockets that connect, not for those that a server accepts. So the accepted socket, of which
- * nothing has been read, gives its handle to one that has it. Without a handle to take, it is read as usual.
- */
-function lendingConnection(accepted: net.Socket, poll: BusyPoll | null): NodeConnection {
-  const { _handle: handle } = accepted as net.Socket & { _handle?: object | null };
-  if (!handle) {
-    accepted.resume();
-    return new NodeConnection(accepted);
-  }
-  const { onread, lendTo } = lentInput(poll);
-  const options = { handle, allowHalfOpen: true, onread };
-  return lendTo(new NodeConnection(new net.Socket(options as net.SocketConstructorOpts)));
+/** Wraps an accepted, paused socket for zero-copy reads. Without Node.js internals, it falls back to normal reads. */
+function acceptZeroCopy(accepted: net.Socket, poll: BusyPoll | null): Connection {
+  const onread = readIntoSharedBuffer((chunk) => {
+    poll?.input();
+    connection.onData(chunk);
+  });
+  const connection: Connection = new NodeConnection(reopenWithOnread(accepted, onread) ?? accepted.resume());
+  return connection;
 }
 
 class NodeListener implements Listener {
@@ -180,56 +229,62 @@ class NodeConnection implements Connection {
   onDrain: () => void = nothing;
   onEnd: () => void = () => this.end();
   onClose: (error: Error | null) => void = nothing;
-  /** Whether its owner keeps nothing of what `onData` brings. */
-  lendsInput = false;
-  #socket: net.Socket;
+  /** The outermost socket. It is null while an outgoing TLS connection waits for its certificate files. */
+  #socket: net.Socket | null;
   #isSecure = false;
-  #lendsRecords = false;
+  #isDestroyed = false;
   #error: Error | null = null;
 
-  constructor(socket: net.Socket, connectTimeoutMs?: number) {
+  /** @param socket a connected or connecting TCP socket; null if {@link connectTls} will be called */
+  constructor(socket: net.Socket | null, connectTimeoutMs?: number) {
     this.#socket = socket;
-    if (socket.connecting) this.#awaitConnect(connectTimeoutMs);
-    else this.#learnAddresses();
-    this.#hear(socket);
+    if (socket === null) return;
+    if (socket.connecting) this.#awaitConnect(socket, "connect", connectTimeoutMs);
+    else this.#saveAddresses(socket);
+    this.#forwardEvents(socket);
   }
 
-  /** Forwards a socket's events. Once TLS wraps the socket, only its errors are still relevant. */
-  #hear(socket: net.Socket): void {
-    const isTop = () => socket === this.#socket;
-    socket.on("data", (chunk: Buffer) => this.#streamed(chunk));
-    socket.on("drain", () => isTop() && this.onDrain());
-    socket.on("end", () => isTop() && this.onEnd());
-    socket.on("error", (error) => {
-      this.#error ??= error;
-      // A TLS socket does not close by itself after a corrupt record.
-      socket.destroy();
-    });
-    socket.on("close", () => isTop() && this.onClose(this.#error));
-  }
-
-  #streamed({ buffer, byteOffset, length }: Buffer): void {
-    if (this.#isSecure && this.lendsInput && !this.#lendsRecords && length >= LARGE_RECORD_BYTES) {
-      this.#lendsRecords = true;
-      lendRecords(this.#socket, (bytes) => this.onData(bytes));
-    }
-    // Pass a plain Uint8Array. Buffer's `slice` does not copy, and code that sees both types runs slower.
-    this.onData(new Uint8Array(buffer, byteOffset, length));
+  /** Opens the socket of an outgoing TLS connection. */
+  connectTls(options: tls.ConnectionOptions): void {
+    if (this.#isDestroyed) return this.onClose(null);
+    // Loaded on demand, so that a program without TLS starts a few milliseconds sooner.
+    const socket = process.getBuiltinModule("node:tls").connect(options);
+    socket.setNoDelay(true);
+    this.#socket = socket;
+    this.#isSecure = true;
+    this.#awaitConnect(socket, "secureConnect");
+    this.#forwardEvents(socket);
   }
 
   startTls({ wrap, received }: StartTls): void {
     const plain = this.#socket;
-    if (plain.destroyed) return;
+    if (plain === null || plain.destroyed) return;
     plain.pause();
     plain.removeAllListeners("data");
     if (received !== undefined) plain.unshift(received);
     this.#isSecure = true;
     this.#socket = wrap(plain, () => this.onConnect());
-    this.#hear(this.#socket);
+    this.#forwardEvents(this.#socket);
   }
 
-  #awaitConnect(timeoutMs: number | undefined): void {
-    const socket = this.#socket;
+  /** Forwards a socket's events. Once TLS wraps the socket, only its errors are still relevant. */
+  #forwardEvents(socket: net.Socket): void {
+    const isOutermost = () => socket === this.#socket;
+    // Pass a plain Uint8Array. Buffer's `slice` does not copy, and code that sees both types runs slower.
+    socket.on("data", ({ buffer, byteOffset, length }: Buffer) =>
+      this.onData(new Uint8Array(buffer, byteOffset, length)),
+    );
+    socket.on("drain", () => isOutermost() && this.onDrain());
+    socket.on("end", () => isOutermost() && this.onEnd());
+    socket.on("error", (error) => {
+      this.#error ??= error;
+      // A TLS socket does not close by itself after a corrupt record.
+      socket.destroy();
+    });
+    socket.on("close", () => isOutermost() && this.onClose(this.#error));
+  }
+
+  #awaitConnect(socket: net.Socket, event: "connect" | "secureConnect", timeoutMs?: number): void {
     const timeout =
       timeoutMs === undefined
         ? undefined
@@ -237,17 +292,16 @@ class NodeConnection implements Connection {
             const error = new Error(`not connected after ${timeoutMs} ms`);
             socket.destroy(Object.assign(error, { code: "ETIMEDOUT" }));
           }, timeoutMs);
-    socket.once("connect", () => {
+    socket.once(event, () => {
       clearTimeout(timeout);
-      this.#learnAddresses();
+      this.#saveAddresses(socket);
       this.onConnect();
     });
     socket.once("close", () => clearTimeout(timeout));
   }
 
   /** Saves the addresses, which the socket no longer reports after it closes. */
-  #learnAddresses(): void {
-    const socket = this.#socket;
+  #saveAddresses(socket: net.Socket): void {
     this.remoteAddress = plainAddress(socket.remoteAddress);
     this.remotePort = socket.remotePort ?? 0;
     this.localAddress = plainAddress(socket.localAddress);
@@ -257,7 +311,7 @@ class NodeConnection implements Connection {
   /** TLS reports completed writes late and without an event. Count buffered bytes only if a drain event will follow. */
   get bufferedBytes(): number {
     const socket = this.#socket;
-    return this.#isSecure && !socket.writableNeedDrain ? 0 : socket.writableLength;
+    return socket === null || (this.#isSecure && !socket.writableNeedDrain) ? 0 : socket.writableLength;
   }
 
   /**
@@ -266,25 +320,27 @@ class NodeConnection implements Connection {
    */
   write(bytes: Uint8Array): boolean {
     const socket = this.#socket;
+    if (socket === null || !socket.writable) return false;
     const isReadLater = this.#isSecure && (socket.writableLength > 0 || socket.connecting);
-    return socket.writable && socket.write(isReadLater ? Uint8Array.prototype.slice.call(bytes) : bytes);
+    return socket.write(isReadLater ? Uint8Array.prototype.slice.call(bytes) : bytes);
   }
 
   pause(): void {
-    this.#socket.pause();
+    this.#socket?.pause();
   }
 
   resume(): void {
-    this.#socket.resume();
+    this.#socket?.resume();
   }
 
   end(): void {
     // Calling `end` on a closed socket would create an unused error with a costly stack trace.
-    if (this.#socket.writable) this.#socket.end();
+    if (this.#socket?.writable) this.#socket.end();
   }
 
   destroy(reason?: Error): void {
-    this.#socket.destroy(reason);
+    this.#isDestroyed = true;
+    this.#socket?.destroy(reason);
   }
 }
 

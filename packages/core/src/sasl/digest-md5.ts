@@ -100,7 +100,8 @@ export class DigestMd5Server implements SaslServer {
     const given = readDirectives(token);
     const [user, cnonce] = [given.get("username"), given.get("cnonce")];
     const uri = given.get("digest-uri") ?? "";
-    if (user === undefined || cnonce === undefined) throw new SaslError("the DIGEST-MD5 response is missing username or cnonce");
+    if (user === undefined || cnonce === undefined)
+      throw new SaslError("the DIGEST-MD5 response is missing username or cnonce");
     const realm = given.get("realm") ?? "";
     const isForUs =
       given.get("nonce") === nonce &&
@@ -109,7 +110,9 @@ export class DigestMd5Server implements SaslServer {
       realm === host &&
       uri.toLowerCase() === `${service}/${host}`;
     if (!isForUs) {
-      throw new SaslError(`the DIGEST-MD5 response does not match the challenge (digest-uri "${uri}", realm "${realm}")`);
+      throw new SaslError(
+        `the DIGEST-MD5 response does not match the challenge (digest-uri "${uri}", realm "${realm}")`,
+      );
     }
     const { password } = accounts.of(user);
     const proof = { user, realm, password, nonce, cnonce, uri, authzid: given.get("authzid") };
@@ -150,8 +153,7 @@ export class DigestMd5Client implements SaslClient {
     const given = readDirectives(token);
     if (this.#proof !== undefined) return this.#finish(given.get("rspauth"), this.#proof);
     const nonce = given.get("nonce");
-    if (nonce === undefined)
-      throw new SaslError(`the server did not send a DIGEST-MD5 challenge. ${FIPS_MODE_ADVICE}`);
+    if (nonce === undefined) throw new SaslError(`the server did not send a DIGEST-MD5 challenge. ${FIPS_MODE_ADVICE}`);
     const { user, password, host, service, random } = this.#options;
     const realm = given.get("realm") ?? host;
     const proof = { user, realm, password, nonce, cnonce: newNonce(random), uri: `${service}/${host}` };

@@ -9,7 +9,8 @@ const DIRECTIVE =
 
 /** Parses a token into values by lowercase name, decoded according to `charset`. The first of duplicate names wins. */
 export function readDirectives(token: Uint8Array): Map<string, string> {
-  if (token.length > MAX_BYTES) throw new SaslError(`a DIGEST-MD5 token of ${token.length} bytes exceeds the limit of ${MAX_BYTES}`);
+  if (token.length > MAX_BYTES)
+    throw new SaslError(`a DIGEST-MD5 token of ${token.length} bytes exceeds the limit of ${MAX_BYTES}`);
   const text = Buffer.from(token).toString("latin1");
   const values = new Map<string, string>();
   let at = 0;

@@ -20,7 +20,8 @@ const isSame = (a: Uint8Array, b: Uint8Array): boolean => a.length === b.length 
 const utf8 = (text: string): Uint8Array => Buffer.from(text, "utf8");
 
 function textOf(token: Uint8Array): string {
-  if (token.length > MAX_BYTES) throw new SaslError(`a SCRAM token of ${token.length} bytes exceeds the limit of ${MAX_BYTES}`);
+  if (token.length > MAX_BYTES)
+    throw new SaslError(`a SCRAM token of ${token.length} bytes exceeds the limit of ${MAX_BYTES}`);
   return Buffer.from(token).toString("utf8");
 }
 
@@ -71,7 +72,8 @@ export class ScramServer implements SaslServer {
   #ask(text: string): string {
     const [, header, actsAs, bare, name, clientNonce] = FIRST.exec(text) ?? [];
     if (header === undefined || name === undefined) throw new SaslError("malformed SCRAM message");
-    if (actsAs !== undefined && actsAs !== name) throw new SaslError("the authorization ID must be the same as the user name");
+    if (actsAs !== undefined && actsAs !== name)
+      throw new SaslError("the authorization ID must be the same as the user name");
     const user = readName(name);
     const account = this.#accounts.of(user);
     const nonce = `${clientNonce}${newNonce(this.#random)}`;
@@ -129,7 +131,9 @@ export class ScramClient implements SaslClient {
   #prove(question: string, { nonce, bare }: { nonce: string; bare: string }): string {
     const [, both = "", salt = "", count] = /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(question) ?? [];
     if (count === undefined) {
-      throw new SaslError("the server does not support SCRAM-SHA-256; for Apache ZooKeeper, use the mechanism DIGEST-MD5");
+      throw new SaslError(
+        "the server does not support SCRAM-SHA-256; for Apache ZooKeeper, use the mechanism DIGEST-MD5",
+      );
     }
     const iterations = Number(count);
     if (!both.startsWith(nonce) || iterations > MAX_ITERATIONS) {

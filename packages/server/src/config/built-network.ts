@@ -39,6 +39,12 @@ export const listenerSettings = {
     default: "150",
     doc: "While requests come this quickly one after another, the server looks for the next for so long before it sleeps: no waking, quicker answers, a busy processor. 0: never. Vivarium's own.",
   }),
+  useNodeInternals: built("useNodeInternals", {
+    form: "property",
+    kind: flag,
+    default: "true",
+    doc: "Uses undocumented Node.js APIs for zero-copy reads and to count file descriptors. Set it to false if a new version of Node.js breaks them: the whole process then uses only documented APIs, which are slower, and `busyPollMicros` has no effect. Vivarium only.",
+  }),
   maxClientCnxns: built("maxClientCnxns", {
     form: "zoo.cfg",
     kind: integer({ min: -1 }),

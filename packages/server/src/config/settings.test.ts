@@ -142,6 +142,7 @@ const ours = [
   "metrics.perNamespace",
   "metrics.maxNamespaces",
   "busyPollMicros",
+  "useNodeInternals",
   "ephemeralNodes.total.byte.limit",
   "memoryLimit",
   "bufferMemoryLimit",

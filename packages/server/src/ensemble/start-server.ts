@@ -1,6 +1,6 @@
 /** The door by which a server comes to life from its configuration: alone, or as a member of an ensemble. */
 
-import type { Logger } from "@vivarium/core/runtime";
+import { type Logger, setNodeInternalsEnabled } from "@vivarium/core/runtime";
 import { buildAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import {
@@ -47,6 +47,7 @@ export async function startServerWithRules(
   { config, logger, ports, made }: StartServerOptions,
   rules: Partial<Rules>,
 ): Promise<RunningServer> {
+  if (!config.useNodeInternals) setNodeInternalsEnabled(false);
   const outside = await secured(config, logger, portsOf(ports), ports?.handshakes);
   const isLookedAt =
     config.isMonitored || config.countsNamespaces || config.pathStatsEnabled || config.rateRules.length > 0;

@@ -129,9 +129,9 @@ test("an idle peer is admitted after a delay if authentication is optional", asy
 
 test("a malformed SASL exchange closes the connection, even if authentication is optional", async () => {
   const cases: [Uint8Array, RegExp][] = [
-    [Buffer.concat([say(new Uint8Array(0)), say(Buffer.from("invalid"))]), /cannot be read/],
-    [Buffer.concat([say(new Uint8Array(0)), Buffer.from("notification")]), /another packet in the middle/],
-    [say(new Uint8Array(0)).fill(0x7f, 12), /a token of 2139062143 bytes/],
+    [Buffer.concat([say(new Uint8Array(0)), say(Buffer.from("invalid"))]), /malformed DIGEST-MD5 token/],
+    [Buffer.concat([say(new Uint8Array(0)), Buffer.from("notification")]), /non-SASL packet/],
+    [say(new Uint8Array(0)).fill(0x7f, 12), /a SASL token of 2139062143 bytes/],
   ];
   for (const [bytes, wanted] of cases) {
     for (const acceptsStrangers of [true, false]) {

@@ -1,4 +1,3 @@
-
 import { createLogger, type Logger, type LogLevel, type LogRecord } from "./logger.ts";
 
 export interface CollectedLogs {

@@ -3,6 +3,7 @@
 export { type CollectedLogs, collectLogs } from "./collect-logs.ts";
 export { jsonFormat, type LineFormat, type TextFormatOptions, textFormat } from "./line-format.ts";
 export { openLogFile } from "./log-file.ts";
+export { type LogRotation, needsRotation, rotationRenames } from "./log-rotation.ts";
 export { LogThrottle, type LogThrottleOptions } from "./log-throttle.ts";
 export {
   createLogger,

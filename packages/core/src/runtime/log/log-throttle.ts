@@ -1,4 +1,3 @@
-
 import type { LogFields, Logger } from "./logger.ts";
 
 export interface LogThrottleOptions {

@@ -2,14 +2,17 @@
  * A log file that is put aside when it has grown: `audit.log` becomes `audit.log.1`, that `audit.log.2`, and so on. Lines are
  * written behind the server's back, many at once; what a disk does not take in time is lost and said to be, never waited for.
  */
-import { type Disk, type DiskFile, OpenMode } from "@vivarium/core/runtime";
+import {
+  type Disk,
+  type DiskFile,
+  type LogRotation,
+  needsRotation,
+  OpenMode,
+  rotationRenames,
+} from "@vivarium/core/runtime";
 
-export interface RotatingFileOptions {
+export interface RotatingFileOptions extends LogRotation {
   readonly disk: Disk;
-  readonly path: string;
-  readonly maxBytes: number;
-  /** How many are kept beside the one that is written. */
-  readonly maxFiles: number;
   /** So many lines are lost. */
   readonly onLoss: (lines: number, error: Error | null) => void;
 }
@@ -75,7 +78,7 @@ export class RotatingFile {
   }
 
   async #append(bytes: Uint8Array): Promise<void> {
-    if (this.#sizeBytes > 0 && this.#sizeBytes + bytes.length > this.#options.maxBytes) await this.#putAside();
+    if (needsRotation(this.#options, this.#sizeBytes, bytes.length)) await this.#putAside();
     const file = await this.#opened();
     await file.write(bytes, this.#sizeBytes);
     this.#sizeBytes += bytes.length;
@@ -89,13 +92,12 @@ export class RotatingFile {
 
   /** Where the disk refuses halfway, the next line goes on from there: nothing is closed or moved twice. */
   async #putAside(): Promise<void> {
-    const { disk, path, maxFiles } = this.#options;
+    const { disk } = this.#options;
     const file = this.#file;
     this.#file = null;
     await file?.close();
-    for (let number = maxFiles; number > 0; number--) {
-      const older = number === 1 ? path : `${path}.${number - 1}`;
-      if ((await disk.stat(older)) !== null) await disk.rename(older, `${path}.${number}`);
+    for (const { from, to } of rotationRenames(this.#options)) {
+      if ((await disk.stat(from)) !== null) await disk.rename(from, to);
     }
     this.#sizeBytes = 0;
   }
