@@ -1,4 +1,3 @@
-/** The available failure detectors. */
 import { nearestName } from "../base/index.ts";
 import { BertierDetector } from "./bertier.ts";
 import { ChenDetector } from "./chen.ts";
@@ -7,6 +6,7 @@ import { FixedTimeout } from "./fixed.ts";
 import { HistogramDetector } from "./histogram.ts";
 import { PhiDetector } from "./phi.ts";
 
+/** The available failure detectors. */
 export const DETECTOR_KINDS = ["fixed", "chen", "bertier", "phi", "histogram"] as const;
 export type DetectorKind = (typeof DETECTOR_KINDS)[number];
 

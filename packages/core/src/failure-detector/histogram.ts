@@ -1,3 +1,6 @@
+import { type FailureDetector, NEVER, type Tuning } from "./failure-detector.ts";
+import { SlidingWindow } from "./sliding-window.ts";
+
 /**
  * An accrual detector that assumes no distribution. It estimates the probability of failure as the fraction of recent
  * gaps between heartbeats that are shorter than the current silence. `suspicion` is that fraction divided by
@@ -6,9 +9,6 @@
  * See Satzger, Pietzowski, Trumler and Ungerer, "A New Adaptive Accrual Failure Detector for Dependable Distributed
  * Systems", SAC 2007.
  */
-import { type FailureDetector, NEVER, type Tuning } from "./failure-detector.ts";
-import { SlidingWindow } from "./sliding-window.ts";
-
 export class HistogramDetector implements FailureDetector {
   readonly #tuning: Tuning;
   readonly #gaps: SlidingWindow;

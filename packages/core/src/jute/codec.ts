@@ -1,11 +1,11 @@
-/**
- * Writes and reads values of one type. `record({...})` builds a codec from fields in wire order. The TypeScript type is
- * derived from the codec, so the two cannot disagree.
- */
 import { ProtocolError } from "./protocol-error.ts";
 import { Reader } from "./reader.ts";
 import { Writer } from "./writer.ts";
 
+/**
+ * Writes and reads values of one type. `record({...})` builds a codec from fields in wire order. The TypeScript type is
+ * derived from the codec, so the two cannot disagree.
+ */
 export interface Codec<T> {
   write(writer: Writer, value: T): void;
   read(reader: Reader): T;

@@ -1,3 +1,7 @@
+import { copyOf } from "./copy.ts";
+import type { SpareMemory } from "./spare-memory.ts";
+import { asciiWrite, utf8Length, utf8Write } from "./utf8.ts";
+
 /**
  * Writes jute values into a growing buffer: big-endian integers and length-prefixed buffers, strings and vectors. The
  * format is that of Apache's `BinaryOutputArchive`.
@@ -5,10 +9,6 @@
  * `bytes` and `view` refer to the same memory, whose first `length` bytes are written. A caller may modify only the
  * ranges that it has claimed.
  */
-import { copyOf } from "./copy.ts";
-import type { SpareMemory } from "./spare-memory.ts";
-import { asciiWrite, utf8Length, utf8Write } from "./utf8.ts";
-
 export class Writer {
   #bytes: Uint8Array;
   #view: DataView;

@@ -1,9 +1,3 @@
-/**
- * The header of each operation in multi and multiRead. A header with `done` set ends the list.
- *
- *   request  = { MultiHeader(type, false, -1) request-record }* MultiHeader(-1, true, -1)
- *   response = { MultiHeader(type, false, err) result-record }* MultiHeader(-1, true, -1)
- */
 import {
   bool,
   buffer,
@@ -28,6 +22,12 @@ import {
 } from "./records.ts";
 import { Stat } from "./stat.ts";
 
+/**
+ * The header of each operation in multi and multiRead. A header with `done` set ends the list.
+ *
+ *   request  = { MultiHeader(type, false, -1) request-record }* MultiHeader(-1, true, -1)
+ *   response = { MultiHeader(type, false, err) result-record }* MultiHeader(-1, true, -1)
+ */
 export const MultiHeader = record({ type: int, done: bool, err: int });
 export type MultiHeader = Infer<typeof MultiHeader>;
 const END: MultiHeader = { type: -1, done: true, err: -1 };

@@ -1,10 +1,4 @@
-/**
- * The file system interface used by storage. Written data is durable only after `datasync` on its file has returned. A
- * created, renamed or removed name is durable only after `syncDirectory` on its directory has returned.
- *
- * Errors carry Node.js's `code`, such as ENOENT, ENOSPC or EIO. Paths are absolute or relative to the working
- * directory.
- */
+/** How {@link Disk.open} opens a file. */
 export const OpenMode = {
   /** An existing file, for reading. */
   read: "read",
@@ -55,6 +49,13 @@ export interface CreateOptions {
   readonly isSecret?: boolean;
 }
 
+/**
+ * The file system interface used by storage. Written data is durable only after `datasync` on its file has returned. A
+ * created, renamed or removed name is durable only after `syncDirectory` on its directory has returned.
+ *
+ * Errors carry Node.js's `code`, such as ENOENT, ENOSPC or EIO. Paths are absolute or relative to the working
+ * directory.
+ */
 export interface Disk {
   /**
    * @param options for `OpenMode.create`. With them, whatever is at `path` is removed instead of emptied, so that neither

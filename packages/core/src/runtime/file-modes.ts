@@ -1,10 +1,3 @@
-/**
- * The permissions of every file and directory that Vivarium creates. Snapshots, logs, backups and exports hold all data
- * regardless of its ACLs, so other users get no access. The group can read, for backup agents and log shippers. The
- * umask can only remove permissions.
- *
- * Existing files and directories keep their mode, and so does a file that is replaced.
- */
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { rename, rm, stat } from "node:fs/promises";
@@ -12,6 +5,13 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import type { CreateOptions } from "./disk.ts";
 
+/**
+ * The permissions of every file and directory that Vivarium creates. Snapshots, logs, backups and exports hold all data
+ * regardless of its ACLs, so other users get no access. The group can read, for backup agents and log shippers. The
+ * umask can only remove permissions.
+ *
+ * Existing files and directories keep their mode, and so does a file that is replaced.
+ */
 export const FileMode = {
   file: 0o640,
   directory: 0o750,

@@ -1,6 +1,6 @@
-/** A closed port. A message posted to it is destroyed immediately, together with the buffers that it transfers. */
 import type { MessagePort } from "node:worker_threads";
 
+/** A closed port. A message posted to it is destroyed immediately, together with the buffers that it transfers. */
 let nowhere: MessagePort | null = null;
 
 /**

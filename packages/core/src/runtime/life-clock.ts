@@ -1,10 +1,10 @@
+import { broken } from "../base/index.ts";
+import type { Clock, Timer } from "./clock.ts";
+
 /**
  * The clock of one run of a process, for servers that tests kill. Once `isKilled` is set its timers no longer fire,
  * while the underlying clock keeps running.
  */
-import { broken } from "../base/index.ts";
-import type { Clock, Timer } from "./clock.ts";
-
 export class LifeClock implements Clock {
   isOver = false;
   /** How far each call of `monotonicMs` advances this clock, to simulate the time that computation takes. */

@@ -1,7 +1,7 @@
-/** A directory of a MemoryDisk. It tracks unsynced changes to its names, which a power failure may undo. */
 import type { MemoryFile } from "./memory-file.ts";
 import type { Random } from "./random.ts";
 
+/** A directory of a MemoryDisk. It tracks unsynced changes to its names, which a power failure may undo. */
 export class MemoryDirectory {
   readonly #entries = new Map<string, MemoryFile>();
   /** For each name changed since the last sync, the file that it referred to then, or null if it did not exist. */

@@ -1,7 +1,7 @@
-/** Reports this process's memory usage and limits. */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 
+/** Reports this process's memory usage and limits. */
 export interface MemoryGauge {
   /** The memory available in bytes: that of the machine, or the cgroup limit if lower. It may change at run time. */
   readonly totalBytes: number;

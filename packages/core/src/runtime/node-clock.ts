@@ -1,7 +1,7 @@
-/** The operating system's clock and Node.js timers. */
 import { acceptPriority } from "./accept-priority.ts";
 import type { Clock, Timer, TimerOptions } from "./clock.ts";
 
+/** The operating system's clock and Node.js timers. */
 export class NodeClock implements Clock {
   monotonicMs(): number {
     return performance.now();

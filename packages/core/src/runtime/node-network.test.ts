@@ -41,6 +41,6 @@ test("a host name is resolved, and an unknown name is reported as an error", asy
       connection.onClose = (error) => resolve(String(error));
     });
   assert.equal(await outcome("localhost"), "connected");
-  assert.match(await outcome("nobody.invalid"), /getaddrinfo (ENOTFOUND|EAI_AGAIN) nobody\.invalid/);
+  assert.match(await outcome("unknown.invalid"), /getaddrinfo (ENOTFOUND|EAI_AGAIN) unknown\.invalid/);
   await listener.close();
 });

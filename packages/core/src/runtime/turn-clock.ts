@@ -1,9 +1,9 @@
+import type { Clock } from "./clock.ts";
+
 /**
  * Caches the time for one event-loop turn. The clock is read on first use and cached until `endTurn`, because one turn
  * may serve hundreds of requests that need the time only for statistics.
  */
-import type { Clock } from "./clock.ts";
-
 export class TurnClock {
   readonly #clock: Clock;
   #monotonicMs = -1;

@@ -89,7 +89,7 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
     const refusals = [
       ["bob", "Secret"],
       ["bob", ""],
-      ["nobody", "secret"],
+      ["unknown", "secret"],
       ["", ""],
     ].map(([user = "", password = ""]) => {
       const other = server();

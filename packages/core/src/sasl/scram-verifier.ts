@@ -1,9 +1,9 @@
+import { createHash, createHmac, pbkdf2Sync } from "node:crypto";
+
 /**
  * The data that a server stores for SCRAM-SHA-256. It is enough to verify a client but not to impersonate one. See RFC
  * 5802, section 3.
  */
-import { createHash, createHmac, pbkdf2Sync } from "node:crypto";
-
 export interface ScramVerifier {
   readonly iterations: number;
   readonly salt: Uint8Array;

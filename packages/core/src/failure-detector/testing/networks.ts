@@ -1,6 +1,6 @@
-/** One heartbeat in a trace generated from a seed and a network model. */
 import { SeededRandom } from "../../runtime/index.ts";
 
+/** One heartbeat in a trace generated from a seed and a network model. */
 export interface Heartbeat {
   readonly sequence: number;
   readonly sentMs: number;

@@ -1,7 +1,7 @@
-/** A detector's quality of service on a trace, using the metrics of Chen, Toueg and Aguilera (2002), section 2. */
 import type { FailureDetector } from "../failure-detector.ts";
 import type { Heartbeat } from "./networks.ts";
 
+/** A detector's quality of service on a trace, using the metrics of Chen, Toueg and Aguilera (2002), section 2. */
 export interface Quality {
   /** T_D: the mean time from a crash to the suspicion, in the worst case of a crash just after sending a heartbeat. */
   readonly detectionMs: number;
