@@ -1,4 +1,4 @@
-// The memory of outputs is shared by all connections, but never before a socket is done with it.
+// Connections share a pool of output buffers. A buffer is reused only after its socket has finished with it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Connection, MemoryBudget, VirtualClock } from "@vivarium/core/runtime";
@@ -12,7 +12,7 @@ function given() {
     remoteAddress: "10.0.0.9",
     bufferedBytes: 0,
     written: [] as Uint8Array[],
-    /** What was written last, as it was then. */
+    /** A copy of the last write, made at the time of the write. */
     taken: new Uint8Array(0),
     write(bytes: Uint8Array) {
       socket.written.push(bytes);
@@ -45,7 +45,7 @@ function given() {
   return { socket, connection, send };
 }
 
-test("output that a socket has taken is memory for the next, of whatever connection", () => {
+test("a buffer that a socket has sent is reused by any connection", () => {
   const [one, other] = [given(), given()];
   const first = one.send(1);
   assert.deepEqual(one.socket.taken, new Uint8Array(SIZE).fill(1));
@@ -53,7 +53,7 @@ test("output that a socket has taken is memory for the next, of whatever connect
   assert.equal(second.buffer, first.buffer);
 });
 
-test("output that a socket has not taken stays as it is until it has", () => {
+test("a buffer is not overwritten until its socket has sent it", () => {
   const [slow, other] = [given(), given()];
   slow.socket.bufferedBytes = SIZE;
   const waiting = [slow.send(1), slow.send(2)];

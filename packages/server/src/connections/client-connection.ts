@@ -1,12 +1,3 @@
-/**
- * One client's connection: what it has sent (`intake`), what it is to get (`outlet`), what is counted of it (`figures`),
- * and the session that lives on it.
- *
- *   socket ─► intake: frames ─► (pending, in order) ─► outlet ─► socket, one write for all that a turn produced
- *
- * A watch event is written to the outlet when its transaction is applied, and so lies before every reply that shows that
- * transaction.
- */
 import { Writer } from "@vivarium/core/jute";
 import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/core/protocol";
 import type { Connection } from "@vivarium/core/runtime";
@@ -19,18 +10,26 @@ import { Intake } from "./intake.ts";
 import { Outlet, type OutletHost } from "./outlet.ts";
 import { Reason } from "./reading.ts";
 
-/** What a connection needs of its server. */
+/** The parts of the server that a connection uses. */
 export interface ConnectionHost extends OutletHost, ConnectionMemoryHost {
-  /** Whether these identities may hear of the event. */
+  /** Whether a client with these identities is authorized to receive the event. */
   mayHear(event: WatchEvent, authInfo: readonly Id[]): boolean;
-  /** The connection is over, whoever ended it: called once, before its socket is gone. */
+  /** Called once when either side closes the connection, before the socket is destroyed. */
   closing(connection: ClientConnection): void;
 }
 
+/**
+ * One client connection: its buffers, its statistics and its session.
+ *
+ *   socket ─► receive buffer ─► pending requests, in order ─► send buffer ─► socket (one write per event-loop turn)
+ *
+ * A watch event is written to the send buffer when its transaction is applied. It therefore precedes every reply that
+ * reflects that transaction.
+ */
 export class ClientConnection implements Watcher, Caller, Expiring {
   readonly id: number;
   readonly socket: Connection;
-  /** Whether it came by the secureClientPort. */
+  /** Whether the client connected to the secureClientPort. */
   readonly isSecure: boolean;
   readonly intake: Intake;
   readonly outlet: Outlet;
@@ -38,15 +37,15 @@ export class ClientConnection implements Watcher, Caller, Expiring {
   readonly memory: ConnectionMemory;
   readonly #host: ConnectionHost;
 
-  /** The connection's own deadline for showing life, in the listener's expiry queue. */
+  /** The idle deadline, maintained by the listener's expiry queue. */
   dueMs = 0;
   keptUntilMs = 0;
   #authInfo: readonly Id[];
   #provenBytes = 0;
   session: Session | null = null;
   /**
-   * "new" until its first bytes; then "answering" a four-letter word, or "establishing" until the answer to its
-   * ConnectRequest is out and "open" after that; "closed".
+   * "new" until the first message arrives. Then either "answering" (a four-letter word), or "establishing" until the
+   * ConnectResponse is sent and "open" afterwards. Finally "closed".
    */
   state: "new" | "answering" | "establishing" | "open" | "closed" = "new";
   closeReason = "";
@@ -72,7 +71,7 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     this.#authInfo = [ipId(socket.remoteAddress)];
   }
 
-  /** Identities proven so far, the peer's address first. */
+  /** The authenticated identities. The first is the client's IP address. */
   get authInfo(): readonly Id[] {
     return this.#authInfo;
   }
@@ -82,7 +81,7 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     this.#provenBytes = bytesOfIds(ids.slice(1));
   }
 
-  /** What those beyond the address take on their way to a leader. */
+  /** The size of the identities other than the IP address. They are forwarded to the leader with every write. */
   get provenBytes(): number {
     return this.#provenBytes;
   }
@@ -92,7 +91,7 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     return formatHostAndPort({ host: this.authInfo[0]?.id ?? "", port: this.socket.remotePort });
   }
 
-  /** With `authInfo` and `watcher`: what the tree needs to know of whoever asks. */
+  /** Together with `authInfo` and `watcher`, this implements the tree's `Caller` interface. */
   get sessionId(): bigint {
     return this.session?.id ?? 0n;
   }
@@ -101,7 +100,7 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     return this;
   }
 
-  /** Whether requests of this client are taken up as they come. */
+  /** Whether the server is processing this client's requests as they arrive. */
   get isRead(): boolean {
     return !this.intake.reading.isStoppedBy(Reason.limits) && this.state !== "answering" && this.state !== "closed";
   }
@@ -111,18 +110,18 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     this.#host.stats.received++;
   }
 
-  /** A watch has fired: tell the client, if it may read the node. */
+  /** Sends a watch event to the client, if the client may read the node. */
   process(event: WatchEvent): void {
-    // A one-time watch is used up, whether or not the client may see the event.
+    // A one-time watch is consumed even if the client may not see the event.
     this.memory.updateWatches();
     if (this.state === "closed" || this.isShed || !this.#host.mayHear(event, this.authInfo)) return;
     event.packet ??= notification(event);
-    // A client that watches much and reads nothing must not take the server's memory.
-    if (this.outlet.isOverLimit) return this.close("it does not take its watch events");
+    // A client that sets many watches and never reads must not exhaust the server's memory.
+    if (this.outlet.isOverLimit) return this.close("the client is not reading its watch events");
     this.outlet.notify(event.packet);
   }
 
-  /** Sends what is ready, then closes. */
+  /** Flushes pending output, then closes the connection. */
   close(reason: string): void {
     if (this.state === "closed") return;
     this.outlet.close();
@@ -133,7 +132,7 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     this.intake.reading.awaitEnd();
   }
 
-  /** Closes now: what was to be sent may be only half written, or wrong. */
+  /** Closes the connection at once and discards pending output, which may be incomplete or wrong. */
   abandon(): void {
     this.outlet.discard();
     this.close("abandoned");
@@ -141,13 +140,14 @@ export class ClientConnection implements Watcher, Caller, Expiring {
   }
 
   /**
-   * The memory budget is exhausted: drops the output and destroys the socket. The session lives on.
-   * This can happen in the middle of any request, so the rest is left to `close`, which follows when the socket is gone.
+   * Drops the output and destroys the socket because the memory budget is exhausted. The session stays alive. This can
+   * happen in the middle of any request, so the remaining cleanup is left to `close`, which runs once the socket has
+   * closed.
    */
   shed(): void {
     this.outlet.shed();
     this.intake.reading.stop(Reason.shed);
-    this.socket.destroy(new Error("it was the largest consumer of the exhausted memory budget"));
+    this.socket.destroy(new Error("the memory budget is exhausted and this connection was its largest consumer"));
   }
 
   get isShed(): boolean {

@@ -1,4 +1,4 @@
-// Output for thousands leaves in several turns of the event loop, each of them short; nothing is lost or doubled.
+// Output for thousands of connections is sent over several short event-loop turns, without loss or duplication.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -16,7 +16,7 @@ import { ServerStats } from "../metrics/server-stats.ts";
 import { ClientConnection } from "./client-connection.ts";
 import { ClientListener, type ClientService } from "./client-listener.ts";
 
-/** A clock on which nothing takes time but what the test says. */
+/** A clock that advances only by the time that the test adds. */
 class Workday extends VirtualClock {
   spentMs = 0;
 
@@ -35,7 +35,7 @@ const AT = {
   spareDescriptors: 0,
 };
 
-/** Milliseconds that a write takes: a turn has time for two slices. */
+/** The duration of one write in milliseconds, chosen so that two slices fit into a turn. */
 const WRITE_MS = 0.2;
 
 function given(count: number) {
@@ -71,7 +71,7 @@ for (const { count, firstTurn } of [
   { count: 16, firstTurn: 16 },
   { count: 1000, firstTurn: 32 },
 ]) {
-  test(`of ${count} connections with output, ${firstTurn} get it in the first turn, and all soon and once`, async () => {
+  test(`of ${count} connections with output, ${firstTurn} are flushed in the first turn, and each is flushed exactly once`, async () => {
     const { clock, listener, connections, writes } = given(count);
     for (const connection of connections) connection.outlet.append(new Uint8Array(8));
     listener.budget.begin(clock.monotonicMs());
@@ -82,7 +82,7 @@ for (const { count, firstTurn } of [
   });
 }
 
-test("what is added meanwhile goes out behind, in one write with what waits", async () => {
+test("output added during a backlog is sent last, in one write with any output already waiting", async () => {
   const { clock, listener, connections, writes } = given(200);
   for (const connection of connections) connection.outlet.append(new Uint8Array(8));
   listener.budget.begin(clock.monotonicMs());
@@ -97,7 +97,7 @@ test("what is added meanwhile goes out behind, in one write with what waits", as
   );
 });
 
-test("of connections that all say something at once, a turn attends to some, and later ones to the others, in order", async () => {
+test("input that arrives on many connections at once is processed in order over several turns", async () => {
   const { clock, log, listener } = given(0);
   const attended: string[] = [];
   listener.service = {
@@ -108,7 +108,7 @@ test("of connections that all say something at once, a turn attends to some, and
   } as unknown as ClientService;
   const sockets: Connection[] = [];
   const listening: Network = {
-    connect: () => assert.fail("it only listens"),
+    connect: () => assert.fail("the listener must not connect"),
     listen: (_, onConnection) => {
       for (let port = 0; port < 1000; port++) {
         const socket = { remoteAddress: "10.0.0.9", remotePort: port } as unknown as Connection;

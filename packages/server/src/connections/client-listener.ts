@@ -1,14 +1,3 @@
-/**
- * Accepts clients, within the limits on their number, and turns what their sockets deliver into calls: four-letter
- * words, the ConnectRequest, then requests. Whatever nonsense a client sends closes its own connection and nothing else.
- *
- * What a turn of the event loop has no time for is done in the next ones:
- *
- *   bytes ─► frames ─┬───────────────────► requests ─► output ─► OutputQueue ─► sockets
- *                    └► LateQueue ─► ... ─►┘
- *
- * Source: client protocol facts, sections 1 and 14. @see NIOServerCnxnFactory
- */
 import type { MemoryBudget } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import {
@@ -38,28 +27,31 @@ import { type SilenceLimits, SilentConnections } from "./silent-connections.ts";
 import { TurnBudget } from "./turn-budget.ts";
 
 export interface ListenerLimits extends SilenceLimits {
-  /** Connections per client address; 0 or less: no limit. */
+  /** Maximum connections per client address; 0 or less means no limit. */
   maxClientCnxns: number;
-  /** Connections altogether; 0 or less: no limit. */
+  /** Maximum connections in total; 0 or less means no limit. */
   maxCnxns: number;
   /** Largest frame accepted (`jute.maxbuffer`). */
   maxFrameBytes: number;
   tickTimeMs: number;
 }
 
-/** Who serves the clients at present: one term as standalone server, leader, follower or observer. */
+/** Serves the clients during one term as standalone server, leader, follower or observer. */
 export interface ClientService {
   readonly mayHear: ConnectionHost["mayHear"];
   readonly watchBytesOf: ConnectionHost["watchBytesOf"];
-  /** The current frame is the ConnectRequest. */
+  /** Handles the current frame as a ConnectRequest. */
   connect(connection: ClientConnection, nowMs: number): void;
-  /** More bytes of an open connection have arrived. */
+  /** Processes the requests that have arrived on an open connection. */
   drain(connection: ClientConnection, nowMs: number): void;
-  /** The connection's socket has taken what it was given. */
+  /** Called when the connection's socket has sent all buffered output. */
   drained(connection: ClientConnection, nowMs: number): void;
-  /** The connection is over: what it has asked for is forgotten. */
+  /** Called when the connection closes. Discards its pending requests. */
   closing(connection: ClientConnection): void;
-  /** The connection is held back. Unless its client is the cause, keeps its session alive for `forMs` and returns true. */
+  /**
+   * Called for a throttled connection. Unless the client is the cause, keeps its session alive for `forMs` and returns
+   * true.
+   */
   keepAliveIfWaiting(connection: ClientConnection, forMs: number, nowMs: number): boolean;
 }
 
@@ -69,30 +61,41 @@ export interface ListenerOptions {
   stats: ServerStats;
   log: LogThrottle;
   memoryBudget: MemoryBudget;
-  /** The first four bytes as an integer: handles them and returns true if they are a four-letter word. */
+  /** Handles the first four bytes, given as an integer, if they are a four-letter word. Returns whether they were. */
   fourLetterWord(connection: ClientConnection, word: number): boolean;
 }
 
-/** One of the ports on which clients come. */
+/** A port that accepts clients. */
 export interface ClientDoor {
   readonly network: Network;
   readonly handshakes: HandshakeStage;
-  /** secureClientPort. */
+  /** True for the secureClientPort. */
   readonly isSecure: boolean;
 }
 
-/** What a client that speaks TLS begins with. */
+/** The first two bytes of a TLS ClientHello record. */
 const TLS_HANDSHAKE = 0x1603;
 const TLS_REFUSED =
-  "it speaks TLS, and this port does not: use the secureClientPort, or set client.portUnification to take both here";
+  "the client started a TLS handshake on a plaintext port: use the secureClientPort, or set client.portUnification to accept both on this port";
 
+/**
+ * Accepts client connections within the connection limits and dispatches their input: a four-letter word, or a
+ * ConnectRequest followed by requests. Malformed input closes only the connection that sent it.
+ *
+ * Work that does not fit into one event-loop turn is deferred to later turns:
+ *
+ *   bytes ─► frames ─┬───────────────────────► requests ─► output ─► OutputQueue ─► sockets
+ *                    └► DeferredQueue ─► ... ─►┘
+ *
+ * @see NIOServerCnxnFactory
+ */
 export class ClientListener implements ConnectionHost {
   readonly stats: ServerStats;
   readonly clock: Clock;
   readonly memoryBudget: MemoryBudget;
   readonly turn: TurnClock;
   readonly budget: TurnBudget;
-  /** The time during which this server could hear its clients. All their timeouts are measured in it. */
+  /** Monotonic time minus this server's stalls. All client timeouts are measured with it. */
   readonly listening: ListeningTime;
   readonly #heartbeat: ListenerHeartbeat;
   readonly #host: ListenerOptions;
@@ -105,7 +108,7 @@ export class ClientListener implements ConnectionHost {
   readonly #late: LateQueue;
   readonly #newcomers: Newcomers;
   #service: ClientService | null = null;
-  /** By whether clients speak TLS there. */
+  /** The open ports, keyed by `isSecure`. */
   readonly #doors = new Map<boolean, { readonly listener: Listener; readonly handshakes: HandshakeStage }>();
   #nextId = 1;
 
@@ -131,7 +134,7 @@ export class ClientListener implements ConnectionHost {
     this.#silent = new SilentConnections({ ...host, budget: this.budget, listening: this.listening });
   }
 
-  /** Null while there is nobody to serve: then only four-letter words are answered. */
+  /** Null while the server is not serving clients. Only four-letter words are answered then. */
   get service(): ClientService | null {
     return this.#service;
   }
@@ -141,7 +144,10 @@ export class ClientListener implements ConnectionHost {
     this.#newcomers.release();
   }
 
-  /** Opens a port, or moves it: whoever is connected stays. @throws the error of listening, such as EADDRINUSE */
+  /**
+   * Opens a port, or rebinds it to a new address. Existing connections stay open.
+   * @throws the listen error, such as EADDRINUSE
+   */
   async listen(
     { network, handshakes, isSecure }: ClientDoor,
     at: Required<Omit<ListenOptions, "host" | "lendsInput" | "onError">> & { host: string | undefined },
@@ -155,7 +161,7 @@ export class ClientListener implements ConnectionHost {
       this.#host.log.warn("could not accept a connection", { error });
     };
     const before = this.#doors.get(isSecure)?.listener;
-    // At another address of this machine the port is free only when it is given up here.
+    // The same port number can be bound on another local address only after the old listener is closed.
     const isFreed = before?.port === port;
     if (isFreed) await before.close();
     const listener = await network.listen({ ...options, onError }, (socket) =>
@@ -168,7 +174,7 @@ export class ClientListener implements ConnectionHost {
     return { host: listener.host, port: listener.port };
   }
 
-  /** Accepts no more; the connections that exist stay. */
+  /** Stops accepting connections. Existing connections stay open. */
   async close(): Promise<void> {
     this.#heartbeat.stop();
     this.#silent.stop();
@@ -178,17 +184,17 @@ export class ClientListener implements ConnectionHost {
     }
   }
 
-  /** Connections in the middle of their handshake: they are not yet counted in `size`. */
+  /** The number of connections with a handshake in progress. They are not included in `size`. */
   get shakingHands(): number {
     let count = 0;
     for (const { handshakes } of this.#doors.values()) count += handshakes.size;
     return count;
   }
 
-  /** Takes up no more requests; what is under way goes on. */
+  /** Stops reading new requests. Requests in flight continue. */
   stopReading(): void {
     for (const connection of this.#connections.values()) {
-      // One that is closed still waits for its client's end.
+      // A closed connection must keep reading to see the client's FIN.
       if (connection.state === "closed") continue;
       connection.intake.reading.stop(Reason.limits);
     }
@@ -218,18 +224,18 @@ export class ClientListener implements ConnectionHost {
     this.service?.closing(connection);
   }
 
-  /** The term of service ends: its clients go, and look for a server that has one. */
+  /** Ends the current term and closes all connections, so that clients fail over to another server. */
   endService(reason: string): void {
     for (const connection of [...this.#connections.values()]) connection.close(reason);
     this.service = null;
   }
 
-  /** The next leader is named already: whoever comes now waits a moment for it. */
+  /** Parks new connections briefly during a leadership transfer, until the next term starts. */
   awaitSuccessor(): void {
     this.#newcomers.expect();
   }
 
-  /** Breaks every connection off; what was written and has not left is lost. */
+  /** Destroys all connections and discards their unsent output. */
   abandon(): void {
     this.service = null;
     for (const connection of [...this.#connections.values()]) connection.abandon();
@@ -239,24 +245,24 @@ export class ClientListener implements ConnectionHost {
     this.#output.push(outlet);
   }
 
-  /** Everything that was produced leaves, as far as the turn has time for it. */
+  /** Sends pending output, as much as this turn's time budget allows. */
   flush(): void {
     this.#output.flush();
   }
 
-  /** What the connection has sent is done in a later turn. */
+  /** Defers the connection's input to a later turn. */
   postpone(connection: ClientConnection): void {
     this.#late.push(connection);
   }
 
-  /** The connection has shown life: it is new, or has sent something whole. */
+  /** Resets the idle timeout of a connection that is new or has sent a complete message. */
   touch(connection: ClientConnection, nowMs: number): void {
     this.#silent.touch(connection, nowMs);
   }
 
   /**
-   * The pings of a client that the server holds back wait in its socket. Its session and its connection are kept for
-   * one more tick, which is enough to read those pings once the server goes on.
+   * Keeps throttled clients alive, because their pings wait unread in their sockets. Each session and connection is
+   * extended by one tick, which is enough to read those pings once reading resumes.
    */
   #keepWaiting(nowMs: number): void {
     const { tickTimeMs } = this.#host.limits;
@@ -264,12 +270,13 @@ export class ClientListener implements ConnectionHost {
       const { intake } = connection;
       if (!intake.isLate && !intake.reading.isThrottled) continue;
       const isWaiting = this.#service?.keepAliveIfWaiting(connection, tickTimeMs, nowMs) ?? false;
-      // A client does not wait long for its ConnectResponse, and an unread socket would not show that it has left.
+      // Only open connections are extended. A client soon gives up waiting for its ConnectResponse, and a paused socket
+      // would not show that it has left.
       if (isWaiting && connection.state === "open") this.#silent.keepAlive(connection, tickTimeMs, nowMs);
     }
   }
 
-  /** Takes a connection whose handshake is through, if the limits allow it. */
+  /** Admits a connection that has completed its handshake, if the limits allow it. */
   accept(socket: Connection, isSecure: boolean): void {
     const { limits, clock, log } = this.#host;
     const address = socket.remoteAddress;
@@ -299,8 +306,8 @@ export class ClientListener implements ConnectionHost {
       wallMs: clock.wallMs(),
     });
     if (socket.security === undefined) {
-      if (isLoopback(address)) this.stats.plainFromHere++;
-      else this.stats.plainFromElsewhere++;
+      if (isLoopback(address)) this.stats.plaintextLocal++;
+      else this.stats.plaintextRemote++;
     }
     this.#connections.set(connection.id, connection);
     this.#perAddress.set(origin, fromAddress + 1);
@@ -313,7 +320,10 @@ export class ClientListener implements ConnectionHost {
     connection.memory.update();
   }
 
-  /** At maxCnxns: closes an idle connection, or one of the address with the most. @returns whether there was one */
+  /**
+   * Makes space at maxCnxns by closing an idle connection, or a connection of the address that has the most.
+   * @returns whether a connection was closed
+   */
   #evictFor(socket: Connection): boolean {
     const { clock, limits, log } = this.#host;
     const wallMs = clock.wallMs();
@@ -351,7 +361,7 @@ export class ClientListener implements ConnectionHost {
     this.budget.end();
   }
 
-  /** Nobody waits from an earlier turn, and this one has time left. */
+  /** Whether this turn has time left and no deferred connection is waiting. */
   #hasTime(nowMs: number): boolean {
     return this.budget.begin(nowMs) && this.#late.isEmpty;
   }
@@ -379,13 +389,13 @@ export class ClientListener implements ConnectionHost {
     this.budget.end();
   }
 
-  /** Closes a connection that has sent what nobody can understand, with one log line. */
+  /** Logs a protocol error and closes the connection that caused it. */
   nonsense(connection: ClientConnection, error: ProtocolError): void {
-    this.#host.log.warn("closed a connection that sent nonsense", {
+    this.#host.log.warn("closed a connection that sent a malformed message", {
       client: connection.describe(),
       problem: error.message,
     });
-    connection.close("nonsense");
+    connection.close("malformed message");
   }
 
   #advance(connection: ClientConnection, nowMs: number): void {
@@ -431,12 +441,17 @@ export class ClientListener implements ConnectionHost {
   }
 }
 
-/** The sessions of the in-process gateway have one share together, so that HTTP callers cannot displace all other clients. */
+/**
+ * All sessions of the in-process gateway count as one address, so that HTTP callers cannot displace all other clients.
+ */
 function poolAddressOf({ isInside, remoteAddress }: Connection): string {
   return isInside === true ? "gateway" : remoteAddress;
 }
 
-/** The client will say no more, but still gets the answer to its four-letter word, and what waits for room is done. */
+/**
+ * Handles a half-close by the client. The connection stays open while a four-letter word is being answered or throttled
+ * requests remain.
+ */
 function endWith(connection: ClientConnection): void {
   if (connection.state === "answering" || connection.intake.reading.waitsForRoom) return;
   connection.outlet.flush();

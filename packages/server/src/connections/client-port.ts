@@ -1,5 +1,3 @@
-/** The client ports of a server, with TLS and without, on one listener with the limits of its configuration. */
-
 import {
   DEFAULT_HANDSHAKE_LIMITS,
   type Handshake,
@@ -23,7 +21,7 @@ export interface ClientPortOptions {
   ports: ServerPorts;
   logger: Logger;
   stats: ServerStats;
-  /** What four-letter words tell; asked at each. */
+  /** Returns the current server status. Called for each four-letter word. */
   facts: () => ServerFacts;
 }
 
@@ -32,9 +30,10 @@ export interface Address {
   readonly port: number;
 }
 
+/** The plaintext and TLS client ports of a server. They share one listener and its limits. */
 export class ClientPort {
   readonly listener: ClientListener;
-  /** Where clients speak plainly, and where they speak TLS; null where they do not. */
+  /** The bound addresses of the plaintext and TLS ports; null for a port that is not open. */
   plain: Address | null = null;
   secure: Address | null = null;
   readonly #options: ClientPortOptions;
@@ -70,24 +69,25 @@ export class ClientPort {
     });
   }
 
-  /** The plain port's, or the only one's. */
+  /** The address of the plaintext port, or of the TLS port if there is no other. */
   get address(): Address {
     return this.plain ?? this.secure ?? { host: "", port: 0 };
   }
 
-  /** As settings call them; -1 where there is none. */
+  /** The port numbers under their setting names; -1 for a port that is not open. */
   get numbers(): { readonly clientPort: number; readonly secureClientPort: number } {
     return { clientPort: this.plain?.port ?? -1, secureClientPort: this.secure?.port ?? -1 };
   }
 
-  /** For log lines. */
+  /** The addresses as log fields. */
   get where(): Readonly<Record<string, string | number>> {
     return { ...this.address, ...(this.secure && { securePort: this.secure.port }) };
   }
 
   /**
-   * Opens the ports of the configuration. With `door` the plain one moves there, and those who are connected stay.
-   * @throws the error of listening, such as EADDRINUSE
+   * Opens the configured ports. If `plainAddress` is given, the plaintext port is rebound to it and existing
+   * connections stay open.
+   * @throws the listen error, such as EADDRINUSE
    */
   async listen(door?: Address): Promise<void> {
     const { clientPort, clientPortAddress, secureClientPort, secureClientPortAddress } = this.#options.config;
@@ -95,7 +95,7 @@ export class ClientPort {
     this.#memoryKeeper.start();
     if (inside !== undefined)
       this.#inside ??= await inside.listen({ port: 0 }, (socket) => this.listener.accept(socket, false));
-    // A server that waits for its own name tries again, and may have one of them already.
+    // The caller retries while its host name does not resolve, so one of the ports may already be open.
     if (door !== undefined) this.plain = await this.#open(this.#plainHandshakes, door);
     else if (clientPort !== undefined) {
       this.plain ??= await this.#open(this.#plainHandshakes, { host: clientPortAddress, port: clientPort });
@@ -104,7 +104,7 @@ export class ClientPort {
     this.secure ??= await this.#open(this.#secureHandshakes, { host: secureClientPortAddress, port: secureClientPort });
   }
 
-  /** Takes no more requests, waits for `done` with those that it has, and closes all connections. */
+  /** Stops reading requests, waits for `done` to finish those in flight, and closes all connections. */
   async close(done: () => Promise<unknown>): Promise<void> {
     this.#memoryKeeper.stop();
     void this.#inside?.close();

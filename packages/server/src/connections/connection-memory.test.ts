@@ -26,7 +26,7 @@ function partialFrame(): Uint8Array {
 }
 
 interface Attack {
-  /** What each attacker does; alone it stays within every limit of a single connection. */
+  /** The action of each attacker. On its own it stays within every per-connection limit. */
   each(attacker: RawClient, index: number): unknown;
   before?(bed: TestBed): void;
   after?(good: RawClient): Promise<void>;

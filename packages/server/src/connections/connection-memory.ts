@@ -12,10 +12,10 @@ const CONNECTION_BYTES = 4 << 10;
 const TLS_BYTES = 48 << 10;
 /** The objects of one identity, without its text. */
 const IDENTITY_BYTES = 128;
-/** Output that the client does not read, or a request that it does not finish, counts as stalled after this time. */
-// It has to be longer than a slow turn of the server's own event loop.
+/** Unread output or an incomplete request counts as stalled after this time. */
+// It must be longer than a slow turn of the server's event loop.
 const STALLED_MS = 1000;
-/** What a connection needs for one request of the default maximum size, its reply, and output up to the high-water mark. */
+/** The memory needed for one request of the default maximum size, its reply, and output up to the high-water mark. */
 const WORKING_BYTES = 4 << 20;
 /** A connection counts as established once it has been open for this long. */
 const ESTABLISHED_MS = 10_000;
@@ -35,7 +35,7 @@ interface ChargedConnection extends Watcher {
 export interface ConnectionMemoryHost {
   readonly memoryBudget: MemoryBudget;
   readonly clock: Pick<Clock, "monotonicMs">;
-  /** What the watches of this connection take, in bytes. */
+  /** The memory used by this connection's watches, in bytes. */
   watchBytesOf(watcher: Watcher): number;
 }
 
@@ -48,7 +48,7 @@ export interface ConnectionMemoryHost {
 export class ConnectionMemory implements MemoryConsumer {
   readonly kind = "clients";
   readonly owner: string;
-  /** What an unfinished SASL exchange holds. */
+  /** The memory held by an unfinished SASL exchange. */
   saslBytes = 0;
   readonly #connection: ChargedConnection;
   readonly #host: ConnectionMemoryHost;
@@ -86,7 +86,7 @@ export class ConnectionMemory implements MemoryConsumer {
     const stalledIfBeforeMs = this.#host.clock.monotonicMs() - STALLED_MS;
     const isOld = (sinceMs: number) => sinceMs !== NOT_WAITING && sinceMs < stalledIfBeforeMs;
     if (isOld(this.#outputSinceMs) && socket.bufferedBytes > 0) return false;
-    // Input that the server is holding back is not the client's fault.
+    // Input that the server has throttled is not the client's fault.
     return !isOld(this.#inputSinceMs) || intake.isLate || intake.reading.isThrottled;
   }
 
@@ -98,7 +98,7 @@ export class ConnectionMemory implements MemoryConsumer {
     this.#connection.shed();
   }
 
-  /** Charges what the connection holds now. This or another connection may be shed as a result. */
+  /** Charges the connection's current memory use. This or another connection may be shed as a result. */
   update(): void {
     const { intake, outlet, authInfo, provenBytes, figures } = this.#connection;
     const inputBytes = intake.frames.heldBytes;
@@ -113,18 +113,18 @@ export class ConnectionMemory implements MemoryConsumer {
 
     // TLS holds a second copy of what the socket has not sent.
     const tlsBytes = this.#isTls ? TLS_BYTES + socketBytes : 0;
-    const identityBytes = IDENTITY_BYTES * authInfo.length + 2 * provenBytes + this.saslBytes;
+    const authBytes = IDENTITY_BYTES * authInfo.length + 2 * provenBytes + this.saslBytes;
     const bufferBytes = inputBytes + intake.load.memoryBytes + outlet.out.bytes.length + socketBytes;
-    this.#account.set(CONNECTION_BYTES + tlsBytes + identityBytes + bufferBytes + this.#watchBytes);
+    this.#account.set(CONNECTION_BYTES + tlsBytes + authBytes + bufferBytes + this.#watchBytes);
   }
 
-  /** As `update`, after the connection's watches may have changed. */
+  /** Like `update`, but also recounts the connection's watches. */
   updateWatches(): void {
     this.#watchBytes = this.#host.watchBytesOf(this.#connection);
     this.update();
   }
 
-  /** The socket is gone. */
+  /** Releases the charge once the socket has closed. */
   close(): void {
     this.#account.close();
   }

@@ -17,7 +17,7 @@ const defaults: ConnectionThrottleOptions = {
 };
 const never = () => 1;
 
-test("without tokens there is no throttle", () => {
+test("the throttle is disabled when tokens is 0", () => {
   const throttle = new ConnectionThrottle(defaults, 0, never);
   for (let i = 0; i < 1000; i++) assert.ok(throttle.admit("global", 0));
 });
@@ -28,7 +28,7 @@ test("the bucket empties, refills with time and never beyond its size", () => {
   assert.deepEqual(admitted, [true, true, false, false, true, false, true, true, false]);
 });
 
-test("weights make a new session dearer than a renewed one", () => {
+test("with weights, a new session costs more tokens than a renewed one", () => {
   const options = { ...defaults, tokens: 2, weightEnabled: true };
   const renewals = new ConnectionThrottle(options, 0, never);
   assert.deepEqual(
@@ -53,7 +53,7 @@ test("an empty bucket raises the drop probability step by step, a full one lower
   assert.deepEqual(drops, [0.5, 1, 1, 0.75, 0.5]);
 });
 
-test("the drop probability decides before tokens do", () => {
+test("the drop probability is applied before tokens are checked", () => {
   const options = { ...defaults, tokens: 1, freezeTimeMs: 5, dropIncrease: 0.5, fillTimeMs: 100 };
   let chance = 0.9;
   const throttle = new ConnectionThrottle(options, 0, () => chance);

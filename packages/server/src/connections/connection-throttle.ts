@@ -1,10 +1,3 @@
-/**
- * Spreads a storm of connecting clients: a token bucket, and optionally (freezeTimeMs ≥ 0) a drop probability that
- * rises while the bucket is empty and falls when it is full enough, so that late comers are not always the losers.
- * Who is refused gets its connection closed and tries another server. Off by default. @see BlueThrottle; the second
- * part is "BLUE: A New Class of Active Queue Management Algorithms"
- */
-
 export interface ConnectionThrottleOptions {
   /** Size of the bucket in connections; 0 turns the throttle off. */
   tokens: number;
@@ -12,13 +5,16 @@ export interface ConnectionThrottleOptions {
   fillTimeMs: number;
   /** Tokens per refill. */
   fillCount: number;
-  /** Milliseconds between changes of the drop probability; -1 turns that part off. */
+  /** Milliseconds between changes of the drop probability; -1 disables random dropping. */
   freezeTimeMs: number;
   dropIncrease: number;
   dropDecrease: number;
-  /** The drop probability falls while no more than this part of the bucket is used. */
+  /** The drop probability falls while at most this fraction of the bucket is used. */
   decreaseRatio: number;
-  /** Whether kinds of session cost differently; then `tokens` and `fillCount` count new global sessions. */
+  /**
+   * Whether the cost depends on the kind of session. If so, `tokens` and `fillCount` are in units of new global
+   * sessions.
+   */
   weightEnabled: boolean;
   globalSessionWeight: number;
   renewSessionWeight: number;
@@ -27,6 +23,15 @@ export interface ConnectionThrottleOptions {
 
 export type ConnectionKind = "global" | "renew" | "local";
 
+/**
+ * Limits the rate of new connections with a token bucket. A refused client is disconnected and tries another server.
+ * Disabled by default.
+ *
+ * With freezeTimeMs ≥ 0, connections are also dropped at random, so that late arrivals are not always the ones refused.
+ * The drop probability rises while the bucket is empty and falls when it is nearly full.
+ *
+ * @see BlueThrottle, and the paper "BLUE: A New Class of Active Queue Management Algorithms"
+ */
 export class ConnectionThrottle {
   readonly #options: ConnectionThrottleOptions;
   readonly #capacity: number;
@@ -35,10 +40,10 @@ export class ConnectionThrottle {
   #tokens: number;
   #filledMs: number;
   #adjustedMs: number;
-  /** Probability with which a connection is refused before tokens are even looked at. */
+  /** The probability that a connection is refused before tokens are checked. */
   drop = 0;
 
-  /** @param chance gives a number in [0, 1). */
+  /** @param random returns a random number in [0, 1) */
   constructor(options: ConnectionThrottleOptions, nowMs: number, chance: () => number) {
     const unit = options.weightEnabled ? options.globalSessionWeight : 1;
     this.#options = options;
@@ -54,7 +59,7 @@ export class ConnectionThrottle {
     return this.#capacity - this.#tokens;
   }
 
-  /** Whether one more connection of this kind may come in now. */
+  /** Whether a connection of this kind is admitted now. Consumes its tokens if so. */
   admit(kind: ConnectionKind, nowMs: number): boolean {
     if (this.#capacity === 0) return true;
     this.#refill(nowMs);

@@ -1,4 +1,5 @@
-// What a turn of the event loop has no time for is done in later ones: in order, for everyone, and others are not forgotten.
+// Work that does not fit into one event-loop turn continues in later turns, in order and without starving other
+// clients.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { brief, create, getData, ping, type RawClient, setData } from "@vivarium/test-support";
@@ -7,7 +8,9 @@ import { TestBed } from "../service/testing/test-bed.ts";
 const CLIENTS = 30;
 const PAIRS = 40;
 
-/** Clients that have asked for more than one turn can do: each of them for writes and reads of a node of its own. */
+/**
+ * Creates clients that together send more requests than one turn can process. Each writes and reads a separate node.
+ */
 async function crowd(bed: TestBed): Promise<RawClient[]> {
   const clients: RawClient[] = [];
   for (let i = 0; i < CLIENTS; i++) clients.push(await bed.client());
@@ -25,7 +28,7 @@ async function crowd(bed: TestBed): Promise<RawClient[]> {
 
 const settings = { maxClientCnxns: 0, globalOutstandingLimit: 100_000 };
 
-test("everything is answered, in the order of each connection", async () => {
+test("all requests are answered, in order on each connection", async () => {
   const bed = await TestBed.start(settings);
   const clients = await crowd(bed);
   await bed.clock.run(100);
@@ -35,7 +38,7 @@ test("everything is answered, in the order of each connection", async () => {
   await bed.stop();
 });
 
-test("who asks for little is answered before those who ask for much are done", async () => {
+test("a light client is answered before the busy clients are finished", async () => {
   const bed = await TestBed.start(settings);
   const other = await bed.client();
   const clients = await crowd(bed);
@@ -48,7 +51,7 @@ test("who asks for little is answered before those who ask for much are done", a
   await bed.stop();
 });
 
-test("a client that says no more after its requests has them carried out", async () => {
+test("requests sent before a half-close are still executed", async () => {
   const bed = await TestBed.start(settings);
   const clients = await crowd(bed);
   for (const { connection } of clients) connection.end();
@@ -63,7 +66,7 @@ test("a client that says no more after its requests has them carried out", async
   await bed.stop();
 });
 
-test("a connection that ends with very many watches holds up nobody, and leaves none of them behind", async () => {
+test("closing a connection with many watches does not block other clients, and removes all its watches", async () => {
   const bed = await TestBed.start(settings);
   const [watcher, other] = [await bed.client(), await bed.client()];
   const { watches } = bed.server.tree;
@@ -78,7 +81,7 @@ test("a connection that ends with very many watches holds up nobody, and leaves 
   await bed.clock.run(1000);
   bed.slowDown(0);
   assert.equal(left.length, 1);
-  assert.ok((left[0] as number) > 40_000, `${left} watches were there still when the other was answered`);
+  assert.ok((left[0] as number) > 40_000, `${left} watches remained when the other client was answered`);
   assert.equal(watches.size, 0);
   await bed.stop();
 });

@@ -1,4 +1,4 @@
-// The first packet of a connection: every kind of ConnectRequest, and what the server says to it.
+// The server's response to every kind of ConnectRequest.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -47,8 +47,12 @@ test("minSessionTimeout and maxSessionTimeout replace the multiples of tickTime"
 });
 
 for (const { name, readOnly, answered } of [
-  { name: "a client that sends the read-only byte gets it back", readOnly: false, answered: false },
-  { name: "one that would take a read-only server is told that this one is not", readOnly: true, answered: false },
+  { name: "a client that sends the read-only byte gets one in the response", readOnly: false, answered: false },
+  {
+    name: "a client that accepts read-only mode learns that this server is not read-only",
+    readOnly: true,
+    answered: false,
+  },
   { name: "a client up to 3.3 sends 44 bytes and gets 36", readOnly: null, answered: undefined },
 ]) {
   test(name, async () => {
@@ -59,7 +63,7 @@ for (const { name, readOnly, answered } of [
   });
 }
 
-test("a session goes on where its connection broke, with the timeout now asked for", async () => {
+test("a session resumes after a lost connection, with the newly requested timeout", async () => {
   const bed = await TestBed.start();
   const first = await bed.client({ timeOut: 4000 });
   await first.call(create("/mine", EPHEMERAL));
@@ -70,11 +74,11 @@ test("a session goes on where its connection broke, with the timeout now asked f
   assert.equal(second.greeting?.timeOut, 6000);
   assert.equal(await second.outcome(exists("/mine")), "OK");
   await bed.clock.run(5000);
-  assert.equal(bed.server.sessions.size, 1, "the new timeout counts");
+  assert.equal(bed.server.sessions.size, 1, "the new timeout applies");
   await bed.stop();
 });
 
-test("a session that comes back on a second connection leaves its first one, which is closed", async () => {
+test("resuming a session on a second connection closes the first connection", async () => {
   const bed = await TestBed.start();
   const first = await bed.client();
   const second = await bed.client(first.session);
@@ -84,18 +88,18 @@ test("a session that comes back on a second connection leaves its first one, whi
   await bed.stop();
 });
 
-test("writes that were under way when their session moved are done, and answered nowhere", async () => {
+test("writes in flight when their session moves are applied but not answered", async () => {
   const bed = await TestBed.start();
   bed.disk.syncDelayMs = 50;
   const first = await bed.connect();
   first.sendHello();
   await bed.clock.run(60);
-  first.send(create("/under-way"));
+  first.send(create("/in-flight"));
   await bed.settle();
   const second = await bed.connect();
   second.sendHello(first.session);
   await bed.clock.run(200);
-  assert.equal(await second.outcome(exists("/under-way")), "OK");
+  assert.equal(await second.outcome(exists("/in-flight")), "OK");
   assert.deepEqual(first.take(), []);
   assert.equal(first.isClosed, true);
   await bed.clock.run(100);
@@ -107,7 +111,7 @@ for (const { name, change } of [
   { name: "a wrong password", change: { passwd: new Uint8Array(16) } },
   { name: "a short password", change: { passwd: new Uint8Array(0) } },
   { name: "no password at all", change: { passwd: null } },
-  { name: "an id that nobody has", change: { sessionId: 0x1234n, passwd: sessionPassword(0x1234n) } },
+  { name: "an unknown session ID", change: { sessionId: 0x1234n, passwd: sessionPassword(0x1234n) } },
 ]) {
   test(`${name} is answered like an expired session, and the connection is closed`, async () => {
     const bed = await TestBed.start();
@@ -122,9 +126,9 @@ for (const { name, change } of [
       readOnly: false,
     });
     assert.equal(thief.isClosed, true);
-    assert.equal(bed.server.sessions.size, 1, "the session itself lives on");
-    assert.equal(await owner.outcome(create("/still-here")), "OK", "and so does its connection");
-    assert.ok(bed.said("info").some((line) => line.includes("gone, or with a wrong password")));
+    assert.equal(bed.server.sessions.size, 1, "the session stays alive");
+    assert.equal(await owner.outcome(create("/still-here")), "OK", "the owner's connection stays open");
+    assert.ok(bed.said("info").some((line) => line.includes("expired session or sent a wrong password")));
     await bed.stop();
   });
 }
@@ -141,7 +145,7 @@ test("an expired session is answered with timeout 0", async () => {
   await bed.stop();
 });
 
-test("a client that has seen a later zxid is sent away without an answer", async () => {
+test("a client that has seen a later zxid is disconnected without a response", async () => {
   const bed = await TestBed.start();
   const ahead = await bed.connect();
   assert.equal(await ahead.hello({ lastZxidSeen: 1000 }), undefined);
@@ -151,7 +155,7 @@ test("a client that has seen a later zxid is sent away without an answer", async
   await bed.stop();
 });
 
-test("requests sent right behind the ConnectRequest are carried out in order once the session is there", async () => {
+test("requests pipelined after the ConnectRequest run in order once the session is established", async () => {
   const bed = await TestBed.start();
   bed.disk.syncDelayMs = 20;
   const client = await bed.connect();
@@ -167,7 +171,7 @@ test("requests sent right behind the ConnectRequest are carried out in order onc
   await bed.stop();
 });
 
-test("a session is there again after a restart, with its password, timeout and ephemerals", async () => {
+test("a session survives a restart with its password, timeout and ephemerals", async () => {
   const bed = await TestBed.start();
   const first = await bed.client({ timeOut: 7000 });
   await first.call(create("/mine", EPHEMERAL));
@@ -179,7 +183,7 @@ test("a session is there again after a restart, with its password, timeout and e
   await bed.stop();
 });
 
-test("sessions that nobody takes up again expire after a restart, each after its own timeout", async () => {
+test("sessions that are not resumed after a restart expire, each after its own timeout", async () => {
   const bed = await TestBed.start();
   const short = await bed.client({ timeOut: 3000 });
   const long = await bed.client({ timeOut: 9000 });
@@ -195,7 +199,7 @@ test("sessions that nobody takes up again expire after a restart, each after its
   await bed.stop();
 });
 
-test("a server that starts twice in the same millisecond gives no living session's id to a new one", async () => {
+test("a server that starts twice in the same millisecond does not reuse the ID of a live session", async () => {
   const bed = await TestBed.start();
   const old = await bed.client();
   await bed.restart();

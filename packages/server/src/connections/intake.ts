@@ -1,8 +1,3 @@
-/**
- * What one client has sent: the bytes that are not yet cut into requests, and the requests that are not yet answered, in
- * their order. Whoever takes from here also decides, by `reading`, whether more may come.
- */
-
 import { Fifo } from "@vivarium/core/base";
 import { FrameBuffer, SpareMemory } from "@vivarium/core/jute";
 import { ErrorCode } from "@vivarium/core/protocol";
@@ -16,19 +11,19 @@ export interface PendingRequest {
   xid: number;
   type: number;
   receivedMs: number;
-  /** For a write that is prepared: nothing more is needed. For a request that waits: its record. */
+  /** The request body, kept while the request waits. Null for a write that has been submitted. */
   frame: RequestFrame | null;
-  /** Bytes of the whole request. */
+  /** The size of the request in bytes. */
   size: number;
-  /** What it counts for among the heavy writes; 0 for nearly all. */
+  /** The bytes charged to `HeavyWrites`; usually 0. */
   heavyBytes: number;
-  /** The error to answer without doing anything: the throttles have refused it. OK for nearly all. */
+  /** The error code to reply with instead of executing the request, for example when it was throttled; usually OK. */
   refusal: number;
-  /** A sync whose answer from the leader is still to come. */
+  /** True for a sync that is waiting for the leader's response. */
   isSyncing: boolean;
-  /** A write that waits for a sync before it, and is not decided yet. */
+  /** True for a write that is not submitted yet because it waits for an earlier sync. */
   isHeld: boolean;
-  /** What the audit log is to say of a write; null for nearly all. */
+  /** The audit log entry of a write; null if the request is not audited. */
   audited: AuditedRequest | null;
 }
 
@@ -47,29 +42,33 @@ export function newRequest(): PendingRequest {
   };
 }
 
-/** Where a request's record lies. */
+/** The location of a request body in a buffer. */
 export interface RequestFrame {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
 }
 
-/** For requests that come in pieces, of all connections. */
+/** Buffers for reassembling fragmented requests, shared by all connections. */
 const frameMemory = new SpareMemory(16 << 20, freeMemory);
 
+/**
+ * The input of one connection: bytes not yet parsed into requests, and the unanswered requests in order. Consumers
+ * apply backpressure through `readControl`.
+ */
 export class Intake {
   readonly reading: Reading;
   readonly frames: FrameBuffer;
   readonly pending = new Fifo<PendingRequest>();
-  /** Of the pending requests: syncs that are not answered, and writes that wait for them. */
+  /** The number of unanswered syncs among the pending requests, and of writes that wait for them. */
   syncs = 0;
   heldWrites = 0;
   readonly load = new PendingLoad();
   /** Requests with an xid above 0 that are not yet answered. */
   outstanding = 0;
-  /** When the last bytes came, by the monotonic clock: what is read of them later has waited since then. */
+  /** The monotonic time at which the last bytes arrived. Requests parsed later count as waiting since then. */
   arrivedMs: number;
-  /** Set while the connection stands in the list of those whose requests wait for a later turn. */
+  /** True while the connection is in the `DeferredQueue`. */
   isLate = false;
   #hasEnded = false;
   #excusedMs = 0;
@@ -80,7 +79,7 @@ export class Intake {
     this.arrivedMs = nowMs;
   }
 
-  /** That nothing was heard of the client until then was the server's doing. */
+  /** Records that the server caused the client's silence up to `nowMs`, so that it does not count towards timeouts. */
   excuseUntil(nowMs: number): void {
     this.#excusedMs = nowMs;
   }
@@ -89,7 +88,7 @@ export class Intake {
     return Math.max(this.arrivedMs, this.#excusedMs);
   }
 
-  /** The client will send no more. */
+  /** Records that the client has half-closed the connection. */
   end(): void {
     this.#hasEnded = true;
   }

@@ -1,25 +1,25 @@
-/**
- * The connections that have sent what no turn of the event loop had time for. Each has its turn in the order in which it
- * came, whoever sends meanwhile stands behind, and who has sent much is not read until then.
- */
 import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
 import { type Reading, Reason } from "./reading.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
-/** A connection that has sent as much as this is not read while it waits. */
+/** A waiting connection is paused once it has this much unprocessed input. */
 const READ_AHEAD_BYTES = 64 << 10;
 
 export interface LateQueueOptions {
   clock: Clock;
   budget: TurnBudget;
-  /** Does what the connection asks for; it may come here again. */
+  /** Processes the connection's input. The connection may be queued again. */
   attend(connection: ClientConnection, nowMs: number): void;
-  /** This turn has attended to all that it had time for. */
+  /** Called after the last connection that this turn had time for. */
   attended(): void;
 }
 
+/**
+ * A FIFO queue of connections whose input did not fit into the time budget of an event-loop turn. While the queue is
+ * not empty, new input also joins it. A connection with much unprocessed input is paused until it is processed.
+ */
 export class LateQueue {
   readonly #options: LateQueueOptions;
   readonly #connections = new Fifo<ClientConnection>();

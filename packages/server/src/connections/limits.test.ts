@@ -1,4 +1,4 @@
-// Every limit a server has on its clients, at and beyond its edge; who stays below it never notices.
+// Tests each limit on clients at and beyond its boundary, and that clients below the limit are unaffected.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -24,7 +24,7 @@ const settled = async (bed: TestBed): Promise<void> => {
   await bed.stop();
 };
 
-test("maxClientCnxns: further connections of one address are closed, others are welcome, a place becomes free", async () => {
+test("maxClientCnxns: an address at the limit is refused until one of its connections closes; other addresses are accepted", async () => {
   const bed = await TestBed.start({ maxClientCnxns: 3 });
   const clients = [await bed.client(), await bed.client(), await bed.client()];
   const refused = await bed.connect();
@@ -39,7 +39,7 @@ test("maxClientCnxns: further connections of one address are closed, others are 
   await bed.stop();
 });
 
-test("maxCnxns: the limit for all addresses together", async () => {
+test("maxCnxns: limits the connections of all addresses in total", async () => {
   const bed = await TestBed.start({ maxCnxns: 2 });
   const [one, two] = [await bed.connect("10.0.0.10"), await bed.connect("10.0.0.11")];
   assert.equal((await bed.connect("10.0.0.12")).isClosed, true);
@@ -66,7 +66,7 @@ test("maxCnxns: one address may take all connections, and yields to others down 
   await bed.stop();
 });
 
-test("maxCnxns: a connection without a session yields after a second, also to its own address", async () => {
+test("maxCnxns: a connection without a session can be evicted after a second, even for the same address", async () => {
   const bed = await TestBed.start({ maxCnxns: 2 });
   const withSession = await bed.connect("10.0.0.10");
   await withSession.hello();
@@ -97,14 +97,14 @@ test("globalOutstandingLimit: a client that fills it does not delay another clie
 });
 
 for (const settings of [{ maxClientCnxns: 0 }, { maxClientCnxns: -1 }] as Settings[]) {
-  test(`${JSON.stringify(settings)} is no limit`, async () => {
+  test(`${JSON.stringify(settings)} means no limit`, async () => {
     const bed = await TestBed.start(settings);
     for (let i = 0; i < 100; i++) assert.equal((await bed.connect()).isClosed, false);
     await bed.stop();
   });
 }
 
-/** Sends many writes and reads while the disk is slow, and looks how many of them the server has taken up at most. */
+/** Sends many writes and reads while the disk is slow. Returns the peak number of outstanding requests. */
 async function press(bed: TestBed, client: RawClient, count: number): Promise<number> {
   let most = 0;
   for (let i = 0; i < count; i++) {
@@ -130,7 +130,7 @@ function assertAllInOrder(replies: readonly Reply[], count: number): void {
   );
 }
 
-test("globalOutstandingLimit: above it a connection is not read; nothing is dropped or reordered, others go on", async () => {
+test("globalOutstandingLimit: pauses a busy connection without dropping or reordering requests, and serves other clients", async () => {
   const bed = await TestBed.start({ globalOutstandingLimit: 10 });
   const [client, other] = [await bed.client(), await bed.client()];
   await client.call(create("/a"));
@@ -139,11 +139,11 @@ test("globalOutstandingLimit: above it a connection is not read; nothing is drop
   for (let i = 0; i < 30; i++) client.send(setData("/a", "x"));
   await bed.clock.run(1);
   assert.ok(bed.server.dispatcher.outstanding > 10);
-  assert.equal(await other.outcome(exists("/a")), "OK", "who has nothing outstanding is still read");
+  assert.equal(await other.outcome(exists("/a")), "OK", "a client with no outstanding request is still read");
   await bed.clock.run(1000);
   assert.equal(client.take().length, 30);
   const most = await press(bed, client, 200);
-  assert.ok(most <= 11, `${most} requests were taken up`);
+  assert.ok(most <= 11, `${most} requests were outstanding`);
   const replies = client.take() as Reply[];
   assertAllInOrder(replies, 200);
   assert.equal(bed.server.dispatcher.outstanding, 0);
@@ -164,7 +164,7 @@ test("pings are not counted as outstanding", async () => {
   await settled(bed);
 });
 
-test("a connection that dies with requests outstanding gives them back", async () => {
+test("the outstanding requests of a lost connection are released", async () => {
   const bed = await TestBed.start({
     globalOutstandingLimit: 10,
     largeRequestThreshold: 100,
@@ -179,23 +179,27 @@ test("a connection that dies with requests outstanding gives them back", async (
   await bed.clock.run(100);
   assert.equal(bed.server.dispatcher.outstanding, 0);
   bed.disk.syncDelayMs = 0;
-  assert.equal(await other.outcome(setData("/a", "y".repeat(4800))), "OK", "large bytes as well");
+  assert.equal(
+    await other.outcome(setData("/a", "y".repeat(4800))),
+    "OK",
+    "the bytes of large requests are released too",
+  );
   await settled(bed);
 });
 
-test("request_throttle_max_requests: more are held back until the first are done", async () => {
+test("request_throttle_max_requests: further requests wait until earlier ones finish", async () => {
   const bed = await TestBed.start({ request_throttle_max_requests: 5 });
   const client = await bed.client();
   await client.call(create("/a"));
   client.take();
   bed.disk.syncDelayMs = 5;
   const most = await press(bed, client, 50);
-  assert.ok(most <= 5, `${most} requests were taken up`);
+  assert.ok(most <= 5, `${most} requests were outstanding`);
   assertAllInOrder(client.take() as Reply[], 50);
   await settled(bed);
 });
 
-test("throttled_op_wait_time: what was held back for longer is answered THROTTLEDOP in its turn, and not done", async () => {
+test("throttled_op_wait_time: a request that waited longer is not executed and gets THROTTLEDOP, in order", async () => {
   const bed = await TestBed.start({ request_throttle_max_requests: 1, throttled_op_wait_time: 100 });
   const client = await bed.client();
   await client.call(create("/a"));
@@ -224,7 +228,7 @@ test("request_stale_latency_check: a request older than its session's timeout is
   await settled(bed);
 });
 
-test("largeRequestMaxBytes: a large request beyond it ends its connection; small ones do not count", async () => {
+test("largeRequestMaxBytes: a large request over the limit closes its connection; small requests do not count", async () => {
   const bed = await TestBed.start({ largeRequestThreshold: 1000, largeRequestMaxBytes: 3000 });
   const [greedy, other, small] = [await bed.client(), await bed.client(), await bed.client()];
   await greedy.call(create("/a"));
@@ -237,7 +241,11 @@ test("largeRequestMaxBytes: a large request beyond it ends its connection; small
   assert.deepEqual([greedy.isClosed, other.isClosed, small.isClosed], [false, true, false]);
   await bed.clock.run(100);
   bed.disk.syncDelayMs = 0;
-  assert.equal(await greedy.outcome(setData("/a", "x".repeat(2000))), "OK", "room again once it is answered");
+  assert.equal(
+    await greedy.outcome(setData("/a", "x".repeat(2000))),
+    "OK",
+    "capacity is freed once the request is answered",
+  );
   assert.ok(bed.said("warn").length === 1);
   await settled(bed);
 });
@@ -260,7 +268,7 @@ test("connection throttle: without tokens connections are closed unanswered, unt
   await bed.stop();
 });
 
-test("a client that takes no replies is not read on, so that what waits for it stays bounded; it loses nothing", async () => {
+test("a client that does not read its replies is paused, which bounds its output without losing any", async () => {
   const bed = await TestBed.start();
   const [slow, other] = [await bed.client(), await bed.client()];
   const size = 100_000;
@@ -272,7 +280,7 @@ test("a client that takes no replies is not read on, so that what waits for it s
   const [connection] = bed.server.listener.connections();
   assert.ok(connection);
   const waiting = connection.socket.bufferedBytes + connection.outlet.out.length;
-  assert.ok(waiting > size && waiting < 2_000_000, `${waiting} bytes wait for it`);
+  assert.ok(waiting > size && waiting < 2_000_000, `${waiting} bytes are buffered`);
   assert.equal(await other.outcome(exists("/big")), "OK", "others are served meanwhile");
   slow.connection.resume();
   await bed.clock.run(10);
@@ -280,22 +288,22 @@ test("a client that takes no replies is not read on, so that what waits for it s
   await bed.stop();
 });
 
-test("memoryLimit: writes by which the tree grows are refused above it, all else goes on, and what is deleted makes room", async () => {
+test("memoryLimit: above the limit only writes that grow the tree are refused, and deletes free capacity", async () => {
   const bed = await TestBed.start({ memoryLimit: "80%" });
   const client = await bed.client();
   const large = "x".repeat(900_000);
   for (const path of ["/a", "/b", "/c"]) assert.equal(await client.outcome(create(path, { data: large })), "OK");
   bed.memory.resident = 801e6;
-  assert.equal(await client.outcome(create("/d", { data: large })), "OK", "it looks once in a while");
+  assert.equal(await client.outcome(create("/d", { data: large })), "OK", "memory use is checked only periodically");
   const refused = [create("/e", { data: large }), create("/e"), setData("/a", `${large}x`)];
   for (const request of refused) assert.equal(await client.outcome(request), "QUOTAEXCEEDED");
   const fine = [exists("/a", true), getData("/a"), setData("/a", large), setData("/b", "less"), ping];
   for (const request of fine) assert.equal(await client.outcome(request), "OK");
   const late = await bed.client();
-  assert.equal(await late.outcome(setData("/b", large)), "OK", "as large as it was");
+  assert.equal(await late.outcome(setData("/b", large)), "OK", "the node returns to its previous size");
   assert.equal(await late.outcome(create("/e", { data: large })), "QUOTAEXCEEDED");
   assert.equal(await late.outcome(remove("/c")), "OK");
-  assert.equal(await late.outcome(create("/e", { data: large })), "OK", "in the memory of what is gone");
+  assert.equal(await late.outcome(create("/e", { data: large })), "OK", "the memory of the deleted node is reused");
   assert.equal(await late.outcome(create("/f", { data: large })), "QUOTAEXCEEDED");
   bed.memory.resident = 500e6;
   for (let i = 0; i < 20; i++) await late.call(create("/f", { data: large }));
@@ -326,7 +334,7 @@ for (const { when, growsAt, expected } of [
   });
 }
 
-test("clients that take no replies are not looked at in the turns of others", async () => {
+test("serving one client does not poll the sockets of clients that do not read their replies", async () => {
   const bed = await TestBed.start({ maxClientCnxns: 0 });
   const other = await bed.client();
   await other.call(create("/big", { data: new Uint8Array(1_000_000) }));
@@ -350,7 +358,7 @@ test("clients that take no replies are not looked at in the turns of others", as
   await bed.stop();
 });
 
-test("a client that takes no watch events is closed before they fill the memory", async () => {
+test("a client that does not read its watch events is closed before they exhaust memory", async () => {
   const bed = await TestBed.start();
   const [slow, other] = [await bed.client(), await bed.client()];
   await slow.call(exists("/a", true));
@@ -370,7 +378,7 @@ test("a client that takes no watch events is closed before they fill the memory"
   await bed.stop();
 });
 
-test("memoryLimit follows a container that is given less memory, and more again, while it runs", async () => {
+test("memoryLimit follows a container whose memory is reduced and raised at run time", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   bed.memory.resident = 600e6;
@@ -378,7 +386,7 @@ test("memoryLimit follows a container that is given less memory, and more again,
   const outcomes = [];
   for (const totalBytes of [1e9, 650e6, 2e9]) {
     bed.memory.totalBytes = totalBytes;
-    await grow(`/before-it-looks-${totalBytes}`);
+    await grow(`/before-check-${totalBytes}`);
     outcomes.push(await grow(`/${totalBytes}`));
   }
   assert.deepEqual(outcomes, ["OK", "QUOTAEXCEEDED", "OK"]);

@@ -1,4 +1,3 @@
-/** The timer that drives a server's listening clock. */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import { ListeningClock, type ListeningTime } from "../sessions/listening-clock.ts";
 
@@ -15,8 +14,8 @@ export interface ListenerHeartbeatOptions {
 }
 
 /**
- * Measures the listening time of this process with a timer. The timer fires only between turns of the event loop, and
- * every turn polls the sockets, so a late timer means that clients were not heard, whatever the cause was.
+ * Drives the `ListeningClock` with a timer. The timer fires only between event-loop turns, and every turn polls the
+ * sockets. A late timer therefore means that the server was not reading from clients, whatever the cause.
  */
 export class ListenerHeartbeat {
   readonly #options: ListenerHeartbeatOptions;

@@ -1,6 +1,6 @@
 /**
- * Work that nobody waits for and that is too much for one turn of the event loop, such as forgetting the million watches
- * of a connection that has closed. Each piece goes on when the one before it is done, for a few milliseconds a turn.
+ * Runs background tasks that are too long for one event-loop turn, such as removing a million watches of a closed
+ * connection. Tasks run one after another, for a few milliseconds per turn.
  */
 import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
@@ -16,13 +16,13 @@ export class LooseEnds {
     this.#budget = options.budget;
   }
 
-  /** @param piece does some of its work each time it is asked for more */
+  /** @param task performs one step of its work on each call to `next` */
   push(piece: Iterator<void>): void {
     this.#pieces.push(piece);
     if (this.#pieces.length === 1) this.#clock.defer(() => this.#goOn());
   }
 
-  /** Does some of the work now; false if there is none. */
+  /** Runs one step now. Returns false if there is no task. */
   step(): boolean {
     const piece = this.#pieces.peek();
     if (piece?.next().done) this.#pieces.shift();

@@ -1,17 +1,17 @@
 /**
- * Clients that come while one leader hands over to the next: they wait here for the service that begins in a moment.
- * Sent away, they would find the other servers in the same state, back off, and be late when there is a leader.
+ * Parks connections that arrive during a leadership transfer until the next term starts. If they were refused, their
+ * clients would find the other servers in the same state, back off, and reconnect late.
  */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
 import { Reason } from "./reading.ts";
 
-/** Nobody waits longer for the next leader, which mostly needs a tenth of it. */
+/** The longest wait for the next leader. A transfer usually takes a tenth of this. */
 const PATIENCE_MS = 1000;
 
 export class Newcomers {
   readonly #clock: Clock;
-  /** Takes up what a connection has sent, in a later turn. */
+  /** Schedules the connection's input for a later turn. */
   readonly #attend: (connection: ClientConnection) => void;
   readonly #waiting = new Set<ClientConnection>();
   #timer: Timer | null = null;
@@ -21,12 +21,12 @@ export class Newcomers {
     this.#attend = attend;
   }
 
-  /** Whoever comes from now on waits. */
+  /** Starts parking new connections. */
   expect(): void {
     this.#timer ??= this.#clock.setTimer(PATIENCE_MS, () => this.release(), { background: true });
   }
 
-  /** Whether the connection is to wait. What it sends meanwhile stays in its socket. */
+  /** Parks the connection if parking is active, and returns whether it did. Further input stays in the socket. */
   keep(connection: ClientConnection): boolean {
     if (this.#timer === null) return false;
     connection.intake.reading.stop(Reason.turn);
@@ -34,7 +34,7 @@ export class Newcomers {
     return true;
   }
 
-  /** Nobody waits any longer: there is a service, or none will come soon. */
+  /** Releases all parked connections, because the next term has started or the wait has timed out. */
   release(): void {
     this.#timer?.cancel();
     this.#timer = null;

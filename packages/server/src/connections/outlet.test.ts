@@ -5,7 +5,7 @@ import { ConnectionFigures } from "../metrics/connection-figures.ts";
 import { ServerStats } from "../metrics/server-stats.ts";
 import { Outlet } from "./outlet.ts";
 
-test("memory that a socket has taken a moment later, and never told, is used again", () => {
+test("a buffer is reused when its socket sends it later without a drain event", () => {
   const memories = new Set<ArrayBufferLike>();
   const socket = {
     bufferedBytes: 0,
@@ -23,5 +23,5 @@ test("memory that a socket has taken a moment later, and never told, is used aga
     outlet.flush();
     socket.bufferedBytes = 0;
   }
-  assert.ok(memories.size < 10, `${memories.size} memories for 100 turns`);
+  assert.ok(memories.size < 10, `${memories.size} buffers for 100 turns`);
 });

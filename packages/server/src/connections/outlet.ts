@@ -1,57 +1,57 @@
-/**
- * What is to be sent to one client: replies, events and answers of any kind, one behind the other in one memory, which
- * the socket gets in one write for all that a turn produced. Nothing is written after `close`.
- *
- *   beginReply ─► body, into `out` ─► finishReply ─┐
- *   append ────────────────────────────────────────┴─► OutputQueue ─► flush ─► socket ─► taken
- */
 import { SpareMemory, Writer } from "@vivarium/core/jute";
 import { REPLY_HEADER_BYTES } from "@vivarium/core/protocol";
 import { type Connection, freeMemory } from "@vivarium/core/runtime";
 import type { ConnectionFigures } from "../metrics/connection-figures.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 
-/** What an outlet needs of its server. */
+/** The parts of the server that a send buffer uses. */
 export interface OutletHost {
-  /** The outlet has bytes to send at the end of this turn. */
+  /** Schedules a flush at the end of this turn. */
   needsFlush(outlet: Outlet): void;
   readonly stats: ServerStats;
 }
 
 /** Above this much unsent output the server stops reading a connection until its client has caught up. */
 const OUTPUT_HIGH_WATER_BYTES = 1 << 20;
-/** Above this much unsent output a connection that is due another watch event is closed instead. */
+/** Above this much unsent output, the next watch event closes the connection. */
 const OUTPUT_LIMIT_BYTES = 64 << 20;
 const REPLY_START_BYTES = 4 + REPLY_HEADER_BYTES;
-/** What Node.js keeps for each write that waits in a socket, besides its bytes. */
+/** Node.js's overhead for each write that is queued in a socket. */
 const WRITE_OVERHEAD_BYTES = 256;
 const FIRST_OUTPUT_BYTES = 512;
-/** An output buffer that has grown beyond this is given back once it is sent. */
+/** A buffer that has grown beyond this is returned to the pool once it is sent. */
 const KEPT_OUTPUT_BYTES = 64 << 10;
 
-/** For the outputs of all connections. */
+/** Output buffers, shared by all connections. */
 const outputMemory = new SpareMemory(16 << 20, freeMemory);
 
 export interface OutletOptions {
   readonly socket: Connection;
   readonly host: OutletHost;
   readonly figures: ConnectionFigures;
-  /** Is told when the outlet's memory may have grown or shrunk. It may call `shed`. */
+  /** Notified when the memory use may have changed. It may call `shed`. */
   readonly memory: { update(): void };
 }
 
+/**
+ * The output of one connection. Replies, watch events and other packets are appended to one buffer, which is passed to
+ * the socket in one write per event-loop turn. Nothing is written after `close`.
+ *
+ *   beginReply ─► body, into `out` ─► finishReply ─┐
+ *   append ────────────────────────────────────────┴─► OutputQueue ─► flush ─► socket ─► releaseSent
+ */
 export class Outlet {
   readonly #socket: Connection;
   readonly #host: OutletHost;
   readonly #figures: ConnectionFigures;
   #out = new Writer(FIRST_OUTPUT_BYTES, 0, outputMemory);
-  /** The memory of outputs that the socket has perhaps not taken yet. */
+  /** Buffers that the socket may not have sent yet. */
   readonly #given: Uint8Array[] = [];
-  /** Set while this outlet stands in the server's list of those to flush. */
+  /** True while this buffer is in the `OutputQueue`. */
   #isDue = false;
   #isClosed = false;
   readonly #memory: OutletOptions["memory"];
-  /** The capacity of `#out` when `#memory` was last told. */
+  /** The capacity of `#out` when `#memory` was last notified. */
   #reportedBytes = FIRST_OUTPUT_BYTES;
   #socketBytes = 0;
 
@@ -62,7 +62,7 @@ export class Outlet {
     this.#figures = figures;
   }
 
-  /** Where a reply's body is appended; another one after each `flush`. */
+  /** The writer for reply bodies. `flush` may replace it. */
   get out(): Writer {
     return this.#out;
   }
@@ -72,14 +72,14 @@ export class Outlet {
     return this.#socketBytes;
   }
 
-  /** Leaves room for a reply's length and header; the body is appended to `out` before `finishReply`. */
+  /** Reserves space for a reply's length and header. Append the body to `out`, then call `finishReply`. */
   beginReply(): number {
     return this.#out.claim(REPLY_START_BYTES);
   }
 
   /**
-   * Completes the reply begun at `at`. A reply with an error carries no body, whatever was appended. Every request ends
-   * here, so its header comes as plain numbers and makes no object.
+   * Completes the reply that starts at offset `at`. The body of an error reply is discarded. This is a hot path, so the
+   * header is passed as plain numbers to avoid an allocation.
    */
   finishReply(at: number, xid: number, zxid: number, err: number): void {
     const out = this.#out;
@@ -98,7 +98,7 @@ export class Outlet {
     this.finishReply(this.beginReply(), reply.xid, reply.zxid, reply.err);
   }
 
-  /** Sends a packet that is neither reply nor event: the answer to a ConnectRequest or to a four-letter word. */
+  /** Sends a packet that is neither a reply nor an event: a ConnectResponse or the response to a four-letter word. */
   send(packet: Uint8Array): void {
     if (this.#isClosed) return;
     this.append(packet);
@@ -113,7 +113,7 @@ export class Outlet {
     this.#host.stats.watchEvent(packet.length - 4);
   }
 
-  /** Sends a part of a packet that `send` will end. */
+  /** Appends part of a packet. The last part is passed to `send`. */
   append(packet: Uint8Array): void {
     if (this.#isClosed) return;
     this.#out.raw(packet);
@@ -138,26 +138,26 @@ export class Outlet {
     const out = this.#out;
     const socket = this.#socket;
     if (out.length === 0 || this.#isClosed) return;
-    // A socket tells of a drain only if it was given too much; what it took late without a word shows here.
+    // A socket emits a drain event only after exceeding its high-water mark. Smaller delayed writes are detected here.
     if (this.#given.length > 0 && socket.bufferedBytes === 0) this.taken();
-    // The charge in `taken` can shed this connection, which hands `out` over to be freed.
+    // Updating the memory charge can shed this connection, which schedules `out` to be freed.
     if (this.#isClosed) return;
     socket.write(out.written());
-    // What the kernel has taken can be overwritten; otherwise the socket still reads from this memory.
+    // Bytes that the kernel has accepted can be overwritten. Otherwise the socket still reads from this buffer.
     const isTaken = socket.bufferedBytes === 0;
     if (isTaken && out.bytes.length <= KEPT_OUTPUT_BYTES) {
       out.reset();
     } else {
       this.#given.push(out.bytes);
       this.#socketBytes += out.bytes.length + WRITE_OVERHEAD_BYTES;
-      // Who has asked for much will ask for as much again; who does not, keeps little.
+      // Start small, but if the buffer has to grow, grow it straight to the size of the last output.
       this.#out = new Writer(FIRST_OUTPUT_BYTES, Math.min(out.length, OUTPUT_HIGH_WATER_BYTES), outputMemory);
     }
     if (isTaken && this.#given.length > 0) this.taken();
     else this.#report();
   }
 
-  /** The socket has taken all that it was given. */
+  /** Returns the buffers to the pool once the socket has sent them all. */
   taken(): void {
     for (const bytes of this.#given) outputMemory.give(bytes);
     this.#given.length = 0;
@@ -165,14 +165,14 @@ export class Outlet {
     this.#report();
   }
 
-  /** Asked at each request. A socket that has nothing of ours need not be. */
+  /** Called for every request, so it queries the socket only if the socket holds one of our buffers. */
   #unsentBytes(): number {
     return this.#out.length + (this.#given.length === 0 ? 0 : this.#socket.bufferedBytes);
   }
 
   /**
-   * Whether the client is behind, so that nothing more should be done for it until it has caught up. What the socket takes
-   * at once does not wait, and nothing would tell that it has left: so that is tried first.
+   * Whether unsent output is above the high-water mark, so that the connection needs backpressure. It tries a flush
+   * first, because output that the socket accepts at once causes no drain event to resume on.
    */
   staysHigh(): boolean {
     if (this.#unsentBytes() <= OUTPUT_HIGH_WATER_BYTES) return false;
@@ -180,25 +180,28 @@ export class Outlet {
     return this.#unsentBytes() > OUTPUT_HIGH_WATER_BYTES;
   }
 
-  /** The client is so far behind that its output would take the server's memory. */
+  /** Whether unsent output exceeds the hard limit. */
   get isOverLimit(): boolean {
     return this.#unsentBytes() > OUTPUT_LIMIT_BYTES;
   }
 
-  /** Sends what is ready, and nothing after it. */
+  /** Flushes pending output and ignores later writes. */
   close(): void {
     this.flush();
     this.#isClosed = true;
   }
 
-  /** Drops all output and sends nothing more. The socket may still read the memory: `taken` frees it when the socket is gone. */
+  /**
+   * Drops all output and ignores later writes. The socket may still read the buffers, so `releaseSent` frees them after
+   * it has closed.
+   */
   shed(): void {
     this.#isClosed = true;
     this.#given.push(this.#out.bytes);
     this.#out = new Writer(FIRST_OUTPUT_BYTES);
   }
 
-  /** Forgets what is not yet sent. */
+  /** Discards unflushed output. */
   discard(): void {
     this.#out.reset();
   }

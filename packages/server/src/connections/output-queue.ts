@@ -1,26 +1,25 @@
-/**
- * The connections that have something to send. Answers to what several sockets delivered in one turn of the event loop
- * leave together at its end, and with them the replies to writes that became safe meanwhile: one write for each
- * connection. Output for thousands leaves in the order in which it came, in as many turns as it takes.
- */
 import type { Clock, TurnClock } from "@vivarium/core/runtime";
 import type { Outlet } from "./outlet.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
-/** Connections that get their output between looks at the clock. */
+/** The number of connections flushed between checks of the time budget. */
 const SLICE = 16;
-/** How long answers wait for those of other sockets that the same turn still reads. */
+/** The longest that replies wait to be batched with those of other sockets read in the same turn. */
 const GATHER_MS = 2;
 
+/**
+ * The connections that have output to send. All replies produced in one event-loop turn are flushed at its end, with
+ * one write per connection. If thousands of connections have output, they are flushed in FIFO order over several turns.
+ */
 export class OutputQueue {
   readonly #clock: Clock;
   readonly #turn: TurnClock;
   readonly #budget: TurnBudget;
   readonly #waiting: Outlet[] = [];
   #isDue = false;
-  /** There is more than a turn had time for. */
+  /** True while there is output that an earlier flush had no time for. */
   #isBehind = false;
-  /** When the first answer came that has not left. */
+  /** When the oldest unflushed reply was produced. */
   #gatheredMs = 0;
   readonly #flushDue = (): void => {
     this.#isDue = false;
@@ -39,9 +38,11 @@ export class OutputQueue {
     this.#waiting.push(outlet);
   }
 
-  /** What this connection has sent is done: output leaves at the end of the turn, or now if the turn has been long. */
+  /**
+   * Called after a connection's input is processed. Flushes at the end of the turn, or now if the turn has been long.
+   */
   gather(outlet: Outlet, nowMs: number): void {
-    // Who asks need not wait for the output of thousands.
+    // An active client should not wait behind the backlog of thousands of other connections.
     if (this.#isBehind) outlet.flush();
     if (!this.#isDue) this.#gatheredMs = nowMs;
     if (nowMs - this.#gatheredMs > GATHER_MS) this.flush();
@@ -49,7 +50,7 @@ export class OutputQueue {
     else if (!this.#isDue) this.#turn.endTurn();
   }
 
-  /** Everything leaves, or as much as the turn has time for. */
+  /** Flushes as many connections as this turn's time budget allows. */
   flush(): void {
     if (!this.#isBehind) this.#send();
     this.#turn.endTurn();

@@ -1,6 +1,6 @@
-/** What a connection has asked for since it last had nothing pending. @see Backlog */
+/** The load that a connection has queued since it last had no pending request. @see Backlog */
 export class PendingLoad {
-  /** Its next request is not taken up before nothing is pending. */
+  /** True if the next request must wait until no request is pending. */
   isAwaited = false;
   /** The memory of the requests that are not yet answered. Each request subtracts its own, so `clear` leaves it. */
   memoryBytes = 0;
@@ -15,14 +15,14 @@ export class PendingLoad {
     if (bytes > this.#largestWriteBytes) this.#largestWriteBytes = bytes;
   }
 
-  /** False: it would be more than the limit, and stays as it is. */
+  /** Adds the weight and returns true, unless the total would exceed the limit. */
   add(weight: number, limit: number): boolean {
     if (this.#weight + weight > limit) return false;
     this.#weight += weight;
     return true;
   }
 
-  /** Nothing is pending. Returns whether the next request has waited for that. */
+  /** Resets the load when no request is pending. Returns whether the next request was waiting for that. */
   clear(): boolean {
     const { isAwaited } = this;
     this.isAwaited = false;

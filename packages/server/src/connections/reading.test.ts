@@ -1,10 +1,9 @@
-// Several reasons may keep a socket from being read at once; the last to go lets it be read again.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Connection } from "@vivarium/core/runtime";
 import { Reading, Reason } from "./reading.ts";
 
-test("a socket is read on once the last reason against it has gone, in whatever order they go", () => {
+test("a socket resumes when its last pause reason is cleared, in any order", () => {
   const { handshake, limits, turn } = Reason;
   for (const order of [
     [handshake, limits, turn],

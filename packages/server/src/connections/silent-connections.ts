@@ -1,9 +1,3 @@
-/**
- * Closes connections on which nothing comes: after the timeout of their session, or earlier where a failure detector is set and
- * suspects the client. Sessions are not ended here: a client that was suspected wrongly connects again, and has lost nothing.
- *
- * Callers pass monotonic time. Deadlines are kept in listening time (`ListeningClock`), which leaves out this server's stalls.
- */
 import { ClientVigils, type DetectorChoice } from "@vivarium/core/failure-detector";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ServerStats } from "../metrics/server-stats.ts";
@@ -12,11 +6,11 @@ import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
-/** How often connections are looked through for those that have been silent too long, in milliseconds. */
+/** The interval between scans for idle connections, in milliseconds. */
 const SWEEP_MS = 1000;
-/** What the deadlines of detectors are rounded up to. */
+/** Failure detector deadlines are rounded up to a multiple of this. */
 const SUSPICION_STEP_MS = 100;
-/** Connections closed for silence between looks at the clock. */
+/** The number of connections closed between checks of the time budget. */
 const SWEEP_SLICE = 16;
 
 export interface SilenceLimits {
@@ -38,6 +32,13 @@ interface Watched extends Expiring {
   readonly connection: ClientConnection;
 }
 
+/**
+ * Closes idle connections after their session timeout, or earlier if a configured failure detector suspects the client.
+ * It does not end sessions, so a wrongly suspected client reconnects and loses nothing.
+ *
+ * Callers pass monotonic time. Deadlines are kept in listening time (`ListeningClock`), which excludes this server's
+ * stalls.
+ */
 export class SilentConnections {
   readonly #host: SilenceHost;
   readonly #expiry: ExpiryQueue<ClientConnection>;
@@ -73,7 +74,7 @@ export class SilentConnections {
     else this.#suspicion.remove(watched);
   }
 
-  /** The server is not reading the connection, so it must not be closed for silence within `forMs`. */
+  /** Keeps a connection open for at least `forMs`, because the server is not reading it. */
   keepAlive(connection: ClientConnection, forMs: number, nowMs: number): void {
     const listenedMs = this.#host.listening.at(nowMs);
     this.#expiry.keep(connection, forMs, listenedMs);
@@ -88,7 +89,7 @@ export class SilentConnections {
     this.#watched.delete(connection);
   }
 
-  /** The connections by the monotonic time at which their timeout ends. */
+  /** The connections, grouped by the monotonic time at which they time out. */
   sets(): Generator<readonly [dueMs: number, connections: ReadonlySet<ClientConnection>]> {
     const { clock, listening } = this.#host;
     return this.#expiry.sets(listening.stalledMs(clock.monotonicMs()));
@@ -99,7 +100,7 @@ export class SilentConnections {
     this.#sweep = clock.setTimer(delayMs, () => {
       const nowMs = listening.at(clock.monotonicMs());
       this.#sweepAfter(this.#closeSilent(nowMs) ? 0 : SWEEP_MS);
-      // After a pause of our own, what has come meanwhile is read first.
+      // Deferred, so that input that arrived while this process was paused is read first.
       if (this.#vigils !== null) clock.defer(() => this.#closeSuspected(nowMs));
     });
   }
@@ -107,19 +108,20 @@ export class SilentConnections {
   #closeSilent(nowMs: number): boolean {
     return this.#forEachDue(this.#expiry, nowMs, (connection) => {
       if (connection.session === null) this.#host.stats.sessionlessExpired++;
-      cut(connection, "nothing was received for the whole timeout");
+      cut(connection, "nothing was received within the timeout");
     });
   }
 
   #closeSuspected(byMs: number): void {
     const isMore = this.#forEachDue(this.#suspicion, byMs, ({ connection }) => {
       const isListenedTo = !connection.intake.isLate && !connection.intake.reading.isHeldBack;
-      if (isListenedTo) cut(connection, "it is silent, and failureDetector.connections suspects its client");
+      if (isListenedTo)
+        cut(connection, "the client is silent and failureDetector.connections suspects that it has failed");
     });
     if (isMore) this.#host.clock.defer(() => this.#closeSuspected(byMs));
   }
 
-  /** As far as the turn has time for it; returns whether there are more. */
+  /** Closes due entries until the turn's time budget is used. Returns whether more may be due. */
   #forEachDue<T extends Expiring>(queue: ExpiryQueue<T>, byMs: number, close: (entry: T) => void): boolean {
     const { budget, clock } = this.#host;
     budget.beginShare(clock.monotonicMs());
@@ -134,6 +136,6 @@ export class SilentConnections {
 
 function cut(connection: ClientConnection, reason: string): void {
   connection.close(reason);
-  // A peer that does not answer our end of the connection must not hold it open.
+  // A peer that does not respond to our FIN must not hold the connection open.
   connection.socket.destroy();
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { VirtualClock } from "@vivarium/core/runtime";
 import { TurnBudget } from "./turn-budget.ts";
 
-/** A clock on which work takes as long as the test says, within one turn. */
+/** A clock that the test can advance within one turn. */
 class Workday extends VirtualClock {
   workedMs = 0;
 
@@ -15,7 +15,7 @@ class Workday extends VirtualClock {
 function given() {
   const clock = new Workday();
   const budget = new TurnBudget(clock);
-  /** Whether there was time for it. */
+  /** Simulates work, and returns whether the budget had time for it. */
   const work = (ms: number): boolean => {
     const isWelcome = budget.begin(clock.monotonicMs());
     clock.workedMs += ms;
@@ -25,21 +25,21 @@ function given() {
   return { clock, budget, work };
 }
 
-test("pieces of work share the time of one turn, and the next turn has its own", () => {
+test("all work in a turn shares one budget, which resets for the next turn", () => {
   const { clock, work } = given();
   assert.deepEqual([work(1.5), work(1.5), work(1.5), work(0)], [true, true, true, false]);
   clock.advance(0);
   assert.equal(work(1), true);
 });
 
-test("what is read between the pieces of a turn with much to do counts too", () => {
+test("in a busy turn, the time between pieces of work counts too", () => {
   const { clock, work } = given();
   assert.equal(work(1), true);
   clock.workedMs += 3;
   assert.equal(work(0), false);
 });
 
-test("long work can ask whether it is over", () => {
+test("long-running work can check whether the budget is exhausted", () => {
   const { clock, budget } = given();
   budget.begin(clock.monotonicMs());
   clock.workedMs += 3.5;
@@ -48,7 +48,7 @@ test("long work can ask whether it is over", () => {
   assert.equal(budget.isOver(), true);
 });
 
-test("quiet turns ask the clock for nothing", () => {
+test("quiet turns schedule no callback", () => {
   const { clock, work } = given();
   for (let i = 0; i < 9; i++) {
     assert.equal(work(0.1), true);
@@ -56,7 +56,7 @@ test("quiet turns ask the clock for nothing", () => {
   }
 });
 
-test("work that was put off has a share of its own", () => {
+test("deferred work has a separate budget", () => {
   const { clock, budget, work } = given();
   work(10);
   budget.beginShare(clock.monotonicMs());

@@ -1,27 +1,27 @@
-/**
- * How long a turn of the event loop goes on with the work of clients. A turn takes all that has arrived meanwhile, of
- * however many connections; what it has no time for is put off, so that timers and everyone else get their turn too.
- *
- *   events come:   begin ─► work, asking isOver between pieces ─► end      together BUDGET_MS of one turn
- *   put off:       beginShare ─► work, asking isOver between pieces        SHARE_MS for each kind of work
- *
- * Nothing tells when a turn ends. Once its work is worth noticing, a deferred call marks the end, and until then all
- * time counts, also that in which the system reads sockets; quiet turns cost nothing.
- */
 import type { Clock } from "@vivarium/core/runtime";
 
-/** Milliseconds of a turn for work as it arrives. */
+/** Milliseconds per turn for newly arrived work. */
 const BUDGET_MS = 4;
-/** Milliseconds of a turn for each kind of work that was put off. */
+/** Milliseconds per turn for each kind of deferred work. */
 const SHARE_MS = 3;
-/** Work of so many milliseconds is worth looking for the end of the turn. */
+/** After this many milliseconds of work, a callback is scheduled to detect the end of the turn. */
 const NOTICEABLE_MS = 1;
 
+/**
+ * Limits the time that one event-loop turn spends on client work. Work beyond the budget is deferred, so that timers
+ * and other clients are not starved.
+ *
+ *   new work:        begin ─► work, checking isExhausted ─► end      BUDGET_MS in total per turn
+ *   deferred work:   beginSlice ─► work, checking isExhausted        SLICE_MS for each kind of work
+ *
+ * Node.js does not signal the end of a turn. Once a turn has done significant work, a deferred callback marks its end.
+ * Until then all elapsed time counts, including socket reads. Quiet turns schedule nothing.
+ */
 export class TurnBudget {
   readonly #clock: Clock;
   #startMs = 0;
   #endMs = 0;
-  /** Worked since a turn has last ended, as far as that is known. */
+  /** The time used since the last detected end of a turn. */
   #usedMs = 0;
   #isEndAwaited = false;
   readonly #turnEnded = (): void => {
@@ -33,24 +33,24 @@ export class TurnBudget {
     this.#clock = clock;
   }
 
-  /** Work begins that has just arrived. False: this turn has no time for it. */
+  /** Starts newly arrived work. Returns false if this turn has no time left for it. */
   begin(nowMs: number): boolean {
     this.#startMs = nowMs;
     if (!this.#isEndAwaited) this.#endMs = nowMs + BUDGET_MS - this.#usedMs;
     return nowMs < this.#endMs;
   }
 
-  /** Work goes on that was put off. */
+  /** Starts a time slice for deferred work. */
   beginShare(nowMs: number): void {
     this.#endMs = nowMs + SHARE_MS;
   }
 
-  /** Whether the work at hand has had its time. */
+  /** Whether the current work has used up its time. */
   isOver(): boolean {
     return this.#clock.monotonicMs() >= this.#endMs;
   }
 
-  /** What began by `begin` has ended. */
+  /** Ends the work started by `begin`. */
   end(): void {
     if (this.#isEndAwaited) return;
     const nowMs = this.#clock.monotonicMs();

@@ -1,8 +1,3 @@
-/**
- * Keeps watches from filling the heap. While they take more than `watchMemoryLimit`, the connection that has most is closed:
- * its client is told so, and loses no event, whereas a watch that was refused at a reconnect would be missing silently.
- */
-
 import { broken } from "@vivarium/core/base";
 import type { Clock, LogThrottle } from "@vivarium/core/runtime";
 import type { WatchTable } from "../tree/index.ts";
@@ -18,6 +13,10 @@ export interface WatchLimitOptions {
   readonly log: LogThrottle;
 }
 
+/**
+ * Keeps watches from filling the heap. While they exceed `watchMemoryLimit`, the connection with the most watches is
+ * closed. A client notices a closed connection, whereas a watch refused during a reconnect would lose events silently.
+ */
 export class WatchLimit {
   readonly #options: WatchLimitOptions;
   readonly #removals: LooseEnds;
@@ -27,22 +26,24 @@ export class WatchLimit {
     this.#removals = new LooseEnds({ clock: options.clock, budget: options.listener.budget });
   }
 
-  /** The connection is over, and its watches go. */
+  /** Removes the watches of a closed connection. */
   forget(connection: ClientConnection): void {
     const left = this.#options.watches.removeWatcher(connection);
     if (left !== undefined) this.#removals.push(left);
   }
 
   /**
-   * Charges and limits watches after a read. No connection is closed while watches of a closed one are left.
+   * Charges and limits watches after a read. The watches of closed connections are removed before any other connection
+   * is closed.
    */
   enforce(asker: ClientConnection): void {
-    // It can have been closed in the middle of its setWatches.
+    // The connection may have been closed in the middle of its setWatches request.
     if (asker.state === "closed") this.forget(asker);
     const { watches, limitBytes, listener } = this.#options;
     if (!watches.isEmpty || asker.memory.hasWatches) {
       asker.memory.updateWatches();
-      // The watches of closed connections are no longer charged, so they must go at least as fast as new ones come.
+      // The watches of closed connections are no longer charged, so they must be removed at least as fast as new ones
+      // are added.
       while (watches.heapBytes > listener.memoryBudget.limitBytes / 2 && this.#removals.step());
     }
     while (watches.heapBytes > limitBytes) {
@@ -52,12 +53,12 @@ export class WatchLimit {
 
   #dropLargest(): void {
     const { watches, limitBytes, log } = this.#options;
-    const largest = (watches.largestWatcher() ?? broken("watches have a watcher")) as ClientConnection;
-    // It is of the term before.
+    const largest = (watches.largestWatcher() ?? broken("a non-empty watch table has a watcher")) as ClientConnection;
+    // The connection belongs to the previous term.
     if (largest.state === "closed") return this.forget(largest);
-    log.warn("closed the connection that has most watches, for they take too much memory", {
+    log.warn("closed the connection with the most watches because watches exceed watchMemoryLimit", {
       client: largest.describe(),
-      itsBytes: watches.heapBytesOf(largest),
+      watchBytes: watches.heapBytesOf(largest),
       limitBytes,
       advice: "watch subtrees instead of single nodes, or raise watchMemoryLimit",
     });

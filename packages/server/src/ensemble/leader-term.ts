@@ -420,7 +420,7 @@ export class LeaderTerm implements Term {
   }
 
   #revalidate({ link, sessionId, timeOut }: { link: Link; sessionId: bigint; timeOut: number }): void {
-    this.#peer.stats.revalidationsHeard++;
+    this.#peer.stats.revalidationsReceived++;
     const owner = this.#streams.get(link);
     const session = this.#sessions.claim({ id: sessionId, timeoutMs: timeOut, nowMs: this.#nowMs, owner });
     if (session !== null) this.#reportedBy(link, session, this.#nowMs);

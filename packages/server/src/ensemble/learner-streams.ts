@@ -253,8 +253,8 @@ export class LearnerStreams {
     for (const link of to) this.#streams.get(link)?.send(packet);
     if (packet.type !== QuorumPacketType.DIFF && packet.type !== QuorumPacketType.TRUNC) return;
     const { stats } = this.#options.peer;
-    stats.differencesSent++;
-    stats.differencesUnderWay.add(this.#options.counts().differencesUnderWay);
+    stats.diffsSent++;
+    stats.diffSyncsInFlight.add(this.#options.counts().differencesUnderWay);
   }
 
   close(link: Link, reason: string): void {
@@ -279,7 +279,7 @@ export class LearnerStreams {
     const { database, initLimit, config, stats } = peer;
     const source = database.tree.snapshotSource();
     stats.snapshotsSent++;
-    stats.snapshotsUnderWay.add(counts().snapshotsUnderWay);
+    stats.snapshotSyncsInFlight.add(counts().snapshotsUnderWay);
     work.do(stream.sendSnapshot(source, initLimit * config.tickTimeMs), {
       done: () => input({ type: "snapshotSent", link }),
       failed: (error) => stream.close(`the snapshot could not be sent: ${error.message}`),

@@ -30,7 +30,9 @@ for (const role of ["leader", "follower", "observer"] as const) {
       assert.ok(end.error instanceof InvariantError, `${end.error}`);
       await ensemble.until("its client is let go", () => client.isClosed, WITHIN_MS);
       await ensemble.clock.runUntil(victim.peer.stop().catch(() => {}));
-      assert.deepEqual(victim.said("error"), ["this server ends by a fault of its own; please report it"]);
+      assert.deepEqual(victim.said("error"), [
+        "the server is shutting down because of an internal error; please report it",
+      ]);
       await ensemble.restart(victim);
       await ensemble.agree({ excused: victim });
       await ensemble.end();

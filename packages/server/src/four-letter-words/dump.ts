@@ -1,4 +1,4 @@
-/** dump: sessions by the time at which they expire, ephemerals by session, connections by the time they are closed. */
+/** The `dump` command: lists sessions by expiry time, ephemerals by session, and connections by expiry time. */
 
 import { escapeControls } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
@@ -27,7 +27,10 @@ export function* dump({ server }: WordContext): Generator<string, void, void> {
   yield* expirySets(server.clock, "Connections", listener.expirySets(), describe);
 }
 
-/** Outside of the heap, for a slow reader keeps it: there may be millions. */
+/**
+ * Returns a Buffer to keep the text off the heap: there may be millions of paths, and a slow reader holds them for
+ * long.
+ */
 function pathLines(paths: readonly string[]): Buffer {
   return Buffer.from(paths.length === 0 ? "" : `\t${paths.map(escapeControls).join("\n\t")}\n`);
 }
@@ -70,7 +73,7 @@ function* expirySets<T>(
   }
 }
 
-/** "Mon Nov 23 04:47:17 UTC 2026", as Java's Date prints itself. */
+/** Formats a date like Java's `Date.toString`: "Mon Nov 23 04:47:17 UTC 2026". */
 function asJavaPrints(date: Date): string {
   const [weekday, day, month, year, time] = date.toUTCString().replace(",", "").split(" ");
   return `${weekday} ${month} ${day} ${time} UTC ${year}`;

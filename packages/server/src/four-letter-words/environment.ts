@@ -1,4 +1,3 @@
-/** envi. The java.* lines stay, because tools look for them; they tell what runs this server instead. */
 import os from "node:os";
 import process from "node:process";
 import { account } from "@vivarium/core/runtime";
@@ -6,6 +5,10 @@ import { FULL_VERSION } from "../service/version.ts";
 
 const MIB = 1024 * 1024;
 
+/**
+ * The `envi` command. It keeps the java.* keys because tools look for them, and fills them with Node.js values where
+ * possible.
+ */
 export function environment(): string {
   return `Environment:\n${environmentEntries()
     .map(([key, value]) => `${key}=${value}\n`)

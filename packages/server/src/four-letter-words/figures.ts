@@ -1,11 +1,11 @@
-/** Figures as Java prints them, since that is what tools parse. */
+/** Formats numbers as Java does, because monitoring tools parse the output. */
 
-/** A long. */
+/** Converts to a Java long. */
 export function whole(value: number): number {
   return Math.floor(value);
 }
 
-/** A double, rounded to four decimals: at least one of them shows. */
+/** Formats a Java double with one to four decimals. */
 export function average(value: number): string {
   const text = String(Math.round(value * 10_000) / 10_000);
   return text.includes(".") ? text : `${text}.0`;

@@ -1,4 +1,4 @@
-// Four-letter words: formats to the letter, because tools parse them; who may ask; and that every answer arrives whole.
+// Four-letter words: their exact output formats (tools parse them), access control, and complete delivery of responses.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { TestBed } from "../service/testing/test-bed.ts";
 
 const ALL = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
 
-/** What a word needs behind it. */
+/** The argument bytes that must follow a four-letter word. */
 const argumentOf = (word: string) => (word === "stmk" ? "\0\0\0\0\0\0\x01\x32" : "");
 
 async function busyBed() {
@@ -119,7 +119,7 @@ test("envi has a line for each key that Apache ZooKeeper prints, in its order", 
   await bed.stop();
 });
 
-test("mntr: every line is a key and a value, no key twice, and figures follow what happened", async () => {
+test("mntr: every line has a unique key and a value, and the metrics reflect the activity", async () => {
   const { bed, client } = await busyBed();
   const lines = (await bed.word("mntr")).trimEnd().split("\n");
   for (const line of lines.slice(2, -2)) assert.match(line, /^zk_[a-z0-9_]+\t-?[0-9]+(\.[0-9]{1,4})?$/);
@@ -149,14 +149,14 @@ test("mntr: every line is a key and a value, no key twice, and figures follow wh
     zk_last_client_response_size: "43",
   };
   for (const [key, value] of Object.entries(expected)) assert.equal(figures.get(key), value, key);
-  assert.ok(!figures.has("zk_peer_state"), "only a member of an ensemble has one");
+  assert.ok(!figures.has("zk_peer_state"), "only an ensemble member has a peer state");
   client.connection.destroy();
   await bed.settle();
   assert.match(await bed.word("mntr"), /^zk_connection_drop_count\t1$/m);
   await bed.stop();
 });
 
-test("mntr: what monitoring scripts look for is in the first 2048 bytes, because some read no more", async () => {
+test("mntr: the metrics that monitoring scripts need are in the first 2048 bytes, because some read no more", async () => {
   const bed = await TestBed.start();
   const start = (await bed.word("mntr")).slice(0, 2048);
   const wanted =
@@ -168,7 +168,7 @@ test("mntr: what monitoring scripts look for is in the first 2048 bytes, because
   await bed.stop();
 });
 
-test("mntr: quotas are added up by the first part of their paths", async () => {
+test("mntr: quotas are summed by top-level path", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   for (const path of ["/a", "/a/b", "/a/c", "/zookeeper/quota/a"]) await client.call(create(path));
@@ -191,7 +191,7 @@ test("mntr: quotas are added up by the first part of their paths", async () => {
   await bed.stop();
 });
 
-test("mntr: changes by how many watchers they were told to", async () => {
+test("mntr: reports how many watchers each kind of change notified", async () => {
   const bed = await TestBed.start();
   const [one, other] = [await bed.client({ timeOut: 10_000 }), await bed.client({ timeOut: 10_000 })];
   for (const client of [one, other]) {
@@ -214,7 +214,7 @@ test("mntr: changes by how many watchers they were told to", async () => {
   await bed.stop();
 });
 
-test("srst and crst begin the counting anew", async () => {
+test("srst and crst reset the counters", async () => {
   const { bed, client } = await busyBed();
   await bed.word("srst");
   const after = await bed.word("mntr");
@@ -229,7 +229,7 @@ test("srst and crst begin the counting anew", async () => {
   await bed.stop();
 });
 
-test("stmk sets what gtmk tells; without its eight bytes it is closed at once", async () => {
+test("stmk sets the mask that gtmk returns; without its eight-byte argument the connection is closed", async () => {
   const bed = await TestBed.start();
   assert.equal(await bed.word("stmk\0\0\0\0\0\0\0\x07"), "7");
   for (const cut of ["stmk", "stmk\0\0"]) {
@@ -243,7 +243,7 @@ test("stmk sets what gtmk tells; without its eight bytes it is closed at once", 
   await bed.stop();
 });
 
-test("an IPv6 client is shown as Java shows it", async () => {
+test("an IPv6 client address is formatted as in Java", async () => {
   const bed = await TestBed.start();
   const client = await bed.client({ address: "2001:db8::9" });
   const port = client.connection.localPort;
@@ -262,7 +262,7 @@ test("wchs counts standard watches as Apache ZooKeeper does, mntr all of them", 
   await bed.stop();
 });
 
-test("hash tells the digest of every 128th transaction", async () => {
+test("hash reports the digest of every 128th transaction", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   for (let i = 0; i < 300; i++) client.send(setData("/none", "x"));
@@ -271,7 +271,7 @@ test("hash tells the digest of every 128th transaction", async () => {
   await bed.stop();
 });
 
-test("only words of 4lw.commands.whitelist are answered, the others told so; srvr always", async () => {
+test("commands outside 4lw.commands.whitelist are refused with a message, except srvr", async () => {
   const bed = await TestBed.start({ "4lw.commands.whitelist": "ruok, mntr" });
   for (const word of ALL) {
     const text = await bed.word(word + argumentOf(word));
@@ -281,7 +281,7 @@ test("only words of 4lw.commands.whitelist are answered, the others told so; srv
   await bed.stop();
 });
 
-test("while nobody is served, words say so, except those that need no server", async () => {
+test("a server that is not serving reports that, except for commands that work without a service", async () => {
   const bed = await TestBed.start();
   const { listener } = bed.server;
   const { service } = listener;
@@ -300,7 +300,7 @@ test("while nobody is served, words say so, except those that need no server", a
 });
 
 for (const word of ALL) {
-  test(`${word} is answered to the end, once, also to who has said that no more will come`, async () => {
+  test(`${word} gets one complete response, even after a half-close or with extra input`, async () => {
     const { bed } = await busyBed();
     const whole = await bed.word(word + argumentOf(word));
     const client = await bed.connect();
@@ -320,7 +320,7 @@ for (const word of ALL) {
   });
 }
 
-test("telnet's interrupt ends the connection without an answer and without a line in the log", async () => {
+test("telnet's interrupt closes the connection without a response or a log line", async () => {
   const bed = await TestBed.start();
   const client = await bed.connect();
   client.sendBytes(Uint8Array.of(0xff, 0xf4, 0xff, 0xfd, 6));
@@ -331,10 +331,10 @@ test("telnet's interrupt ends the connection without an answer and without a lin
   await bed.stop();
 });
 
-test("a long answer is given in pieces: others are served meanwhile, and a slow reader takes no memory", async () => {
+test("a long response is streamed: other clients are served meanwhile, and a slow reader uses bounded memory", async () => {
   const bed = await TestBed.start({ maxClientCnxns: 0 });
   const client = await bed.client();
-  const paths = Array.from({ length: 40_000 }, (_, i) => `/watched/by/somebody/node-${i}`);
+  const paths = Array.from({ length: 40_000 }, (_, i) => `/watched/by/a-client/node-${i}`);
   await client.call(watchAll(paths.slice(0, 20_000)));
   await client.call(watchAll(paths.slice(20_000)));
   const slow = await bed.connect();
@@ -344,7 +344,7 @@ test("a long answer is given in pieces: others are served meanwhile, and a slow 
   const [connection] = [...bed.server.listener.connections()].filter(({ state }) => state === "answering");
   assert.ok(connection);
   const waiting = connection.socket.bufferedBytes + connection.outlet.out.length;
-  assert.ok(waiting > 1_000_000 && waiting < 1_300_000, `${waiting} bytes wait`);
+  assert.ok(waiting > 1_000_000 && waiting < 1_300_000, `${waiting} bytes are buffered`);
   assert.equal(await client.outcome(exists("/")), "OK");
   slow.connection.resume();
   await bed.clock.run(2000);

@@ -1,8 +1,9 @@
 /**
- * Four-letter words: what people and monitoring tools ask on the client port before any ConnectRequest. The first four
- * bytes, read as a frame's length, are the word. The answer is text, then the connection closes.
+ * Four-letter words: text commands that operators and monitoring tools send to the client port instead of a
+ * ConnectRequest. The command takes the place of the first frame's length. The server responds with text and closes the
+ * connection.
  *
- * Formats are Apache ZooKeeper's to the letter, because tools parse them. Source: client protocol facts, section 14.
+ * The output matches Apache ZooKeeper's exactly, because tools parse it.
  */
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
@@ -18,21 +19,24 @@ import type { WordContext } from "./word-context.ts";
 export type { WordContext } from "./word-context.ts";
 
 const NOT_SERVING = "This ZooKeeper instance is not currently serving requests\n";
-/** What telnet sends when its user interrupts it: closed without an answer or a log line. */
+/** The bytes that telnet sends on Ctrl-C. The connection is closed without a response or a log line. */
 const TELNET_CLOSE = 0xfff4fffd | 0;
-/** How much of a long answer one turn of the event loop may collect: about a millisecond's work. */
+/** How much of a long response is generated per event-loop turn: about a millisecond of work. */
 const TURN_CHARACTERS = 64 << 10;
-/** How long to wait for a client that does not take what it asked for. */
+/** The polling interval while a client is not reading its response. */
 const SLOW_READER_MS = 10;
 
-/** At once, later, or in pieces because it may be long. */
+/** An immediate response, an asynchronous one, or a long one that is generated in chunks. */
 type Answer = string | Promise<string> | Generator<string, void, void>;
 
 interface Word {
   answer(context: WordContext): Answer;
-  /** Answered also while the server is not in service. */
+  /** Whether the command also works while the server is not serving clients. */
   always?: boolean;
-  /** It shows session IDs or znode paths, or changes counters: required authentication applies, as to its admin command. */
+  /**
+   * Whether required authentication applies, as it does to the equivalent admin command. Set for commands that show
+   * session IDs or znode paths, or change counters.
+   */
   isRestricted?: boolean;
 }
 
@@ -68,8 +72,8 @@ function wordNumber(name: string): number {
 }
 
 /**
- * Answers the word whose letters are `number`, and closes the connection.
- * @returns false when it is no word, and so the length of a ConnectRequest
+ * Executes the four-letter word encoded in `number`, and closes the connection.
+ * @returns false if `number` is not a four-letter word, in which case it is the length of a ConnectRequest
  */
 export function answerFourLetterWord(context: WordContext, connection: ClientConnection, number: number): boolean {
   if (number === TELNET_CLOSE) {
@@ -96,7 +100,9 @@ export function answerFourLetterWord(context: WordContext, connection: ClientCon
   return true;
 }
 
-/** Why a word is not answered; undefined if it is. A word carries no credentials, only an address and a certificate. */
+/**
+ * Why a command is refused; undefined if it is allowed. Its sender can be identified only by address or certificate.
+ */
 function refusalOf({ allowed, config, asking }: WordContext, name: string): string | undefined {
   if (!allowed.has(name)) return "it is not in the whitelist";
   const required = words[name]?.isRestricted && config.enforceAuthCommands ? requiredSchemes(config) : null;
@@ -105,7 +111,7 @@ function refusalOf({ allowed, config, asking }: WordContext, name: string): stri
   return "this server requires authentication: use the admin command of that name, or set enforce.auth.commands=false";
 }
 
-/** One turn's worth of a long answer; the next turns give the rest, as fast as the client takes it. */
+/** Sends one turn's worth of a long response, and the rest in later turns as fast as the client reads it. */
 function tell(connection: ClientConnection, name: string, pieces: Generator<string, void, void>, clock: Clock): void {
   let text = "";
   while (text.length < TURN_CHARACTERS) {
@@ -136,7 +142,7 @@ function answer(context: WordContext, name: string): Answer {
   return word.answer(context);
 }
 
-/** stmk carries eight more bytes. False if they did not come with it. */
+/** Reads the eight-byte argument of stmk. Returns false if it did not arrive with the command. */
 function takeTraceMask(connection: ClientConnection): boolean {
   const bytes = connection.intake.frames.pending >= 12 ? connection.intake.frames.take(12) : undefined;
   if (bytes === undefined) return false;

@@ -1,8 +1,3 @@
-/**
- * mntr: one figure a line, `zk_<name>\t<value>`, under the names that Apache ZooKeeper's dashboards know. A summary is
- * several lines. What stands here is in `figures`.
- */
-
 import { escapeControls } from "@vivarium/core/base";
 import { figuresOf } from "../metrics/all-figures.ts";
 import type { Figure } from "../metrics/figure.ts";
@@ -12,14 +7,18 @@ import { FULL_VERSION } from "../service/version.ts";
 import { average, whole } from "./figures.ts";
 import type { WordContext } from "./word-context.ts";
 
-/** One line: a figure, or a part of a summary. */
+/** One line of output: a metric, or one statistic of a summary. */
 export interface MonitorLine {
   readonly name: string;
   readonly value: string | number;
-  /** Printed with its fractions, as Java prints a double. */
+  /** Whether the value is printed as a Java double. */
   readonly isFraction: boolean;
 }
 
+/**
+ * The `mntr` command: prints one metric per line as `zk_<name>\t<value>`, using Apache ZooKeeper's names. A summary
+ * takes several lines. The metrics are defined in ../metrics.
+ */
 export function monitor(context: WordContext): string {
   let text = "";
   for (const { name, value, isFraction } of monitorLines(context)) {
@@ -32,7 +31,7 @@ export function* monitorLines(facts: ServerFacts): Generator<MonitorLine, void, 
   yield word("version", FULL_VERSION);
   yield word("server_state", facts.serverState);
   const { ensemble, server } = facts;
-  // Who serves has left election and synchronisation behind.
+  // A member that is serving has finished election and synchronization, so it is in the broadcast phase.
   const doing = ensemble && server && PEER_STATES[facts.serverState as keyof typeof PEER_STATES];
   if (doing) yield word("peer_state", `${doing} - broadcast`);
   const figures = [...figuresOf(facts)].sort((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind));
@@ -43,7 +42,10 @@ export function* monitorLines(facts: ServerFacts): Generator<MonitorLine, void, 
   yield word("cluster_id_state", clusterId.isConfirmed ? "confirmed" : "provisional");
 }
 
-/** As in Apache ZooKeeper: its own check_zookeeper.py reads the first 2048 bytes and no more, and looks for gauges there. */
+/**
+ * The output order, as in Apache ZooKeeper. Its check_zookeeper.py reads only the first 2048 bytes and expects the
+ * gauges there.
+ */
 const KINDS = ["gauge", "counter", "summary"];
 
 const word = (name: string, value: string): MonitorLine => ({ name, value, isFraction: false });

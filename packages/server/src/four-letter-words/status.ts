@@ -1,4 +1,4 @@
-/** srvr, stat, cons and conf. */
+/** The `srvr`, `stat`, `cons` and `conf` commands. */
 import { Role, sessionHex, zxidHex } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { EnsembleFacts } from "../metrics/ensemble-facts.ts";
@@ -6,7 +6,7 @@ import { FULL_VERSION } from "../service/version.ts";
 import { average, whole } from "./figures.ts";
 import type { WordContext } from "./word-context.ts";
 
-/** The number of the only election algorithm that is left. */
+/** The `electionAlg` number of the only election algorithm that Apache ZooKeeper still supports. */
 const FAST_LEADER_ELECTION = 3;
 
 export function serverStatus(context: WordContext, options: { withClients: boolean }): string {
@@ -43,14 +43,14 @@ function clientLines(context: WordContext): string {
   return text;
 }
 
-/** Those of the port that was asked, as Apache's servers list them. */
+/** Lists only the connections of the port that received the command, as Apache ZooKeeper does. */
 function* connectionsOf({ server, asking }: WordContext): Generator<ClientConnection, void, void> {
   for (const connection of server?.listener.connections() ?? []) {
     if (connection.isSecure === asking.isSecure) yield connection;
   }
 }
 
-/** The bracket holds the selector's interest: 1 while requests are read. */
+/** The number in brackets mimics Java's selector interest set: 1 while the connection is being read. */
 function connectionLine(c: ClientConnection, { brief }: { brief: boolean }): string {
   const { intake, figures, session } = c;
   const { received, sent, latency, last } = figures;
@@ -85,7 +85,7 @@ export async function configuration(context: WordContext): Promise<string> {
   ];
   const text = lines.map(([key, value]) => `${key}=${value}\n`).join("");
   if (context.ensemble === undefined) return text;
-  // Without a quorum it cannot say who the members are.
+  // Without a quorum the server does not know the current membership.
   const members = context.serverState === "read-only" ? "" : `membership: \n${context.ensemble.membership.text}`;
   return text + ensembleConfiguration(context.ensemble) + members;
 }

@@ -1,4 +1,4 @@
-/** wchs, wchc and wchp. As in Apache ZooKeeper they speak of data watches only. */
+/** The `wchs`, `wchc` and `wchp` commands. As in Apache ZooKeeper, they report data watches only. */
 
 import { escapeControls } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";

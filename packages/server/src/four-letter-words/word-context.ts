@@ -1,10 +1,10 @@
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { ServerFacts } from "../service/server-facts.ts";
 
-/** What four-letter words can see. */
+/** The server state available to four-letter words. */
 export interface WordContext extends ServerFacts {
-  /** The words that `4lw.commands.whitelist` lets through. */
+  /** The commands allowed by `4lw.commands.whitelist`. */
   readonly allowed: ReadonlySet<string>;
-  /** Who asks. Where connections are listed, they are those of the same port. */
+  /** The connection that sent the command. */
   readonly asking: ClientConnection;
 }

@@ -1,4 +1,5 @@
-// The table of figures against what a real Apache ZooKeeper 3.9.5 gives (tests/interop/capture/metrics.mjs), and against its page.
+// Checks the metric definitions against a capture from Apache ZooKeeper 3.9.5 (tests/interop/capture/metrics.mjs) and
+// against docs/metrics.md.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -11,7 +12,7 @@ const at = (path: string) => new URL(`../../${path}`, import.meta.url);
 interface Metric {
   name: string;
   kind: string;
-  /** Labels that were seen; a metric that had nothing to tell has none. */
+  /** The labels in the capture. A metric without samples has none. */
   labels: string[];
 }
 
@@ -29,7 +30,7 @@ const rows = new Map(
     .map(({ described }) => [described.name, described]),
 );
 
-test("each metric of Apache ZooKeeper is here, of the same kind and with the same labels, or has a reason not to be", () => {
+test("each Apache ZooKeeper metric is either defined with the same kind and labels or listed as unsupported", () => {
   const missing = new Set(notHere.flatMap(({ names }) => names));
   for (const { name, kind, labels } of apaches) {
     const row = rows.get(name);
@@ -44,7 +45,7 @@ test("each metric of Apache ZooKeeper is here, of the same kind and with the sam
   assert.deepEqual(
     [...missing].filter((name) => !known.has(name)),
     [],
-    "no reason for what nobody misses",
+    "every metric listed as unsupported exists in Apache ZooKeeper",
   );
 });
 

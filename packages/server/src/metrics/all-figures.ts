@@ -1,4 +1,4 @@
-/** All figures that a server has of itself, by what they are about. */
+/** All metric definitions, grouped by topic. */
 
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { DigestAlarm } from "../service/digest-alarm.ts";
@@ -14,23 +14,23 @@ import { quotaSums } from "./quota-sums.ts";
 import type { ServerStats } from "./server-stats.ts";
 
 export const figureRows: Readonly<Record<string, readonly FigureRow[]>> = {
-  "The ensemble": ensembleFigures,
-  "A leader": leaderFigures,
-  "A learner": learnerFigures,
+  Ensemble: ensembleFigures,
+  Leader: leaderFigures,
+  Learner: learnerFigures,
   "Connections and sessions": connectionFigures,
   Packets: packetFigures,
   Requests: requestFigures,
-  "Requests by kind": operationFigures,
-  "The tree": treeFigures,
+  "Requests by type": operationFigures,
+  "Data tree": treeFigures,
   Watches: watchFigures,
   Quotas: quotaFigures,
   "Log and snapshots": storageFigures,
-  "The process": processFigures,
+  Process: processFigures,
 };
 
 const rows = Object.values(figureRows).flat();
 
-/** What the figures are now. Those that this server does not have, by its role or because it serves nobody, are left out. */
+/** Reads the current values. Omits metrics that do not apply to this server's role, or while it is not serving. */
 export function* figuresOf(known: {
   readonly server: ServerInService | null;
   readonly stats: ServerStats;

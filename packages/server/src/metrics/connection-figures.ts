@@ -1,18 +1,18 @@
-/** What the `cons` word shows of one connection's requests, and `crst` resets. */
 import { opName } from "@vivarium/core/protocol";
 import { Summary } from "./summary.ts";
 
 /** The last request that was answered. */
 export interface LastRequest {
-  /** Four letters; "NA" before the first. */
+  /** The abbreviated operation name; "NA" before the first request. */
   readonly op: string;
   readonly cxid: number;
   readonly zxid: number;
   readonly responseMs: number;
 }
 
+/** The request statistics of one connection. The `cons` command shows them and `crst` resets them. */
 export class ConnectionFigures {
-  /** By the wall clock. */
+  /** The wall-clock time at which the connection was accepted. */
   readonly establishedMs: number;
   readonly latency = new Summary();
   received = 0;
@@ -39,7 +39,7 @@ export class ConnectionFigures {
     this.latency.add(latencyMs);
     this.lastLatencyMs = latencyMs;
     this.#lastResponseMs = nowMs;
-    // The client's last real request is of interest, not its pings.
+    // Pings have a negative xid and do not count as the client's last request.
     if (request.xid >= 0) this.#lastCxid = request.xid;
     this.#lastZxid = zxid;
     this.#lastType = request.type;
@@ -90,7 +90,7 @@ const LETTERS: Record<string, string> = {
   whoAmI: "HOMI",
 };
 
-/** The four letters by which the `cons` word names the last operation. */
+/** The abbreviation that the `cons` command shows for an operation. */
 function opCodeLetters(type: number): string {
   return LETTERS[opName(type)] ?? "OP";
 }

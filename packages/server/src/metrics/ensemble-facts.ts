@@ -1,7 +1,6 @@
-/** The state of an ensemble member as metrics, four-letter words and admin commands read it. */
 import type { Member } from "@vivarium/core/protocol";
 
-/** What a member of an ensemble says of it. */
+/** The state of an ensemble member, for metrics, four-letter words and admin commands. */
 export interface EnsembleFacts {
   readonly membership: {
     readonly self: Member;
@@ -9,18 +8,21 @@ export interface EnsembleFacts {
     readonly voters: readonly number[];
     readonly text: string;
   };
-  /** Whom this server follows, itself if it leads; null while it looks for a leader. */
+  /** The leader's server ID, which may be this server's; null during an election. */
   readonly leaderId: number | null;
-  /** Whom this server learns from: the leader, or a follower that serves observers; itself if it leads, null before it is connected. */
+  /**
+   * The server that this one replicates from: the leader, or a follower that serves observers. A leader reports its own
+   * ID. Null until connected.
+   */
   readonly masterId: number | null;
-  /** For how long a learner has been behind what its leader had proposed; 0 for one that keeps up, and for a leader. */
+  /** How long this learner has been behind the leader's proposals; 0 if it is caught up or is the leader. */
   readonly lagMs: number;
   /** In ticks. */
   readonly initLimit: number;
   readonly syncLimit: number;
-  /** Those that learn from this server and are in step; undefined where observers do not come. */
+  /** The synced observers that replicate from this server; undefined if it does not serve observers. */
   readonly observers: readonly ObserverLink[] | undefined;
-  /** Only where this is the leader. */
+  /** Undefined unless this server is the leader. */
   readonly leader: LeaderFigures | undefined;
   readonly repair: RepairFacts;
 }
@@ -32,27 +34,27 @@ export interface RepairFacts {
   readonly recentAttempts: number;
 }
 
-/** The connection of an observer that is in step. */
+/** The connection of a synced observer. */
 export interface ObserverLink {
   readonly serverId: number;
   readonly address: string;
   readonly connectedWallMs: number;
   readonly packetsReceived: number;
   readonly packetsSent: number;
-  /** Sent, and not taken by its socket yet. */
+  /** Bytes written to the socket but not yet sent. */
   readonly queuedBytes: number;
 }
 
-/** What a leader knows of its term. */
+/** The state of a leader's current term. */
 export interface LeaderFigures {
-  /** Connections of learners, however far they are. */
+  /** Connected learners, whether synced or not. */
   readonly learners: number;
-  /** Told every proposal; those that do not vote included. */
+  /** Followers that receive every proposal, including non-voting ones. */
   readonly syncedFollowers: number;
   readonly syncedNonVotingFollowers: number;
   readonly syncedObservers: number;
-  /** Syncs of its own clients that are not answered yet. */
+  /** Unanswered sync requests of the leader's own clients. */
   readonly pendingSyncs: number;
-  /** In bytes; -1 when there was none. As text: last/min/max. */
+  /** In bytes; -1 before the first proposal. `toString` returns last/min/max. */
   readonly proposalSizes: { readonly last: number; readonly min: number; readonly max: number; toString(): string };
 }

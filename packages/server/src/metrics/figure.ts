@@ -1,10 +1,10 @@
 /**
- * Figures as data: each row says what a figure is called, what kind it is, in which unit, what it means, and where it is
- * read. Printers (the word `mntr`, and those in the room `admin`) know nothing of single figures.
+ * Metrics are declared as data. Each definition gives a name, kind, unit, description and a way to read the value.
+ * Exporters (`mntr` and those in the `admin` module) know nothing about individual metrics.
  *
- *   ServerStats, the server, its ensemble ─► rows (figures/of-*.ts) ─► figuresOf() ─► a printer
+ *   ServerStats, server, ensemble ─► definitions (*-metrics.ts) ─► collectMetrics() ─► exporter
  *
- * Names and kinds are Apache ZooKeeper's where it has the figure, because dashboards and alerts are built on them.
+ * Names and kinds match Apache ZooKeeper's where it has the metric, because dashboards and alerts depend on them.
  */
 
 import type { SessionPasswordStatus } from "../auth/index.ts";
@@ -15,32 +15,32 @@ import type { QuotaSums } from "./quota-sums.ts";
 import type { ServerStats } from "./server-stats.ts";
 import type { Distribution } from "./summary.ts";
 
-/** Where figures are read. */
+/** The state from which metrics are read. */
 export interface FigureSource {
-  /** Null while this process serves nobody. */
+  /** Null while the server is not serving clients. */
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
   readonly digestAlarm?: DigestAlarm["state"];
   readonly sessionPasswords?: SessionPasswordStatus | undefined;
   /** Undefined on a standalone server. */
   readonly ensemble: EnsembleFacts | undefined;
-  /** Undefined where this server does not lead. */
+  /** Undefined unless this server is the leader. */
   readonly leader: LeaderFigures | undefined;
   readonly quotas: QuotaSums;
 }
 
-/** What is counted, measured or summed up; `""` for a share. */
+/** The unit of a metric; `""` for a dimensionless value. */
 export type Unit = "" | "bytes" | "ms" | (string & {});
 
 interface Description {
   readonly name: string;
   readonly unit: Unit;
   readonly help: string;
-  /** What its samples are told apart by, such as "server"; undefined for a figure that has one sample. */
+  /** The label that distinguishes the samples, such as "server"; undefined for a metric with one sample. */
   readonly keyedBy: string | undefined;
 }
 
-/** One value of a figure. `key` says of which server or namespace it is. */
+/** One value of a metric. `key` is the label value, such as a server ID or a namespace. */
 export interface Sample<T> {
   readonly key: string | undefined;
   readonly value: T;
@@ -49,13 +49,13 @@ export interface Sample<T> {
 /** A `counter` only grows, until it is reset; a `gauge` goes up and down. */
 interface NumberDescription extends Description {
   readonly kind: "counter" | "gauge";
-  /** Whether parts of the unit mean something. */
+  /** Whether the value is fractional rather than an integer. */
   readonly isFraction: boolean;
 }
 
 interface SummaryDescription extends Description {
   readonly kind: "summary";
-  /** Whether those who read it want to know its upper quantiles, not only the middle. */
+  /** Whether the upper quantiles are exported in addition to the median. */
   readonly isDetailed: boolean;
 }
 
@@ -69,17 +69,17 @@ export interface SummaryFigure extends SummaryDescription {
 
 export type Figure = NumberFigure | SummaryFigure;
 
-/** A row of the table: a figure without its values, and where those are read. */
+/** The description of a metric and the function that reads it. */
 export interface FigureRow {
   readonly described: NumberDescription | SummaryDescription;
-  /** Undefined while there is no such figure: this server has not the role for it, or serves nobody. */
+  /** Returns undefined if the metric does not apply to this server's role, or while the server is not serving. */
   read(source: FigureSource): Figure | undefined;
 }
 
 type Keyed<T> = ReadonlyMap<string, T>;
 /** Fields of ServerStats that hold a T. */
 type FieldOf<T> = { [Field in keyof ServerStats]: ServerStats[Field] extends T ? Field : never }[keyof ServerStats];
-/** Where a figure is read: a field of ServerStats, or anything else that the source knows. */
+/** The source of a value: the name of a ServerStats field, or a function. */
 type Read<T> = FieldOf<T> | ((source: FigureSource) => T | undefined);
 
 export function counter(name: string, unit: Unit, help: string, read: Read<number>): FigureRow {
@@ -90,22 +90,22 @@ export function gauge(name: string, unit: Unit, help: string, read: Read<number>
   return numberRow({ name, unit, help, kind: "gauge" }, read);
 }
 
-/** A gauge whose fractions count. */
+/** A gauge with a fractional value. */
 export function fraction(name: string, unit: Unit, help: string, read: Read<number>): FigureRow {
   return numberRow({ name, unit, help, kind: "gauge", isFraction: true }, read);
 }
 
-/** A summary of which the middle is told. */
+/** A summary that exports its median. */
 export function summary(name: string, unit: Unit, help: string, read: Read<Distribution>): FigureRow {
   return summaryRow({ name, unit, help, isDetailed: false }, read);
 }
 
-/** A summary of which the upper quantiles are told too. */
+/** A summary that also exports its upper quantiles. */
 export function distribution(name: string, unit: Unit, help: string, read: Read<Distribution>): FigureRow {
   return summaryRow({ name, unit, help, isDetailed: true }, read);
 }
 
-/** Figures with a sample for each `key`. */
+/** Builders for metrics with one sample per value of the label `key`. */
 export const by = (key: string) => ({
   counter: (name: string, unit: Unit, help: string, read: Read<Keyed<number>>) =>
     numberRow({ name, unit, help, kind: "counter", keyedBy: key }, read),
@@ -136,7 +136,7 @@ function summaryRow(
 }
 
 function readFrom<T>(read: Read<T> | Read<Keyed<T>>, source: FigureSource): T | Keyed<T> | undefined {
-  // The field's type is what `Read` has chosen it by.
+  // The cast is safe because `Read` allows only fields of this type.
   return typeof read === "function" ? read(source) : (source.stats[read] as T | Keyed<T>);
 }
 

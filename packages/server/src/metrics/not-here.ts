@@ -1,8 +1,11 @@
-/** Metrics of Apache ZooKeeper 3.9.5 that this server does not give, and why: a made-up zero would hide that nobody looks. */
+/**
+ * Apache ZooKeeper 3.9.5 metrics that this server does not export, with the reasons. Exporting a constant zero would
+ * hide that nothing is measured.
+ */
 export const notHere: readonly { readonly reason: string; readonly names: readonly string[] }[] = [
   {
     reason:
-      "There is no commit processor. A read is answered when it comes, or after its session's own writes; `readlatency` and `updatelatency` tell how long that takes.",
+      "There is no commit processor. A read is answered on arrival, or after its session's earlier writes; see `readlatency` and `updatelatency`.",
     names: words(`
       read_commit_proc_req_queued write_commit_proc_req_queued commit_commit_proc_req_queued request_commit_queued
       read_commit_proc_issued write_commit_proc_issued read_commitproc_time_ms write_commitproc_time_ms
@@ -14,43 +17,43 @@ export const notHere: readonly { readonly reason: string; readonly names: readon
   },
   {
     reason:
-      "Writes are prepared, and reads and committed writes carried out, within the turn of the event loop that brings them, in microseconds. There is no queue before it.",
+      "There are no request processor queues. Writes are prepared, and reads and committed writes are executed, in the event-loop turn in which they arrive.",
     names: words(`
       prep_processor_queue_time_ms prep_processor_queue_size prep_processor_request_queued prep_process_time
       proposal_process_time close_session_prep_time sync_process_time read_final_proc_time_ms write_final_proc_time_ms
       learner_request_processor_queue_size outstanding_changes_queued outstanding_changes_removed`),
   },
   {
-    reason: "What is sent to a server goes to its socket at once, and sockets are closed without waiting.",
+    reason: "Packets for other servers are written directly to the socket, and sockets are closed without waiting.",
     names: words("learner_handler_qp_size learner_handler_qp_time_ms socket_closing_time"),
   },
   {
-    reason: "An acknowledgement leaves when its fsync is done: `sync_processor_queue_and_flush_time_ms`.",
+    reason: "An acknowledgement is sent as soon as its fsync completes; see `sync_processor_queue_and_flush_time_ms`.",
     names: ["proposal_ack_creation_latency"],
   },
   {
-    reason: "There is no such cache: an answer is written straight from the tree.",
+    reason: "There is no response cache. Responses are serialized directly from the tree.",
     names: words(`
       response_packet_cache_hits response_packet_cache_misses response_packet_get_children_cache_hits
       response_packet_get_children_cache_misses`),
   },
   {
-    reason: "There is one kind of watch table, which forgets a client's watches by itself.",
+    reason: "There is no dead-watcher cleaner. The watch table removes the watches of a closed connection itself.",
     names: words(`
       add_dead_watcher_stall_time dead_watchers_queued dead_watchers_cleared dead_watchers_cleaner_latency`),
   },
   { reason: "There is no Netty.", names: ["netty_queued_buffer_capacity"] },
-  { reason: "A server ends at the first such error, and says which in its log.", names: ["unrecoverable_error_count"] },
+  { reason: "The server logs the first unrecoverable error and shuts down.", names: ["unrecoverable_error_count"] },
   {
-    reason: "Observers are told of a commit in the turn of the event loop that brings it.",
+    reason: "A commit is forwarded to observers in the event-loop turn in which it arrives.",
     names: words("om_proposal_process_time_ms om_commit_process_time_ms"),
   },
   {
-    reason: "The scheme `ensemble` is not counted: who is turned away by it has a line in the log.",
+    reason: "Checks of the `ensemble` scheme are not counted. Rejected clients are logged.",
     names: words("ensemble_auth_success ensemble_auth_fail ensemble_auth_skip"),
   },
   {
-    reason: "Belongs to `leader.maxTimeToWaitForEpoch`, which this version does not have yet.",
+    reason: "Depends on `leader.maxTimeToWaitForEpoch`, which this version does not implement.",
     names: ["quit_leading_due_to_disloyal_voter"],
   },
 ];

@@ -1,8 +1,8 @@
-/** Figures of clients: their connections, sessions and packets. */
+/** Metrics for client connections, sessions and packets. */
 import { counter, type FigureRow, fraction, gauge, summary } from "./figure.ts";
 
 export const connectionFigures: readonly FigureRow[] = [
-  gauge("num_alive_connections", "connections", "Connections of clients.", ({ server }) => server?.listener.size),
+  gauge("num_alive_connections", "connections", "Open client connections.", ({ server }) => server?.listener.size),
   gauge(
     "global_sessions",
     "sessions",
@@ -12,18 +12,13 @@ export const connectionFigures: readonly FigureRow[] = [
   gauge("local_sessions", "sessions", "Sessions known to this server only.", ({ server }) => {
     return server === null ? undefined : (server.sessions.local?.size ?? 0);
   }),
-  counter(
-    "connection_request_count",
-    "requests",
-    "Clients that asked for a session, new or old.",
-    "connectionRequests",
-  ),
-  counter("connection_revalidate_count", "requests", "Clients that asked for an old session.", "revalidations"),
+  counter("connection_request_count", "requests", "Requests to create or resume a session.", "connectionRequests"),
+  counter("connection_revalidate_count", "requests", "Requests to resume a session.", "revalidations"),
   counter("connection_rejected", "connections", "Connections refused by a limit.", "connectionsRejected"),
   counter(
     "cnxn_closed_without_zk_server_running",
     "connections",
-    "Clients sent away because there was no leader.",
+    "Connections closed because the server was not serving, for example during an election.",
     "connectionsUnserved",
   ),
   counter(
@@ -35,15 +30,25 @@ export const connectionFigures: readonly FigureRow[] = [
   counter(
     "sessionless_connections_expired",
     "connections",
-    "Connections that never got a session.",
+    "Connections that timed out before establishing a session.",
     "sessionlessExpired",
   ),
-  counter("stale_sessions_expired", "sessions", "Sessions whose clients were silent for too long.", "sessionsExpired"),
-  summary("connection_token_deficit", "tokens", "Tokens that the connection throttle lacked.", "tokenDeficit"),
-  fraction("connection_drop_probability", "", "With which the connection throttle refuses a client.", ({ server }) => {
-    return server?.connectionThrottle.drop;
-  }),
-  gauge("auth_failed_count", "requests", "Refused proofs of identity.", "authFailed"),
+  counter("stale_sessions_expired", "sessions", "Sessions that expired.", "sessionsExpired"),
+  summary(
+    "connection_token_deficit",
+    "tokens",
+    "Tokens missing from the connection throttle's bucket.",
+    "tokenDeficit",
+  ),
+  fraction(
+    "connection_drop_probability",
+    "",
+    "Probability that the connection throttle refuses a client.",
+    ({ server }) => {
+      return server?.connectionThrottle.drop;
+    },
+  ),
+  gauge("auth_failed_count", "requests", "Failed authentication attempts.", "authFailed"),
   counter(
     "auth_delayed_count",
     "requests",
@@ -53,15 +58,10 @@ export const connectionFigures: readonly FigureRow[] = [
   gauge(
     "outstanding_tls_handshake",
     "connections",
-    "Connections in the middle of a TLS handshake.",
+    "Connections with a TLS handshake in progress.",
     ({ server }) => server?.listener.shakingHands,
   ),
-  counter(
-    "unsuccessful_handshake",
-    "connections",
-    "Connections whose TLS handshake came to nothing.",
-    "handshakesFailed",
-  ),
+  counter("unsuccessful_handshake", "connections", "Connections whose TLS handshake failed.", "handshakesFailed"),
   counter(
     "tls_handshake_exceeded",
     "connections",
@@ -71,30 +71,35 @@ export const connectionFigures: readonly FigureRow[] = [
   gauge(
     "non_mtls_remote_conn_count",
     "connections",
-    "Connections without TLS from other machines, so far.",
-    "plainFromElsewhere",
+    "Total plaintext connections accepted from other machines.",
+    "plaintextRemote",
   ),
   gauge(
     "non_mtls_local_conn_count",
     "connections",
-    "Connections without TLS from this machine, so far.",
-    "plainFromHere",
+    "Total plaintext connections accepted from this machine.",
+    "plaintextLocal",
   ),
   counter(
     "insecure_admin_count",
     "connections",
-    "Connections without TLS to an admin port that takes both.",
+    "Plaintext connections to an admin port that accepts both plaintext and TLS.",
     "plainToAdmin",
   ),
 ];
 
 export const packetFigures: readonly FigureRow[] = [
-  gauge("packets_received", "packets", "Packets from clients.", "received"),
-  gauge("packets_sent", "packets", "Packets to clients: answers and watch events.", "sent"),
-  counter("bytes_received_count", "bytes", "Bytes from clients.", "bytesReceived"),
-  counter("response_bytes", "bytes", "Bytes of answers to clients.", "responseBytes"),
+  gauge("packets_received", "packets", "Packets received from clients.", "received"),
+  gauge("packets_sent", "packets", "Packets sent to clients: responses and watch events.", "sent"),
+  counter("bytes_received_count", "bytes", "Bytes received from clients.", "bytesReceived"),
+  counter("response_bytes", "bytes", "Bytes of responses sent to clients.", "responseBytes"),
   counter("watch_bytes", "bytes", "Bytes of watch events.", "watchBytes"),
-  gauge("last_client_response_size", "bytes", "The last answer to a client; -1 before the first.", "lastResponseBytes"),
-  gauge("max_client_response_size", "bytes", "The largest answer to a client.", "maxResponseBytes"),
-  gauge("min_client_response_size", "bytes", "The smallest answer to a client.", "minResponseBytes"),
+  gauge(
+    "last_client_response_size",
+    "bytes",
+    "Size of the last response to a client; -1 before the first.",
+    "lastResponseBytes",
+  ),
+  gauge("max_client_response_size", "bytes", "Size of the largest response to a client.", "maxResponseBytes"),
+  gauge("min_client_response_size", "bytes", "Size of the smallest response to a client.", "minResponseBytes"),
 ];

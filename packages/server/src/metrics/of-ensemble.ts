@@ -1,4 +1,4 @@
-/** Figures of agreement: elections, the leader and its learners, proposals. */
+/** Metrics for replication: elections, the leader, learners and proposals. */
 import { Role } from "@vivarium/core/protocol";
 import { by, counter, distribution, type FigureRow, gauge, summary } from "./figure.ts";
 
@@ -6,13 +6,23 @@ export const ensembleFigures: readonly FigureRow[] = [
   gauge(
     "quorum_size",
     "servers",
-    "Members of the ensemble that vote.",
+    "Voting members of the ensemble.",
     ({ ensemble }) => ensemble?.membership.voters.length,
   ),
-  counter("looking_count", "elections", "Times this server has looked for a leader.", "lookingCount"),
-  summary("election_time", "ms", "How long elections took.", "electionTime"),
-  summary("unavailable_time", "ms", "How long this server served nobody between two terms.", "unavailable"),
-  summary("leader_unavailable_time", "ms", "The same, where it came back as the leader.", "leaderUnavailable"),
+  counter("looking_count", "elections", "Times this server has entered leader election.", "lookingCount"),
+  summary("election_time", "ms", "Duration of leader elections.", "electionTime"),
+  summary(
+    "unavailable_time",
+    "ms",
+    "Time between two terms during which this server served no clients.",
+    "unavailable",
+  ),
+  summary(
+    "leader_unavailable_time",
+    "ms",
+    "Like `unavailable_time`, but only when this server became the leader.",
+    "leaderUnavailable",
+  ),
   gauge(
     "repair_in_progress",
     "",
@@ -41,81 +51,81 @@ export const leaderFigures: readonly FigureRow[] = [
   gauge(
     "learners",
     "connections",
-    "Connections of learners to this leader, however far they are.",
+    "Learners connected to this leader, whether synced or not.",
     ({ leader }) => leader?.learners,
   ),
-  gauge("synced_followers", "servers", "Followers in step with this leader.", ({ leader }) => leader?.syncedFollowers),
-  gauge("synced_non_voting_followers", "servers", "Followers in step that do not vote.", ({ leader }) => {
+  gauge("synced_followers", "servers", "Followers synced with this leader.", ({ leader }) => leader?.syncedFollowers),
+  gauge("synced_non_voting_followers", "servers", "Synced followers that do not vote.", ({ leader }) => {
     return leader?.syncedNonVotingFollowers;
   }),
-  gauge("synced_observers", "servers", "Observers that learn from this server.", ({ leader, ensemble }) => {
+  gauge("synced_observers", "servers", "Synced observers that replicate from this server.", ({ leader, ensemble }) => {
     return leader?.syncedObservers ?? ensemble?.observers?.length;
   }),
   gauge(
     "pending_syncs",
     "requests",
-    "Requests `sync` of this leader's own clients that are not answered yet.",
+    "Unanswered `sync` requests of this leader's own clients.",
     ({ leader }) => leader?.pendingSyncs,
   ),
-  gauge("last_proposal_size", "bytes", "This leader's last proposal; -1 before the first.", ({ leader }) => {
+  gauge("last_proposal_size", "bytes", "Size of this leader's last proposal; -1 before the first.", ({ leader }) => {
     return leader?.proposalSizes.last;
   }),
-  gauge("max_proposal_size", "bytes", "This leader's largest proposal.", ({ leader }) => leader?.proposalSizes.max),
-  gauge("min_proposal_size", "bytes", "This leader's smallest proposal.", ({ leader }) => leader?.proposalSizes.min),
+  gauge(
+    "max_proposal_size",
+    "bytes",
+    "Size of this leader's largest proposal.",
+    ({ leader }) => leader?.proposalSizes.max,
+  ),
+  gauge(
+    "min_proposal_size",
+    "bytes",
+    "Size of this leader's smallest proposal.",
+    ({ leader }) => leader?.proposalSizes.min,
+  ),
   counter("proposal_count", "transactions", "Transactions proposed as a leader.", "proposals"),
   counter("commit_count", "transactions", "Transactions committed as a leader.", "commits"),
-  distribution("quorum_ack_latency", "ms", "From a proposal to the acknowledgement of a quorum.", "quorumAck"),
-  by("server").distribution("ack_latency", "ms", "From a proposal to one server's acknowledgement.", "acks"),
-  counter("snap_count", "snapshots", "Whole snapshots sent to bring learners into step.", "snapshotsSent"),
-  counter("diff_count", "differences", "Learners brought into step without a snapshot.", "differencesSent"),
+  distribution("quorum_ack_latency", "ms", "Time from a proposal to its acknowledgement by a quorum.", "quorumAck"),
+  by("server").distribution("ack_latency", "ms", "Time from a proposal to its acknowledgement by one server.", "acks"),
+  counter("snap_count", "snapshots", "Learners synced by sending a full snapshot.", "snapshotsSent"),
+  counter("diff_count", "differences", "Learners synced without a snapshot.", "diffsSent"),
   summary(
     "inflight_snap_count",
     "learners",
-    "Learners that were being sent a snapshot when one more was.",
-    "snapshotsUnderWay",
+    "Concurrent snapshot syncs, sampled when one starts.",
+    "snapshotSyncsInFlight",
   ),
-  summary(
-    "inflight_diff_count",
-    "learners",
-    "Learners that were being sent what they lacked when one more was.",
-    "differencesUnderWay",
-  ),
+  summary("inflight_diff_count", "learners", "Concurrent diff syncs, sampled when one starts.", "diffSyncsInFlight"),
   counter(
     "revalidate_count",
     "sessions",
-    "Sessions that learners asked this leader about, because their clients had moved.",
-    "revalidationsHeard",
+    "Sessions that learners revalidated with this leader after a client reconnected.",
+    "revalidationsReceived",
   ),
 ];
 
 export const learnerFigures: readonly FigureRow[] = [
-  gauge("observer_master_id", "", "The server that this observer learns from.", ({ ensemble }) => {
+  gauge("observer_master_id", "", "ID of the server that this observer replicates from.", ({ ensemble }) => {
     return ensemble?.membership.self.role === Role.observer ? (ensemble.masterId ?? undefined) : undefined;
   }),
   counter(
     "learner_proposal_received_count",
     "transactions",
-    "Transactions proposed to this learner.",
+    "Proposals received by this learner.",
     "proposalsReceived",
   ),
-  counter(
-    "learner_commit_received_count",
-    "transactions",
-    "Transactions committed to this learner.",
-    "commitsReceived",
-  ),
+  counter("learner_commit_received_count", "transactions", "Commits received by this learner.", "commitsReceived"),
   distribution(
     "proposal_latency",
     "ms",
-    "From a transaction's birth on the leader to the arrival of its proposal here.",
+    "Time from a transaction's creation on the leader to the arrival of its proposal on this server.",
     "proposalLatency",
   ),
   distribution(
     "commit_propagation_latency",
     "ms",
-    "From a transaction's birth on the leader to the arrival of its commit here.",
+    "Time from a transaction's creation on the leader to the arrival of its commit on this server.",
     "commitLatency",
   ),
-  summary("follower_sync_time", "ms", "How long this follower took to come into step.", "followerSync"),
-  summary("observer_sync_time", "ms", "How long this observer took to come into step.", "observerSync"),
+  summary("follower_sync_time", "ms", "Time this follower took to sync with the leader.", "followerSync"),
+  summary("observer_sync_time", "ms", "Time this observer took to sync.", "observerSync"),
 ];

@@ -1,4 +1,4 @@
-/** Figures of the process. With `metricsProvider.exportJvmInfo` the Prometheus page adds those of Node.js itself. */
+/** Process metrics. With `metricsProvider.exportJvmInfo`, the Prometheus endpoint adds Node.js runtime metrics. */
 
 import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/core/base";
 import { maxOpenFiles } from "@vivarium/core/runtime";
@@ -6,17 +6,22 @@ import { counter, distribution, type FigureRow, gauge } from "./figure.ts";
 import { openFiles, residentBytes } from "./process-figures.ts";
 
 export const processFigures: readonly FigureRow[] = [
-  gauge("uptime", "ms", "How long this term of service has lasted.", ({ server }) => {
+  gauge("uptime", "ms", "Time since this server last started serving clients.", ({ server }) => {
     return server === null ? undefined : server.clock.monotonicMs() - server.startedMs;
   }),
-  distribution("jvm_pause_time_ms", "ms", "How long the process stood still; only with `jvm.pause.monitor`.", "pauses"),
-  gauge("open_file_descriptor_count", "files", "Open files and sockets; -1: the system does not tell.", openFiles),
+  distribution("jvm_pause_time_ms", "ms", "Duration of process pauses; requires `jvm.pause.monitor`.", "pauses"),
+  gauge(
+    "open_file_descriptor_count",
+    "files",
+    "Open files and sockets; -1 if the operating system does not report them.",
+    openFiles,
+  ),
   gauge("max_file_descriptor_count", "files", "Files and sockets that this process may open.", maxOpenFiles),
-  gauge("resident_memory_bytes", "bytes", "Memory that this process occupies.", residentBytes),
+  gauge("resident_memory_bytes", "bytes", "Resident memory of this process.", residentBytes),
   gauge(
     "memory_limit_bytes",
     "bytes",
-    "What it may occupy (`memoryLimit`). The tree stops growing earlier, at `memory_data_limit_bytes`.",
+    "Memory limit of this process (`memoryLimit`). The tree stops growing earlier, at `memory_data_limit_bytes`.",
     (context) => {
       const { server } = context;
       const limit = server === null ? Infinity : limitInBytes(server.config.memoryLimit, server.memory.totalBytes);
@@ -26,7 +31,7 @@ export const processFigures: readonly FigureRow[] = [
   gauge(
     "memory_data_limit_bytes",
     "bytes",
-    "What it may occupy besides the memory budget before writes that make the tree grow are refused.",
+    "Memory use, excluding the memory budget, above which writes that grow the tree are refused.",
     ({ server }) =>
       server === null ? undefined : finite(splitMemory(server.config, server.memory.totalBytes).dataBytes),
   ),
@@ -47,7 +52,7 @@ export const processFigures: readonly FigureRow[] = [
   gauge(
     "wall_time_ms",
     "ms",
-    "This machine's clock, since 1970: servers of one ensemble should agree.",
+    "This machine's clock, since 1970. All servers of an ensemble should report about the same value.",
     ({ server }) => {
       return server === null ? undefined : server.clock.wallMs();
     },

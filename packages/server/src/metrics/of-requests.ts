@@ -1,4 +1,4 @@
-/** Figures of requests: how long they take, what holds them back, and how many there are of each kind. */
+/** Metrics for request latency, throttling and counts by type. */
 import { OpCode } from "@vivarium/core/protocol";
 import { by, counter, distribution, type FigureRow, fraction, gauge } from "./figure.ts";
 
@@ -6,13 +6,23 @@ export const requestFigures: readonly FigureRow[] = [
   fraction(
     "avg_latency",
     "ms",
-    "Average time from a request's arrival to its answer.",
+    "Average time from a request's arrival to its response.",
     ({ stats }) => stats.latency.average,
   ),
-  gauge("max_latency", "ms", "Longest time from a request's arrival to its answer.", ({ stats }) => stats.latency.max),
-  gauge("min_latency", "ms", "Shortest time from a request's arrival to its answer.", ({ stats }) => stats.latency.min),
-  distribution("readlatency", "ms", "From a read's arrival to its answer.", "readLatency"),
-  distribution("updatelatency", "ms", "From a write's arrival to its answer.", "updateLatency"),
+  gauge(
+    "max_latency",
+    "ms",
+    "Longest time from a request's arrival to its response.",
+    ({ stats }) => stats.latency.max,
+  ),
+  gauge(
+    "min_latency",
+    "ms",
+    "Shortest time from a request's arrival to its response.",
+    ({ stats }) => stats.latency.min,
+  ),
+  distribution("readlatency", "ms", "Time from a read's arrival to its response.", "readLatency"),
+  distribution("updatelatency", "ms", "Time from a write's arrival to its response.", "updateLatency"),
   gauge(
     "outstanding_requests",
     "requests",
@@ -22,15 +32,10 @@ export const requestFigures: readonly FigureRow[] = [
   counter(
     "request_throttle_wait_count",
     "connections",
-    "Times a connection was not read for a while because of a limit.",
+    "Times a connection was paused because of a request limit.",
     "throttleWaits",
   ),
-  distribution(
-    "request_throttle_queue_time_ms",
-    "ms",
-    "How long requests waited that a limit held back.",
-    "throttleWait",
-  ),
+  distribution("request_throttle_queue_time_ms", "ms", "Time that throttled requests waited.", "throttleWait"),
   counter("throttled_ops", "requests", "Requests answered THROTTLEDOP after waiting for too long.", "throttledOps"),
   counter(
     "stale_requests",
@@ -38,12 +43,17 @@ export const requestFigures: readonly FigureRow[] = [
     "Requests that were older than their session's timeout.",
     "staleRequestsDropped",
   ),
-  counter("stale_requests_dropped", "requests", "Requests dropped for that: all of them.", "staleRequestsDropped"),
-  counter("stale_replies", "requests", "Writes whose clients had gone when they were done.", "staleReplies"),
+  counter(
+    "stale_requests_dropped",
+    "requests",
+    "Stale requests that were dropped; always equal to `stale_requests`.",
+    "staleRequestsDropped",
+  ),
+  counter("stale_replies", "requests", "Writes that completed after their client had disconnected.", "staleReplies"),
   counter(
     "large_requests_rejected",
     "requests",
-    "Requests refused by the limit on large ones.",
+    "Requests refused by `largeRequestMaxBytes`.",
     "largeRequestsRejected",
   ),
   by("rule").counter("rate_limit_waits", "requests", "Times a `rateLimit.X` made a connection wait.", "rateWaits"),
@@ -51,18 +61,18 @@ export const requestFigures: readonly FigureRow[] = [
   by("namespace").summary(
     "read_per_namespace",
     "bytes",
-    "Path, data and Stat of each read (`metrics.perNamespace`).",
+    "Size of the path, data and Stat of each read (`metrics.perNamespace`).",
     "readBytes",
   ),
   by("namespace").summary(
     "write_per_namespace",
     "bytes",
-    "Path and data of each change (`metrics.perNamespace`).",
+    "Size of the path and data of each write (`metrics.perNamespace`).",
     "writeBytes",
   ),
 ];
 
-/** Under their names in Apache ZooKeeper 3.10. */
+/** Request types under their metric names in Apache ZooKeeper 3.10. */
 const OPERATIONS = {
   add_watch: [OpCode.addWatch],
   check_watches: [OpCode.checkWatches],
@@ -91,7 +101,7 @@ const OPERATIONS = {
 export const operationFigures: readonly FigureRow[] = [
   counter("op_count_total", "requests", "Requests answered by this server.", ({ stats }) => stats.operations()),
   ...Object.entries(OPERATIONS).map(([name, types]) =>
-    counter(`op_count_${name}`, "requests", `Requests ${name} answered by this server.`, ({ stats }) =>
+    counter(`op_count_${name}`, "requests", `Requests of type ${name} answered by this server.`, ({ stats }) =>
       stats.operations(...types),
     ),
   ),

@@ -1,4 +1,4 @@
-/** Figures of what the server keeps: the tree with its watches and quotas, the log and snapshots. */
+/** Metrics for the server's data: the tree, watches, quotas, the log and snapshots. */
 import type { DataTree } from "../tree/index.ts";
 import { by, counter, distribution, type FigureRow, gauge, summary } from "./figure.ts";
 
@@ -15,25 +15,25 @@ export const treeFigures: readonly FigureRow[] = [
   gauge(
     "approximate_data_size",
     "bytes",
-    "Paths and data of all nodes.",
+    "Total size of the paths and data of all nodes.",
     ({ server }) => server?.tree.nodes.approximateDataSize,
   ),
   counter(
     "containers_deleted_count",
     "znodes",
-    "Containers and TTL nodes deleted because their time was over.",
+    "Empty containers and expired TTL nodes that were deleted.",
     "containersDeleted",
   ),
   distribution(
     "propagation_latency",
     "ms",
-    "From a transaction's birth on the leader to its being applied here.",
+    "Time from a transaction's creation on the leader until it is applied on this server.",
     "propagation",
   ),
   counter(
     "digest_mismatches_count",
     "transactions",
-    "Transactions after which the tree was not what it should be.",
+    "Transactions after which the tree's digest differed from the expected digest.",
     "digestMismatches",
   ),
   counter("digest_comparisons_count", "comparisons", "Digest comparisons with other members.", "digestComparisons"),
@@ -70,46 +70,46 @@ export const treeFigures: readonly FigureRow[] = [
 ];
 
 export const watchFigures: readonly FigureRow[] = [
-  gauge("watch_count", "watches", "Watches left by clients of this server.", ({ server }) => server?.tree.watches.size),
+  gauge("watch_count", "watches", "Watches set by clients of this server.", ({ server }) => server?.tree.watches.size),
   summary("node_created_watch_count", "watches", "Watches fired by one node's creation.", "watchersOfCreated"),
   summary("node_deleted_watch_count", "watches", "Watches fired by one node's deletion.", "watchersOfDeleted"),
   summary("node_changed_watch_count", "watches", "Watches fired by one change of data.", "watchersOfChanged"),
   summary("node_children_watch_count", "watches", "Watches fired by one change of children.", "watchersOfChildren"),
 ];
 
-/** Added up for each first part of a path, `/a/b` and `/a/c` for `a`. */
+/** Summed by top-level path: `/a/b` and `/a/c` both count for `a`. */
 const ofNamespace = by("namespace");
 
 export const quotaFigures: readonly FigureRow[] = [
   ofNamespace.gauge(
     "quota_count_limit_per_namespace",
     "znodes",
-    "Nodes that quotas allow; -1: any number.",
+    "Nodes allowed by quotas; -1 means no limit.",
     ({ quotas }) => quotas.countLimit,
   ),
   ofNamespace.gauge(
     "quota_count_usage_per_namespace",
     "znodes",
-    "Nodes there are where there is a quota.",
+    "Nodes in subtrees that have a quota.",
     ({ quotas }) => quotas.count,
   ),
   ofNamespace.gauge(
     "quota_bytes_limit_per_namespace",
     "bytes",
-    "Bytes that quotas allow; -1: any number.",
+    "Bytes allowed by quotas; -1 means no limit.",
     ({ quotas }) => quotas.bytesLimit,
   ),
   ofNamespace.gauge(
     "quota_bytes_usage_per_namespace",
     "bytes",
-    "Bytes there are where there is a quota.",
+    "Bytes in subtrees that have a quota.",
     ({ quotas }) => quotas.bytes,
   ),
   ofNamespace.counter("quota_exceeded_error_per_namespace", "requests", "Writes refused by a quota.", "quotaExceeded"),
 ];
 
 export const storageFigures: readonly FigureRow[] = [
-  summary("fsynctime", "ms", "How long the disk took to keep a group of transactions.", "fsync"),
+  summary("fsynctime", "ms", "Time to fsync a batch of transactions (group commit).", "fsync"),
   counter(
     "sync_processor_request_queued",
     "transactions",
@@ -120,38 +120,33 @@ export const storageFigures: readonly FigureRow[] = [
   summary(
     "sync_processor_queue_size",
     "transactions",
-    "Transactions that waited when a group was begun: all of it.",
+    "Transactions queued when a batch started. A batch takes all of them.",
     "batchSize",
   ),
   distribution(
     "sync_processor_queue_time_ms",
     "ms",
-    "How long the first transaction of a group had waited.",
+    "Time that the first transaction of a batch was queued.",
     "logWait",
   ),
-  distribution("sync_processor_queue_flush_time_ms", "ms", "How long the disk took, as in fsynctime.", "fsync"),
+  distribution(
+    "sync_processor_queue_flush_time_ms",
+    "ms",
+    "Time to fsync a batch; the same measurement as `fsynctime`.",
+    "fsync",
+  ),
   distribution(
     "sync_processor_queue_and_flush_time_ms",
     "ms",
-    "How long the first transaction of a group waited until it was safe.",
+    "Time from queuing the first transaction of a batch until it was durable.",
     "logWaitAndSync",
   ),
-  summary("snapshottime", "ms", "How long snapshots took to write.", "snapshots"),
-  counter("snapshot_error_count", "requests", "Admin commands `snapshot` that failed.", "snapshotErrors"),
-  counter(
-    "snapshot_rate_limited_count",
-    "requests",
-    "Admin commands `snapshot` that came too soon after another.",
-    "snapshotsRefused",
-  ),
-  summary("restore_time", "ms", "How long admin commands `restore` took.", "restores"),
-  counter("restore_error_count", "requests", "Admin commands `restore` that failed.", "restoreErrors"),
-  counter(
-    "restore_rate_limited_count",
-    "requests",
-    "Admin commands `restore` that came too soon after another.",
-    "restoresRefused",
-  ),
+  summary("snapshottime", "ms", "Time to write a snapshot.", "snapshots"),
+  counter("snapshot_error_count", "requests", "Failed `snapshot` admin commands.", "snapshotErrors"),
+  counter("snapshot_rate_limited_count", "requests", "Rate-limited `snapshot` admin commands.", "snapshotsRefused"),
+  summary("restore_time", "ms", "Duration of `restore` admin commands.", "restores"),
+  counter("restore_error_count", "requests", "Failed `restore` admin commands.", "restoreErrors"),
+  counter("restore_rate_limited_count", "requests", "Rate-limited `restore` admin commands.", "restoresRefused"),
   gauge(
     "archived_time",
     "ms",
@@ -164,9 +159,9 @@ export const storageFigures: readonly FigureRow[] = [
     "How far the archive is behind the present. Before its first run, the time since the server started.",
     ({ stats }) => stats.archiveAgeMs?.(),
   ),
-  counter("archive_error_count", "attempts", "Attempts to archive that failed.", "archiveErrors"),
-  summary("dbinittime", "ms", "How long the tree took to be read from disk.", "dbInit"),
-  summary("startup_snap_load_time", "ms", "How long its snapshot took.", "startupSnapLoad"),
-  summary("startup_txns_load_time", "ms", "How long its log took.", "startupTxnsLoad"),
-  summary("startup_txns_loaded", "transactions", "Transactions replayed from the log at start.", "startupTxns"),
+  counter("archive_error_count", "attempts", "Failed attempts to archive.", "archiveErrors"),
+  summary("dbinittime", "ms", "Time to load the tree from disk.", "dbInit"),
+  summary("startup_snap_load_time", "ms", "Time to load the snapshot at startup.", "startupSnapLoad"),
+  summary("startup_txns_load_time", "ms", "Time to replay the log at startup.", "startupTxnsLoad"),
+  summary("startup_txns_loaded", "transactions", "Transactions replayed from the log at startup.", "startupTxns"),
 ];

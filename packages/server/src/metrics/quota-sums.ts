@@ -1,15 +1,16 @@
-/** What subtrees may have and do have, added up for the first part of their paths. @see QuotaMetricsUtils */
 import type { ServerInService } from "../service/server-in-service.ts";
 import { namespaceKey } from "./namespace-key.ts";
 
-/** No more are looked at, for it is one step; one with a long path counts for several. */
+/**
+ * The most quotas that are summed, because the scan blocks the event loop. A quota with a long path counts as several.
+ */
 const MAX_QUOTAS = 50_000;
 const LONG_PATH = 1024;
 
-/** Each by namespace. */
+/** Quota limits and usage, summed by top-level path. @see QuotaMetricsUtils */
 export type QuotaSums = Readonly<Record<"count" | "bytes" | "countLimit" | "bytesLimit", ReadonlyMap<string, number>>>;
 
-/** Looks at each quota once, for all figures together: there may be thousands. */
+/** Computes all four sums in one pass, because there may be thousands of quotas. */
 export function quotaSums(server: ServerInService | null): QuotaSums {
   const newSum = () => new Map<string, number>();
   const sums = { count: newSum(), bytes: newSum(), countLimit: newSum(), bytesLimit: newSum() };

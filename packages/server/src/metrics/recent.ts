@@ -1,7 +1,3 @@
-/**
- * Quantiles of what was measured lately: dashboards want to see how it is, not how it was on the average since the start.
- * Whoever reads regularly leaves marks, and what came before the oldest one that counts is taken away.
- */
 import type { Distribution } from "./summary.ts";
 import { quantileOf } from "./summary.ts";
 
@@ -13,17 +9,22 @@ interface Mark {
   readonly counts: Float64Array;
 }
 
+/**
+ * Computes quantiles over a sliding window, because dashboards need current values rather than values since startup.
+ * Each read may store a checkpoint of the bucket counts. The checkpoint at the start of the window is subtracted from
+ * the current counts.
+ */
 export class Recent {
   readonly #marks = new Map<string, Mark[]>();
 
   /**
-   * Quantiles of about the last ten minutes; of all that was measured, until `name` has been asked for that long.
-   * @returns NaN where nothing was measured
+   * Returns a quantile function for about the last ten minutes. It covers all measurements until `name` has been read
+   * for that long, and returns NaN if there are none.
    */
   quantiles(name: string, distribution: Distribution, nowMs: number): (part: number) => number {
     const counts = distribution.counts();
     let marks = this.#marks.get(name) ?? [];
-    // It was reset meanwhile.
+    // The distribution was reset since the last checkpoint.
     if (marks.at(-1)?.counts.some((count, at) => count > (counts[at] ?? 0))) marks = [];
     const before = marks.findLastIndex(({ atMs }) => atMs <= nowMs - WINDOW_MS);
     const oldest = marks[before]?.counts;

@@ -1,42 +1,42 @@
-/**
- * What the server counts of itself: the figures behind `srvr`, `stat` and `mntr`. They live as long as the process, or
- * until the word `srst`. @see ServerStats, ServerMetrics
- */
-
 import { EventType } from "@vivarium/core/protocol";
 import { namespaceKey } from "./namespace-key.ts";
 import { Distribution, Summary } from "./summary.ts";
 
-/** Types are from -11 (closeSession) to 107 (whoAmI). */
+/** Maps an opcode, from -11 (closeSession) to 107 (whoAmI), to an array index. */
 const operationIndex = (type: number) => (type + 16) & 127;
 
+/**
+ * The counters and distributions behind `srvr`, `stat` and `mntr`. They last until the process exits or receives
+ * `srst`.
+ * @see ServerStats, ServerMetrics
+ */
 export class ServerStats {
   // Packets and bytes
   received = 0;
   sent = 0;
   bytesReceived = 0;
-  /** Bytes of replies, and of watch events, without their lengths. */
+  /** Bytes of replies and of watch events, excluding length prefixes. */
   responseBytes = 0;
   watchBytes = 0;
   lastResponseBytes = -1;
   minResponseBytes = -1;
   maxResponseBytes = -1;
 
-  // Requests answered, and how long they took from their arrival
+  // Requests and their latency
   readonly readLatency = new Distribution();
   readonly updateLatency = new Distribution();
   throttleWaits = 0;
-  /** How long those waited that could not be taken up when they came. */
+  /** The wait time of requests that could not be processed on arrival. */
   readonly throttleWait = new Distribution();
   throttledOps = 0;
-  /** By the name of a rateLimit.X: how often it made a connection wait, and refused a request. */
+  /** How often each rateLimit.X rule paused a connection or refused a request, by rule name. */
   readonly rateWaits = new Map<string, number>();
   readonly rateRefusals = new Map<string, number>();
-  /** Bytes of each read and write, by the first part of its path. */
+  /** Bytes of each read and write, by top-level path. */
   readonly readBytes = new Map<string, Distribution>();
   readonly writeBytes = new Map<string, Distribution>();
   staleRequestsDropped = 0;
-  /** To clients that had gone. */
+  /** Writes that completed after their client had disconnected. */
   staleReplies = 0;
   largeRequestsRejected = 0;
   authFailed = 0;
@@ -46,37 +46,37 @@ export class ServerStats {
 
   // Connections and sessions
   connectionRequests = 0;
-  /** ConnectRequests that asked for an old session. */
+  /** ConnectRequests that resumed a session. */
   revalidations = 0;
   /** Refused by a limit on connections or by the connection throttle. */
   connectionsRejected = 0;
-  /** Sent away because nobody was served. */
+  /** Closed because the server was not serving. */
   connectionsUnserved = 0;
   /** Ended by their clients without closeSession. */
   connectionsDropped = 0;
   sessionlessExpired = 0;
-  /** Connections without TLS, by whether they come from this machine. */
-  plainFromHere = 0;
-  plainFromElsewhere = 0;
-  /** The same to an admin port that takes both. */
+  /** Plaintext connections from this machine and from other machines. */
+  plaintextLocal = 0;
+  plaintextRemote = 0;
+  /** Plaintext connections to an admin port that accepts both plaintext and TLS. */
   plainToAdmin = 0;
-  /** Handshakes that came to nothing, and those for which there was no room. */
+  /** Handshakes that failed, and handshakes refused by a limit. */
   handshakesFailed = 0;
   handshakesRefused = 0;
   sessionsExpired = 0;
-  /** How many tokens the connection throttle lacked at each ConnectRequest. */
+  /** Tokens missing from the connection throttle's bucket at each ConnectRequest. */
   readonly tokenDeficit = new Distribution();
 
   // Disk
-  /** A group of transactions: how long the disk took to keep it, how many they were, how long the first had waited. */
+  /** The fsync time and the size of each batch of transactions. */
   readonly fsync = new Distribution();
   readonly batchSize = new Distribution();
-  /** Fsyncs that were worth a warning. */
+  /** Fsyncs slower than the warning threshold. */
   slowSyncs = 0;
   readonly logWait = new Distribution();
   readonly logWaitAndSync = new Distribution();
   readonly snapshots = new Distribution();
-  /** What was asked for by the admin commands `snapshot` and `restore`. */
+  /** Outcomes of the admin commands `snapshot` and `restore`. */
   snapshotErrors = 0;
   snapshotsRefused = 0;
   readonly restores = new Distribution();
@@ -93,63 +93,63 @@ export class ServerStats {
   readonly startupTxns = new Distribution();
 
   // Tree
-  /** From the time in a transaction's header, by the leader's clock, to its being applied here. */
+  /** Time from the leader's timestamp in a transaction's header until it is applied on this server. */
   readonly propagation = new Distribution();
   digestMismatches = 0;
   digestComparisons = 0;
-  /** How many watchers each change had, by what it was; a change that nobody watched does not count. */
+  /** Watchers notified per change, by event type. Changes without a watcher are not counted. */
   readonly watchersOfCreated = new Distribution();
   readonly watchersOfDeleted = new Distribution();
   readonly watchersOfChanged = new Distribution();
   readonly watchersOfChildren = new Distribution();
-  /** Writes refused by a quota, by the first part of their paths. */
+  /** Writes refused by a quota, by top-level path. */
   readonly quotaExceeded = new Map<string, number>();
-  /** Empty containers and nodes whose time to live was over. */
+  /** Empty containers and expired TTL nodes that were deleted. */
   containersDeleted = 0;
 
   // Ensemble
-  /** Times this server has looked for a leader, how long that took, and for how long it served nobody. */
+  /** The number of elections, their duration, and the time during which this server served no clients. */
   lookingCount = 0;
   readonly electionTime = new Distribution();
   readonly unavailable = new Distribution();
   /** The part of `unavailable` that ended with this server as the leader. */
   readonly leaderUnavailable = new Distribution();
-  /** As a leader: transactions proposed and committed, how learners were brought into step, sessions they asked about. */
+  /** Leader: proposals, commits, learner syncs and session revalidations. */
   proposals = 0;
   commits = 0;
   snapshotsSent = 0;
-  differencesSent = 0;
-  readonly snapshotsUnderWay = new Distribution();
-  readonly differencesUnderWay = new Distribution();
-  revalidationsHeard = 0;
-  /** From a proposal to its quorum, and to each server's acknowledgement by the server's number. */
+  diffsSent = 0;
+  readonly snapshotSyncsInFlight = new Distribution();
+  readonly diffSyncsInFlight = new Distribution();
+  revalidationsReceived = 0;
+  /** Time from a proposal to its acknowledgement by a quorum, and by each server (keyed by server ID). */
   readonly quorumAck = new Distribution();
   readonly acks = new Map<string, Distribution>();
-  /** As a learner. */
+  /** Learner: proposals, commits and sync times. */
   proposalsReceived = 0;
   commitsReceived = 0;
   readonly followerSync = new Distribution();
   readonly observerSync = new Distribution();
-  /** From the time in a transaction's header, by the leader's clock, to the arrival of its proposal, and of its commit. */
+  /** Time from the leader's timestamp in a transaction's header to the arrival of its proposal and of its commit. */
   readonly proposalLatency = new Distribution();
   readonly commitLatency = new Distribution();
 
-  /** For how long this process stood still, whenever `watchForPauses` looked. */
+  /** Process pauses measured by `watchForPauses`. */
   readonly pauses = new Distribution();
 
-  /** Of reads and writes alike. */
+  /** The combined latency of reads and writes. */
   get latency(): Summary {
     return Summary.ofBoth(this.readLatency, this.updateLatency);
   }
 
-  /** Everything is counted anew. */
+  /** Resets all statistics except the archive's progress. */
   reset(): void {
     const { archivedMs, archiveAgeMs } = this;
     Object.assign(this, new ServerStats(), { archivedMs, archiveAgeMs });
     this.#operations.fill(0);
   }
 
-  /** A request of this type was answered. */
+  /** Counts an answered request of this type. */
   operation(type: number): void {
     const at = operationIndex(type);
     this.#operations[at] = (this.#operations[at] as number) + 1;
@@ -169,7 +169,7 @@ export class ServerStats {
     if (bytes > this.maxResponseBytes) this.maxResponseBytes = bytes;
   }
 
-  /** A change had so many watchers. */
+  /** Records how many watchers a change notified. */
   watched(type: EventType, watchers: number): void {
     if (type === EventType.NodeCreated) this.watchersOfCreated.add(watchers);
     else if (type === EventType.NodeDeleted) this.watchersOfDeleted.add(watchers);
@@ -177,13 +177,13 @@ export class ServerStats {
     else if (type === EventType.NodeChildrenChanged) this.watchersOfChildren.add(watchers);
   }
 
-  /** A write was refused by the quota of the subtree at `path`. */
+  /** Counts a write refused by the quota of the subtree at `path`. */
   quotaRefused(path: string): void {
     const namespace = namespaceKey(this.quotaExceeded, path);
     this.quotaExceeded.set(namespace, (this.quotaExceeded.get(namespace) ?? 0) + 1);
   }
 
-  /** Server `id` has acknowledged a proposal after so long. */
+  /** Records how long server `id` took to acknowledge a proposal. */
   acked(id: number, tookMs: number): void {
     const key = String(id);
     let times = this.acks.get(key);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Recent } from "./recent.ts";
 import { Distribution, Summary } from "./summary.ts";
 
-test("minimum, average and maximum of what was added since the last reset", () => {
+test("a summary has the minimum, average and maximum of the values since the last reset", () => {
   const latency = new Summary();
   assert.deepEqual([latency.min, latency.average, latency.max], [0, 0, 0]);
   for (const ms of [5, 1, 6]) latency.add(ms);
@@ -14,7 +14,7 @@ test("minimum, average and maximum of what was added since the last reset", () =
   assert.equal(latency.min, 7);
 });
 
-test("two summaries together are what one of both would be, also when one is empty", () => {
+test("merging two summaries equals one summary of all values, even if one is empty", () => {
   for (const parts of [
     [[], []],
     [[5, 9], []],
@@ -53,7 +53,7 @@ for (const ms of [0, 0.4, 1, 31, 32, 33, 63, 64, 65, 127, 128, 1023, 1024, 2 ** 
   });
 }
 
-test("quantiles of the last ten minutes forget what came before, and a reset", () => {
+test("recent quantiles exclude measurements older than ten minutes or from before a reset", () => {
   const recent = new Recent();
   const latency = new Distribution();
   const median = (minute: number) => recent.quantiles("latency", latency, minute * 60_000)(0.5);
@@ -69,7 +69,7 @@ test("quantiles of the last ten minutes forget what came before, and a reset", (
   assert.equal(median(31), 7);
 });
 
-test("a histogram counts up to each boundary, and what is above the last", () => {
+test("a histogram has one bin per boundary and an overflow bin", () => {
   const sizes = new Distribution();
   for (const size of [0, 1, 2, 5, 6, 30, 1000]) sizes.add(size);
   assert.deepEqual(sizes.histogram([1, 5, 30]), [2, 2, 2, 1]);

@@ -1,4 +1,4 @@
-/** What is left of many measurements: how many there were, and how large. Their unit is that of what is measured. */
+/** The count, total, minimum and maximum of a series of measurements. */
 export class Summary {
   count = 0;
   total = 0;
@@ -16,7 +16,7 @@ export class Summary {
     return this.count === 0 ? 0 : this.total / this.count;
   }
 
-  /** What these two would be, had they been measured as one. */
+  /** Merges two summaries into a new one. */
   static ofBoth(one: Summary, other: Summary): Summary {
     const both = new Summary();
     for (const { count, total, min, max } of [one, other]) {
@@ -44,11 +44,11 @@ const BUCKETS = STEPS * 27;
 const LARGEST = 2 ** 31 - 1;
 
 /**
- * A summary that also knows its quantiles: of all measurements, not of a sample, within a thirtieth of the value, in memory
- * that does not grow. A measurement costs one increment.
+ * A summary with quantiles. It counts every measurement in a fixed-size histogram, so quantiles are accurate to about
+ * 3% and recording costs one increment.
  */
 export class Distribution extends Summary {
-  /** Null before the first measurement: many servers never make some of them. */
+  /** Allocated on the first measurement, because many distributions are never used. */
   #buckets: Float64Array | null = null;
 
   override add(value: number): void {
@@ -63,12 +63,15 @@ export class Distribution extends Summary {
     this.#buckets = null;
   }
 
-  /** What this part of all measurements did not exceed, as a whole number; 0 when there are none. `part` from 0 to 1. */
+  /** The quantile for a `fraction` from 0 to 1, as an integer; 0 if there are no measurements. */
   quantile(part: number): number {
     return this.#buckets === null ? 0 : Math.min(quantileOf(this.#buckets, part), Math.floor(this.max));
   }
 
-  /** How many measurements were up to each of these, which grow, and above those before it; the last of all above the last. */
+  /**
+   * Counts the measurements in each bin. `boundaries` are ascending inclusive upper bounds. The result has an extra
+   * last element for larger values.
+   */
   histogram(boundaries: readonly number[]): number[] {
     const found = new Array<number>(boundaries.length + 1).fill(0);
     let bin = 0;
@@ -79,14 +82,14 @@ export class Distribution extends Summary {
     return found;
   }
 
-  /** How often each bucket was hit, up to the last that was: for `quantileOf`, and to be subtracted from later ones. */
+  /** A copy of the bucket counts up to the last non-empty bucket, for `quantileOf`. */
   counts(): Float64Array {
     const used = this.#buckets === null ? 0 : bucketOf(Math.min(this.max, LARGEST) | 0) + 1;
     return this.#buckets?.slice(0, used) ?? new Float64Array(0);
   }
 }
 
-/** The quantile of such counts; NaN when they are all 0. */
+/** Computes a quantile from bucket counts; NaN if they are all 0. */
 export function quantileOf(counts: Float64Array, part: number): number {
   let left = Math.ceil(part * counts.reduce((sum, count) => sum + count, 0));
   for (let at = 0; at < counts.length && left > 0; at++) {
@@ -96,14 +99,14 @@ export function quantileOf(counts: Float64Array, part: number): number {
   return Number.NaN;
 }
 
-/** @param value a whole number below 2³¹; negative ones count as 0 */
+/** @param value an integer below 2³¹; negative values count as 0 */
 function bucketOf(value: number): number {
   if (value < STEPS) return Math.max(value, 0);
   const power = 31 - Math.clz32(value);
   return (power - STEP_BITS) * STEPS + (value >> (power - STEP_BITS));
 }
 
-/** The largest whole number that belongs to a bucket. The last one takes all that is larger. */
+/** The largest integer in a bucket. The last bucket is unbounded. */
 function bucketEnd(at: number): number {
   if (at < 2 * STEPS) return at;
   if (at === BUCKETS - 1) return Number.POSITIVE_INFINITY;

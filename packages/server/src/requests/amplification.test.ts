@@ -1,4 +1,7 @@
-/** Small requests of a stranger that would make something huge, or take hours: each is refused or quick, and others go on. */
+/**
+ * Amplification attacks: small requests that would cost much memory or time. Each must be refused or finish quickly,
+ * without affecting other clients.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "@vivarium/core/jute";
@@ -38,12 +41,12 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
   async "an identity that is large in bytes"(client) {
     assert.equal(await client.outcome(auth("digest", `${"€".repeat(50_000)}:x`)), "AUTHFAILED");
   },
-  async "an ACL that grows by being no UTF-8"(client) {
+  async "an ACL that grows when its invalid UTF-8 is decoded"(client) {
     const request = create("/n", { acl: [entry("digest", `${"u".repeat(900_000)}:x`)] });
     request.record.fill(0xff, 1000, 800_000);
     assert.equal(await client.outcome(request), "INVALIDACL");
   },
-  async "a multi in which auth stands for megabytes"(client) {
+  async "a multi whose auth ACL entries expand to megabytes"(client) {
     await client.call(auth("digest", `${"u".repeat(100_000)}:x`));
     await client.call(creates(11, [entry("auth", "")]));
     assert.equal(await client.outcome(getData("/n0")), "NONODE");
@@ -73,7 +76,7 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     await client.call(create("/n", { data: "x".repeat(1e6) }));
     assert.equal(await client.outcome(multiRead("/n", 50_000)), "MARSHALLINGERROR");
   },
-  async "a node that grows by another's hand while reads of it wait"(client, bed) {
+  async "a node that another client enlarges while reads of it are queued"(client, bed) {
     const other = await bed.client();
     await client.call(create("/n"));
     other.send(setData("/n", "x".repeat(1e6)));
@@ -81,13 +84,13 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     await bed.settle();
     assert.ok(client.isClosed && client.replies.length < 10);
   },
-  async "a quota with a name of a megabyte, for the figures"(client, bed) {
+  async "a quota with a one-megabyte name in the metrics"(client, bed) {
     const path = `/zookeeper/quota/${"n".repeat(1e6)}`;
     for (const made of [path, `${path}/zookeeper_limits`]) await client.call(create(made));
     const figures = await bed.word("mntr");
     assert.ok(figures.length < 1e6 && figures.includes("_others"));
   },
-  async "bytes behind a four-letter word whose answer is not taken"(client, bed) {
+  async "extra bytes after a four-letter word whose response is not read"(client, bed) {
     for (let i = 0; i < 20; i++) await client.call(exists(`/${"n".repeat(1e6)}${i}`, true));
     const asker = await bed.connect();
     asker.connection.pause();
@@ -99,7 +102,7 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     assert.equal(answering?.intake.frames.pending, 4);
     asker.connection.destroy();
   },
-  async "writes of a client who goes at once, to get around globalOutstandingLimit"(client, bed) {
+  async "a client that disconnects after writing, to bypass globalOutstandingLimit"(client, bed) {
     const next = await bed.client();
     const ask = async (who: Client) => {
       for (let i = 0; i < 900; i++) who.send(setData("/", ""));
@@ -114,7 +117,7 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     await bed.clock.run(100);
     bed.disk.syncDelayMs = 0;
   },
-  async "long paths of one length, watched"(client, bed) {
+  async "watches on long paths of equal length"(client, bed) {
     for (let i = 0; i < 2000; i++) client.send(exists(`/${"x".repeat(16_400)}${10_000 + i}`, true));
     await bed.settle();
     assert.equal(bed.server.tree.watches.size, 2000);
@@ -133,7 +136,7 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     await bed.clock.run(100);
     assert.equal(client.replies.filter(({ err }) => err === ErrorCode.OK).length, 5001);
   },
-  async "ephemerals whose end would not fit into a packet between servers"(client, bed) {
+  async "ephemerals whose closeSession transaction would not fit into a quorum packet"(client, bed) {
     const ephemeral = create(`/${"n".repeat(1e6)}`, { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
     bed.disk.syncDelayMs = 10;
     for (let i = 0; i < 70; i++) client.send(ephemeral);
@@ -141,7 +144,7 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     bed.disk.syncDelayMs = 0;
     assert.equal(bed.server.tree.owned.ephemeralCount, 62);
   },
-  async "a scheme of a megabyte, for the log"(client, bed) {
+  async "a one-megabyte scheme name in the log"(client, bed) {
     await client.call(auth("s".repeat(1e6), ""));
     assert.ok(bed.logs.records.every(({ message, fields }) => `${message}${fields["reason"]}`.length < 1000));
   },
@@ -156,7 +159,7 @@ for (const [what, attack] of Object.entries(attacks)) {
   });
 }
 
-test("a long name stands in the audit log once", async () => {
+test("a long user name is written to the audit log in full only once", async () => {
   const bed = await TestBed.start({ "audit.enable": true });
   const client = await bed.client();
   await client.call(auth("digest", `${"u".repeat(100_000)}:x`));
@@ -171,7 +174,7 @@ test("a long name stands in the audit log once", async () => {
 });
 
 for (const [what, read] of Object.entries({ getData: getData("/n"), multiRead: multiRead("/n", 2) })) {
-  test(`much more than 64 MiB by ${what} between two writes: little is held, and all comes, in its order`, async () => {
+  test(`far more than 64 MiB of ${what} replies between two writes arrive in order, with bounded buffering`, async () => {
     const bed = await TestBed.start();
     const client = await bed.client();
     client.connection.pause();
@@ -190,7 +193,7 @@ for (const [what, read] of Object.entries({ getData: getData("/n"), multiRead: m
   });
 }
 
-test("heavy writes wait their turn, also behind those of a client who has gone; light ones do not", async () => {
+test("heavy writes wait in FIFO order, even behind those of a disconnected client; light writes do not wait", async () => {
   const bed = await TestBed.start({ globalOutstandingBytes: 100_000 });
   const [gone, impatient, greedy, modest, light] = [
     await bed.client(),
@@ -220,7 +223,7 @@ test("heavy writes wait their turn, also behind those of a client who has gone; 
   await bed.stop();
 });
 
-test("small writes in which auth stands for a megabyte are heavy, behind a sync too", async () => {
+test("small writes whose auth ACL entries expand to a megabyte are heavy, even behind a sync", async () => {
   const bed = await TestBed.start({ globalOutstandingBytes: 3e6 });
   const client = await bed.client();
   await client.call(auth("digest", `${"u".repeat(130_000)}:x`));
@@ -237,7 +240,7 @@ test("small writes in which auth stands for a megabyte are heavy, behind a sync 
   await bed.stop();
 });
 
-test("a write behind a sync is not made by whom its client becomes later", async () => {
+test("a write behind a sync does not use identities that its client adds later", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   const requests = [create("/n"), sync("/"), setACL("/n", [entry("auth", "")]), auth("digest", "u:x")];
@@ -250,7 +253,7 @@ test("a write behind a sync is not made by whom its client becomes later", async
   await bed.stop();
 });
 
-test("large sessions that expire together end one after the other, and a small one does not wait", async () => {
+test("large sessions that expire together close one at a time, and a small session does not wait", async () => {
   const bed = await TestBed.start({ globalOutstandingBytes: 20_000 });
   const ended: number[] = [];
   for (const length of [20_001, 20_002, 20_003, 4])
@@ -261,7 +264,7 @@ test("large sessions that expire together end one after the other, and a small o
   await bed.stop();
 });
 
-test("when watches take too much, who has most is closed, not who has set the last", async () => {
+test("above watchMemoryLimit the connection with the most watches is closed, not the one that set the last", async () => {
   const bed = await TestBed.start({ watchMemoryLimit: 1e6 });
   const [greedy, modest] = [await bed.client(), await bed.client()];
   await greedy.call(watchAll(times(6000, (i) => `/greedy${i}`)));
@@ -275,7 +278,7 @@ test("when watches take too much, who has most is closed, not who has set the la
   await bed.stop();
 });
 
-test("when ACLs fill the heap, only what would add to it is refused, after a restart too, until some go", async () => {
+test("at treeHeapLimit only writes that need more heap are refused, even after a restart, until ACLs are deleted", async () => {
   const bed = await TestBed.start({ treeHeapLimit: 100_000 });
   const acl = (name: string) => [entry("world", "anyone"), entry("digest", `${name}:x`)];
   const first = await bed.client();
@@ -300,7 +303,7 @@ test("a list of children that is too large is refused", async () => {
   await bed.stop();
 });
 
-test("what waits for room is done although its client has said its last, in a busy turn too", async () => {
+test("throttled writes are executed after their client half-closes, even in a busy turn", async () => {
   const bed = await TestBed.start({ globalOutstandingBytes: 1 });
   const client = await bed.client();
   bed.slowDown(2);
@@ -314,7 +317,7 @@ test("what waits for room is done although its client has said its last, in a bu
   await bed.stop();
 });
 
-test("a session lives while its heavy writes have their turns, however long ago they came", async () => {
+test("a session stays alive while its queued heavy writes are admitted, however long ago they arrived", async () => {
   const bed = await TestBed.start({ globalOutstandingBytes: 1, globalOutstandingLimit: 2 });
   const client = await bed.client({ timeOut: 4000 });
   bed.disk.syncDelayMs = 900;

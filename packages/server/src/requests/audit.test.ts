@@ -1,5 +1,5 @@
-// What the audit log says of whom, and where it goes. That its lines are Apache's is
-// shown by `npm run interop -- --only audit`.
+// The content and destination of the audit log. `npm run interop -- --only audit` checks that its format matches Apache
+// ZooKeeper's.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,7 +19,7 @@ const readBytes = async (disk: MemoryDisk, path: string): Promise<Uint8Array> =>
 const read = async (disk: MemoryDisk, path: string): Promise<string> =>
   Buffer.from(await readBytes(disk, path)).toString();
 
-test("each change is a line with its client's names; reads are none", async () => {
+test("each write is logged with its client's identities, and reads are not logged", async () => {
   const bed = await TestBed.start({ "audit.enable": true, "audit.file": "/audit.log", "audit.format": "json" });
   const client = await bed.client();
   await client.call(auth("digest", "bob:secret"));
@@ -56,7 +56,7 @@ test("each change is a line with its client's names; reads are none", async () =
   assert.doesNotMatch(text, /secret/);
 });
 
-test("a change is written down though its client has gone before the answer", async () => {
+test("a write is logged even if its client disconnects before the reply", async () => {
   const bed = await TestBed.start({ "audit.enable": true });
   const client = await bed.client();
   client.send(create("/a"));
@@ -70,7 +70,7 @@ test("a change is written down though its client has gone before the answer", as
   await bed.stop();
 });
 
-test("a snapshot that takes the place of all data leaves the audit log as it is, and nothing is said twice", async () => {
+test("restoring a snapshot keeps the audit log and duplicates no entry", async () => {
   const bed = await TestBed.start({ "audit.enable": true, "audit.file": "/audit.log", "audit.format": "json" });
   const { clock, disk, running } = bed;
   const snapshot = await clock.runUntil(running.facts().takeSnapshot());

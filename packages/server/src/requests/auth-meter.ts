@@ -2,9 +2,12 @@ import { broken } from "@vivarium/core/base";
 import { type Clock, clientKeyOf, type Timer } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 
-/** What any packet counts for besides its size. */
+/** The fixed cost of a packet, added to its size. */
 const PACKET_BYTES = 1 << 10;
-/** A new identity is compared with those that the connection has; that is this much cheaper than hashing. */
+/**
+ * A new identity is compared with the connection's existing ones. Comparing a byte is this many times cheaper than
+ * hashing it.
+ */
 const IDENTITY_DISCOUNT = 8;
 /** Each connection may use this much per period without waiting: enough for a login by any mechanism. */
 const ALLOWANCE_BYTES = 24 << 10;
@@ -16,24 +19,24 @@ export interface AuthMeterOptions {
   /** 0: no limit. */
   readonly bytesPerSecond: number;
   readonly clock: Clock;
-  /** It is this connection's turn: it calls `admits` again. */
+  /** Called when a waiting connection may proceed. It must call `admits` again. */
   wake(connection: ClientConnection): void;
-  /** A packet has to wait. */
+  /** Called when a packet has to wait. */
   onDelayed(): void;
 }
 
 /**
- * Limits the work that `auth` and SASL packets cause, for all connections together. Packets beyond a connection's own
- * allowance share one token bucket, for which the client addresses take turns. None is refused, and an ordinary login never waits.
+ * Rate-limits `auth` and SASL packets across all connections. Packets beyond a connection's allowance share one token
+ * bucket, which serves client addresses round-robin. No packet is refused, and an ordinary login never waits.
  */
 export class AuthMeter {
   readonly #options: AuthMeterOptions;
   readonly #allowances = new WeakMap<ClientConnection, { leftBytes: number; untilMs: number }>();
-  /** By client address, in the order of their turns: its connections, with the cost of their next packets. */
+  /** The waiting connections and the cost of their next packets, by client address in round-robin order. */
   readonly #waiting = new Map<string, Map<ClientConnection, number>>();
-  /** Their next packets are paid for. */
+  /** Connections whose next packet has already been charged. */
   readonly #woken = new WeakSet<ClientConnection>();
-  /** Negative while the last packet is not paid off. */
+  /** Negative if the last packet cost more than the bucket held. */
   #tokens: number;
   #filledMs: number;
   #timer: Timer | null = null;
@@ -44,7 +47,7 @@ export class AuthMeter {
     this.#filledMs = options.clock.monotonicMs();
   }
 
-  /** Whether a packet of this size may be processed now. If not, `wake` follows. */
+  /** Whether a packet of this size may be processed now. If not, `wake` is called later. */
   admits(connection: ClientConnection, sizeBytes: number): boolean {
     if (this.#options.bytesPerSecond === 0 || this.#woken.delete(connection)) return true;
     const cost = PACKET_BYTES + sizeBytes + connection.provenBytes / IDENTITY_DISCOUNT;
@@ -62,7 +65,7 @@ export class AuthMeter {
     return false;
   }
 
-  /** The connection is closed. */
+  /** Removes a closed connection from the queue. */
   forget(connection: ClientConnection): void {
     const client = clientKeyOf(connection.socket.remoteAddress);
     const queue = this.#waiting.get(client);
@@ -100,7 +103,7 @@ export class AuthMeter {
       this.#fill(clock.monotonicMs());
       for (const [client, queue] of this.#waiting) {
         if (this.#tokens <= 0) break;
-        const [connection, cost] = queue.entries().next().value ?? broken("an address that waits has a connection");
+        const [connection, cost] = queue.entries().next().value ?? broken("a queued address has a connection");
         this.#tokens -= cost;
         queue.delete(connection);
         this.#waiting.delete(client);

@@ -1,4 +1,4 @@
-// Who a connection is: what auth packets prove, what they do not, and what enforce.auth demands of everybody.
+// Authentication with auth packets, and the enforce.auth settings.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,30 +8,30 @@ import { CLIENT_ADDRESS, TestBed } from "../service/testing/test-bed.ts";
 
 const only = (scheme: string, id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme, id } }];
 
-test("digest: who has proven the password may, others may not, on this connection only", async () => {
+test("digest: the password grants access only on the connection that sent it", async () => {
   const bed = await TestBed.start();
   const [owner, other] = [await bed.client(), await bed.client()];
   assert.equal(await owner.outcome(auth("digest", "user:secret")), "OK");
   assert.equal(await owner.outcome(create("/a", { acl: CREATOR_ALL_ACL })), "OK");
   assert.equal(await owner.outcome(getData("/a")), "OK");
   assert.equal(await other.outcome(getData("/a")), "NOAUTH");
-  assert.equal(await other.outcome(auth("digest", "user:guess")), "OK", "anybody may claim to be somebody else");
+  assert.equal(await other.outcome(auth("digest", "user:guess")), "OK", "any digest credentials are accepted");
   assert.equal(await other.outcome(getData("/a")), "NOAUTH");
   assert.equal(await other.outcome(auth("digest", "user:secret")), "OK");
-  assert.equal(await other.outcome(getData("/a")), "OK", "identities add up");
+  assert.equal(await other.outcome(getData("/a")), "OK", "identities accumulate");
   const again = await bed.client(owner.session);
-  assert.equal(await again.outcome(getData("/a")), "NOAUTH", "and end with their connection");
+  assert.equal(await again.outcome(getData("/a")), "NOAUTH", "identities do not outlive their connection");
   await bed.stop();
 });
 
-test("without a proven identity, auth in an ACL means nobody", async () => {
+test("an auth ACL entry is invalid for an unauthenticated client", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   assert.equal(await client.outcome(create("/a", { acl: CREATOR_ALL_ACL })), "INVALIDACL");
   await bed.stop();
 });
 
-test("ip: the address that the connection comes from decides", async () => {
+test("ip: access depends on the connection's source address", async () => {
   const bed = await TestBed.start();
   const [here, there] = [await bed.client(), await bed.client({ address: "10.0.0.77" })];
   await here.call(create("/a", { acl: only("ip", CLIENT_ADDRESS) }));
@@ -43,7 +43,7 @@ test("ip: the address that the connection comes from decides", async () => {
   await bed.stop();
 });
 
-test("super: the password behind superDigest opens everything", async () => {
+test("super: the superDigest password bypasses all ACLs", async () => {
   const bed = await TestBed.start({ "DigestAuthenticationProvider.superDigest": "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=" });
   const [owner, admin] = [await bed.client(), await bed.client()];
   await owner.call(create("/a", { acl: only("ip", "1.2.3.4") }));
@@ -58,7 +58,7 @@ for (const { name, scheme, data } of [
   { name: "an empty scheme", scheme: "", data: "x" },
   { name: "world", scheme: "world", data: "anyone" },
 ]) {
-  test(`${name} is answered AUTHFAILED, and the connection ends with one line in the log`, async () => {
+  test(`${name} gets AUTHFAILED, closes the connection and logs one warning`, async () => {
     const bed = await TestBed.start();
     const [client, other] = [await bed.client(), await bed.client()];
     const xid = client.send(auth(scheme, data));
@@ -74,7 +74,7 @@ for (const { name, scheme, data } of [
   });
 }
 
-test("a SASL token finds no mechanism here: a null token and OK, and the client goes on without", async () => {
+test("without SASL configured, a token gets OK with a null token and the client continues unauthenticated", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   const reply = await client.call(raw(OpCode.sasl, Uint8Array.of(0, 0, 0, 0)));
@@ -84,7 +84,7 @@ test("a SASL token finds no mechanism here: a null token and OK, and the client 
 });
 
 for (const request of [create("/a"), getData("/"), ping, closeSession]) {
-  test(`enforce.auth: before it has proven itself a connection may not even ask op ${request.type}`, async () => {
+  test(`enforce.auth: op ${request.type} is refused before authentication`, async () => {
     const bed = await TestBed.start({ "enforce.auth.enabled": true, "enforce.auth.schemes": "digest" });
     const client = await bed.client();
     client.send(request);
@@ -100,7 +100,7 @@ for (const request of [create("/a"), getData("/"), ping, closeSession]) {
   });
 }
 
-test("ensemble: who looks for another one is sent on without an answer, so that his session lives", async () => {
+test("ensemble: a client of another ensemble is disconnected without a reply, so that it keeps its session", async () => {
   const bed = await TestBed.start({ ensembleAuthName: "orders, payments" });
   const [right, silent, wrong] = [await bed.client(), await bed.client(), await bed.client()];
   assert.equal(await right.outcome(auth("ensemble", "payments")), "OK");
@@ -109,14 +109,18 @@ test("ensemble: who looks for another one is sent on without an answer, so that 
   await bed.settle();
   assert.deepEqual([wrong.take(), wrong.isClosed], [[], true]);
   assert.equal(await right.outcome(create("/a", { acl: only("ensemble", "payments") })), "INVALIDACL");
-  assert.equal(await right.outcome(create("/a", { acl: CREATOR_ALL_ACL })), "INVALIDACL", "it proves nothing");
+  assert.equal(
+    await right.outcome(create("/a", { acl: CREATOR_ALL_ACL })),
+    "INVALIDACL",
+    "the scheme grants no identity",
+  );
   await bed.stop();
 });
 
-test("key, Apache's sample: a multiple of the number in /key is the proof, where its class is named", async () => {
+test("key: Apache's sample provider, when configured, accepts multiples of the number in /key", async () => {
   const bed = await TestBed.start({ "authProvider.1": "org.apache.zookeeper.server.auth.KeyAuthenticationProvider" });
   const first = await bed.client();
-  assert.equal(await first.outcome(auth("key", "5")), "OK", "somebody has to make /key");
+  assert.equal(await first.outcome(auth("key", "5")), "OK", "any key is accepted until /key exists");
   await first.call(create("/key", { data: "7" }));
   for (const [proof, outcome] of Object.entries({ 21: "OK", "-14": "OK", 22: "AUTHFAILED", x: "AUTHFAILED" })) {
     assert.equal(await (await bed.client()).outcome(auth("key", proof)), outcome, proof);
@@ -128,7 +132,7 @@ test("key, Apache's sample: a multiple of the number in /key is the proof, where
   await bed.stop();
 });
 
-test("skipACL lets everybody do everything", async () => {
+test("skipACL disables all ACL checks", async () => {
   const bed = await TestBed.start({ skipACL: "yes" });
   const client = await bed.client();
   await client.call(create("/a", { acl: only("ip", "1.2.3.4") }));

@@ -1,25 +1,30 @@
-/**
- * Bounds the work that waits inside one connection. Reads behind a write are answered in one step when that is applied, for
- * the session's next write may be applied right after; writes behind a sync are decided in one step. Neither a turn's budget
- * nor a slow reader can stop that. So they are weighed as they come (`readWeight`), and what would be too much is not taken up
- * before the connection has nothing pending: then it is done at once, like any other request.
- *
- * The weight only grows, and is 0 again when nothing is pending.
- */
 import type { Reader } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/intake.ts";
 import { type DataTree, PARSED_BYTE_WEIGHT, readWeight } from "../tree/index.ts";
 
-/** Some milliseconds of work. */
+/** The weight limit: a few milliseconds of work. */
 const FULL_WEIGHT = 8 << 20;
-/** Only reads whose nodes have grown a lot while they waited come to this. */
+/** Reached only by reads whose nodes grew a lot while they waited. */
 const OVERRUN_WEIGHT = 32 * FULL_WEIGHT;
-/** To weigh a getData is nearly as much work as to answer it, so the first ones are not: as many as cannot be more than this. */
+/**
+ * Weighing a getData costs nearly as much as answering it. The first reads are therefore not weighed, as long as their
+ * replies cannot exceed this size.
+ */
 const UNWEIGHED_BYTES = 32 << 20;
 const SHORT_REQUEST_BYTES = 1024;
 
+/**
+ * Limits the work queued inside one connection.
+ *
+ * Reads behind a write are all answered as soon as that write is applied, because the session's next write may be
+ * applied immediately afterwards. Writes behind a sync are also submitted all at once. Neither the turn budget nor
+ * backpressure can interrupt this. The cost of each request is therefore estimated on arrival (`readWeight`). A request
+ * that would exceed the limit waits until the connection has nothing pending, and is then processed normally.
+ *
+ * The accumulated weight only grows, and is reset when nothing is pending.
+ */
 export class Backlog {
   readonly #tree: DataTree;
   readonly #unweighed: number;
@@ -41,7 +46,7 @@ export class Backlog {
     return intake.load.add(weight, FULL_WEIGHT);
   }
 
-  /** Before a read that has waited is answered: whether it is far more than was foreseen. */
+  /** Whether a queued read has become far more expensive than estimated. Checked just before it is answered. */
   isOverrun(caller: ClientConnection, { type }: PendingRequest, reader: Reader): boolean {
     if (caller.outlet.isOverLimit) return true;
     if (isPlain(type)) return false;
@@ -50,7 +55,7 @@ export class Backlog {
   }
 }
 
-/** Its work shows in the size of its answer, which is at most that of a node. */
+/** Whether the cost of a request is proportional to its reply, which is at most the size of one node. */
 function isPlain(type: number): boolean {
   return type === OpCode.getData || type === OpCode.exists || type === OpCode.ping;
 }

@@ -1,27 +1,21 @@
-/**
- * Bounds the bytes of the writes that are under way from this server. Their number alone will not do: a thousand of a megabyte
- * are more than a leader keeps for a follower, and it would lose its quorum. Light writes are not counted and never wait here.
- *
- *   heavy write ─┬─► there is room ────────────────────────────────┬─► under way ─► applied: room for the next
- *                └─► its connection is not read, and stands in line ┘
- *
- * Invariants: first come, first served; a write is counted until it is applied, even if its client has gone.
- */
 import { encode, type Reader, ustring } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/intake.ts";
 import type { DataTree } from "../tree/index.ts";
 
-/** Up to here a write is light: globalOutstandingLimit of them are about as much as the heavy ones may be. */
+/**
+ * The largest light write. At this size, globalOutstandingLimit light writes take about as much memory as the heavy
+ * writes may.
+ */
 export const LIGHT_WRITE_BYTES = 16 << 10;
 /** A write of this size is light however little memory there is. */
 const MIN_LIGHT_WRITE_BYTES = 1 << 10;
-/** The scheme of those entries of an ACL that stand for all of its client's ids. */
+/** The encoded scheme of ACL entries that expand to all of the client's identities. */
 const AUTH_SCHEME = encode(ustring, "auth");
 
 export interface WriteLimits {
-  /** Heavy writes in flight, in bytes, from which on the next ones wait. */
+  /** Further heavy writes wait once this many bytes of them are in flight. */
   readonly globalOutstandingBytes: number;
   /** Writes up to this size are light. */
   readonly lightWriteBytes: number;
@@ -42,13 +36,23 @@ export function writeLimits(
 export interface HeavyWritesOptions {
   readonly limits: WriteLimits & { readonly maxBufferBytes: number };
   readonly tree: DataTree;
-  /** It is this connection's turn: it asks `hasRoom` again. */
+  /** Called when a queued connection may proceed. It must call `hasCapacity` again. */
   wake(connection: ClientConnection): void;
 }
 
+/**
+ * Limits the bytes of large ("heavy") writes in flight from this server. A limit on their number is not enough: a
+ * thousand one-megabyte writes exceed what a leader buffers for a follower, and the leader would lose its quorum. Light
+ * writes are not counted and never wait here.
+ *
+ *   heavy write ─┬─► capacity available ──────────────────┬─► in flight ─► applied: capacity is freed
+ *                └─► its connection is paused and queued ─┘
+ *
+ * Invariants: the queue is FIFO, and a write counts until it is applied, even if its client has disconnected.
+ */
 export class HeavyWrites {
   readonly #options: HeavyWritesOptions;
-  /** With the bytes of their next writes. For those who are woken, room is kept. */
+  /** Queued and woken connections, with the size of their next writes. Capacity is reserved for woken connections. */
   readonly #line = new Map<ClientConnection, number>();
   readonly #woken = new Map<ClientConnection, number>();
   #bytes = 0;
@@ -57,10 +61,10 @@ export class HeavyWrites {
     this.#options = options;
   }
 
-  /** If not, the connection is in line from now on. */
+  /** Whether the write may proceed now. If not, the connection is queued. */
   hasRoom(connection: ClientConnection, request: PendingRequest, record: Reader): boolean {
     const { type, size } = request;
-    // Its client's ids go to the leader with it.
+    // The client's identities are forwarded to the leader with the write.
     const bytes = size + connection.provenBytes + this.#growth(connection, type, record);
     if (bytes <= this.#options.limits.lightWriteBytes) return true;
     request.heavyBytes = bytes;
@@ -73,7 +77,7 @@ export class HeavyWrites {
     return this.#woken.has(connection);
   }
 
-  /** By how much its transaction can be larger than a request. */
+  /** An upper bound on how much larger the transaction can be than its request. */
   #growth(connection: ClientConnection, type: number, record: Reader): number {
     if (type === OpCode.setData || type === OpCode.delete || type === OpCode.sync) return 0;
     if (type === OpCode.closeSession) return this.#options.tree.owned.ephemeralPathBytes(connection.sessionId);
@@ -83,13 +87,13 @@ export class HeavyWrites {
     return Math.min(authEntries(record) * provenBytes, this.#options.limits.maxBufferBytes);
   }
 
-  /** A request for which there was room is taken up. */
+  /** Charges a request that `hasCapacity` has admitted. */
   begin(connection: ClientConnection, { heavyBytes }: PendingRequest): void {
     this.#bytes += heavyBytes;
     if (this.#woken.size > 0) this.forget(connection);
   }
 
-  /** The write is applied, or will never be. */
+  /** Frees the capacity of a write that was applied or abandoned. */
   release(request: PendingRequest): void {
     const { heavyBytes } = request;
     if (heavyBytes === 0) return;
@@ -97,7 +101,7 @@ export class HeavyWrites {
     this.#free(heavyBytes);
   }
 
-  /** The connection wants no room any more. */
+  /** Removes the connection from the queue and frees its reservation. */
   forget(connection: ClientConnection): void {
     const keptBytes = this.#woken.get(connection) ?? 0;
     this.#line.delete(connection);
@@ -109,7 +113,7 @@ export class HeavyWrites {
     return this.#bytes >= this.#options.limits.globalOutstandingBytes;
   }
 
-  /** After this there is no room, or nobody in line. */
+  /** Frees capacity and wakes queued connections until it is used up or the queue is empty. */
   #free(freedBytes: number): void {
     this.#bytes -= freedBytes;
     for (const [connection, bytes] of this.#line) {
@@ -122,7 +126,7 @@ export class HeavyWrites {
   }
 }
 
-/** No fewer than there are: data that looks like one is counted too. */
+/** An upper bound on the number of `auth` ACL entries: node data that looks like an entry is counted too. */
 function authEntries({ bytes, offset, remaining }: Reader): number {
   const record = Buffer.from(bytes.buffer, bytes.byteOffset + offset, remaining);
   let count = 0;

@@ -1,13 +1,3 @@
-/**
- * Who a client is: what auth packets and SASL tokens prove, and that nobody is served who has to prove something first and
- * has not. Neither queues behind other requests; what follows an auth packet waits until it is known what that proves.
- * @see AuthenticationHelper, ZooKeeperServer.processSasl
- *
- *   TLS: certificate ───► AuthProvider ────────────────► ids ─┐
- *   auth: scheme, data ─► AuthProvider ────────────────► ids ─┼─► connection.authInfo
- *   sasl: token ─► SaslLogins ─► token ─► ... ─► user ─► ids ─┘
- */
-
 import { errorMessage } from "@vivarium/core/base";
 import { buffer, encode, int, number, ProtocolError, type Reader, record } from "@vivarium/core/jute";
 import {
@@ -33,17 +23,17 @@ export interface IdentificationOptions {
   readonly config: ServerConfig;
   readonly stats: ServerStats;
   readonly clock: Clock;
-  /** The data of a node; undefined where there is none. */
+  /** The data of a node; undefined if the node does not exist. */
   dataOf(path: string): Uint8Array | null | undefined;
-  /** Goes on with what the connection has sent. */
+  /** Resumes processing the connection's input. */
   resume(connection: ClientConnection): void;
   warn(message: string, fields: Record<string, unknown>): void;
 }
 
-/** A whole reply with an error and, unlike others, a body: Java clients read a token from every answer to a token. */
+/** A framed error reply that, unusually, has a body: Java clients read a token from every SASL response. */
 const RefusedToken = record({ size: int, xid: int, zxid: number, err: int, token: buffer });
 const REFUSED_TOKEN_BYTES = 20;
-const TOO_MANY = `a connection may have ${MAX_IDENTITIES} identities, of ${MAX_IDENTITIES_BYTES} bytes together`;
+const TOO_MANY = `a connection may have at most ${MAX_IDENTITIES} identities, of ${MAX_IDENTITIES_BYTES} bytes in total`;
 
 interface AskedAuth {
   readonly connection: ClientConnection;
@@ -51,26 +41,39 @@ interface AskedAuth {
   readonly scheme: string | null;
 }
 
+/**
+ * Authenticates clients by certificate, auth packet or SASL, and enforces required authentication. Auth and SASL
+ * packets do not queue behind other requests. Requests after an auth packet wait until it has been verified.
+ *
+ *   TLS: certificate ───► AuthProvider ────────────────► ids ─┐
+ *   auth: scheme, data ─► AuthProvider ────────────────► ids ─┼─► connection.authInfo
+ *   sasl: token ─► SaslLogins ─► token ─► ... ─► user ─► ids ─┘
+ *
+ * @see AuthenticationHelper, ZooKeeperServer.processSasl
+ */
 export class Identification {
   readonly #options: IdentificationOptions;
-  /** Schemes of which a connection must have proven one before it may ask for anything; null: none needed. */
+  /**
+   * A connection must authenticate with one of these schemes before its requests are served; null if that is not
+   * required.
+   */
   readonly #enforced: ReadonlySet<string> | null;
   readonly #ends: ProofEnds<ClientConnection>;
 
   constructor(options: IdentificationOptions) {
     this.#options = options;
     this.#enforced = requiredSchemes(options.config);
-    const over = (connection: ClientConnection) => connection.close("what it had proven of itself has ended");
+    const over = (connection: ClientConnection) => connection.close("the client's credentials expired");
     this.#ends = new ProofEnds({ clock: options.clock, over });
   }
 
-  /** The connection is over. */
+  /** Releases the authentication state of a closed connection. */
   forget(connection: ClientConnection): void {
     this.#ends.forget(connection);
     this.#options.auth.sasl?.forget(connection);
   }
 
-  /** Whether a connection still has to prove who it is; then its request is refused, and it is closed. */
+  /** Refuses the request and closes the connection if required authentication is missing. Returns whether it did. */
   refuses(connection: ClientConnection, xid: number): boolean {
     const enforced = this.#enforced;
     if (enforced === null || connection.authInfo.some(({ scheme }) => enforced.has(scheme ?? ""))) return false;
@@ -83,14 +86,17 @@ export class Identification {
     return true;
   }
 
-  /** Who has shown a certificate is known by it before he asks for anything; false: it is nobody's, and he is sent away. */
+  /**
+   * Authenticates a client by its TLS certificate, if it has one. Closes the connection and returns false if the
+   * certificate yields no identity.
+   */
   recognise(connection: ClientConnection): boolean {
     const certificate = connection.socket.security?.certificate;
     if (!certificate) return true;
     const { sslAuthProvider: scheme } = this.#options.config;
     const ids = this.#options.auth.registry.authenticate(scheme, new Uint8Array(0), this.#contextOf(connection));
     if (ids !== undefined && this.#add(connection, ids)) return true;
-    this.#failed(connection, `a certificate makes no id of the scheme ${scheme}`, certificate.subject);
+    this.#failed(connection, `the client certificate yields no identity for the scheme ${scheme}`, certificate.subject);
     return false;
   }
 
@@ -99,13 +105,13 @@ export class Identification {
     const { authMaxPacketBytes } = this.#options.config;
     if (sizeBytes > authMaxPacketBytes) {
       connection.outlet.reply({ xid, zxid: 0, err: ErrorCode.AUTHFAILED });
-      const reason = `it has ${sizeBytes} bytes, and auth.maxPacketBytes is ${authMaxPacketBytes}`;
+      const reason = `the packet has ${sizeBytes} bytes, but auth.maxPacketBytes is ${authMaxPacketBytes}`;
       return this.#failed(connection, "refused an auth packet that is too large", reason);
     }
     const { scheme, auth } = AuthPacket.read(reader);
     if (this.#options.auth.registry.shouldDisconnect(scheme, auth)) {
-      this.#options.warn("a client looks for another ensemble than this one", { client: connection.describe() });
-      return connection.close("this is not the ensemble that it looks for");
+      this.#options.warn("refused a client that expects a different ensemble name", { client: connection.describe() });
+      return connection.close("the client expects a different ensemble name");
     }
     const context = this.#contextOf(connection);
     const proof = this.#options.auth.registry.authenticateAsync(scheme, auth, context);
@@ -114,7 +120,10 @@ export class Identification {
     this.#answerAuth({ connection, xid, scheme }, ids && { ids });
   }
 
-  /** No longer than the session lasts: a client that is not read shows no life. */
+  /**
+   * Pauses the connection until asynchronous authentication finishes. The session timeout bounds the wait, because
+   * pings are not read meanwhile.
+   */
   async #await(proof: Promise<Proof | undefined>, asked: AskedAuth): Promise<void> {
     const { connection } = asked;
     const { reading } = connection.intake;
@@ -135,14 +144,17 @@ export class Identification {
     const isTaken = proof !== undefined && this.#add(connection, proof.ids);
     connection.outlet.reply({ xid, zxid: 0, err: isTaken ? ErrorCode.OK : ErrorCode.AUTHFAILED });
     if (isTaken) return this.#ends.proven(connection, proof);
-    // The log is throttled by message, so nothing that a stranger has made up may stand in one.
+    // The log is throttled per message, so a message must not contain text chosen by the client.
     if (this.#options.auth.registry.provider(scheme ?? "") === undefined) {
-      return this.#failed(connection, "authentication failed", `there is no scheme ${scheme?.slice(0, 64)}`);
+      return this.#failed(connection, "authentication failed", `unknown scheme ${scheme?.slice(0, 64)}`);
     }
     this.#failed(connection, `authentication failed for scheme ${scheme}`, proof === undefined ? reason : TOO_MANY);
   }
 
-  /** False: they would be too many. Anybody can make up digests, and a leader hangs up on a follower that sends it more. */
+  /**
+   * Adds identities, or returns false if they would exceed the limits. Any client can invent digest identities, and a
+   * leader disconnects a follower that forwards too many.
+   */
   #add(connection: ClientConnection, ids: readonly Id[]): boolean {
     const all = withIds(connection.authInfo, ids);
     if (all.length > MAX_IDENTITIES || bytesOfIds(all) > MAX_IDENTITIES_BYTES) return false;
@@ -154,7 +166,7 @@ export class Identification {
     const { token } = SaslToken.read(reader);
     if (token === null) throw new ProtocolError("a SASL request without a token");
     const { sasl } = this.#options.auth;
-    // Nobody can log in here: the client is told so by a null token, and may go on without.
+    // SASL is not configured. A null token reports that, and the client may continue unauthenticated.
     if (sasl === undefined) return answer(connection, xid, null);
     try {
       const { token: next, ids } = sasl.respond(connection, token);
@@ -170,10 +182,13 @@ export class Identification {
   #refuseToken(connection: ClientConnection, xid: number, reason: string): void {
     const isRequired = this.#enforced?.has("sasl") === true;
     if (this.#options.config.saslFailuresAllowed && !isRequired) {
-      this.#options.warn("a SASL login failed, and its client goes on as a stranger (allowSaslFailedClients)", {
-        client: connection.describe(),
-        reason,
-      });
+      this.#options.warn(
+        "SASL authentication failed; the client continues without a SASL identity because allowSaslFailedClients=true",
+        {
+          client: connection.describe(),
+          reason,
+        },
+      );
       return answer(connection, xid, null);
     }
     const err = isRequired ? ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH : ErrorCode.AUTHFAILED;

@@ -9,11 +9,11 @@ import { SessionTracker } from "../sessions/session-tracker.ts";
 import { LeaderPath } from "./leader-path.ts";
 
 const WRITES = 200;
-const DIFFERS = "the tree differs from what the log says it should be; compare this server with others";
+const DIFFERS = "digest mismatch: the tree differs from the digest in the log; compare this server with other members";
 
 for (const { name, checksum, complaints } of [
-  { name: "rightly, and nobody complains", checksum: crc32, complaints: false },
-  { name: "wrongly, and it finds out by itself", checksum: () => 1, complaints: true },
+  { name: "correctly and logs no mismatch", checksum: crc32, complaints: false },
+  { name: "incorrectly and detects the mismatch itself", checksum: () => 1, complaints: true },
 ]) {
   test(`a leader predicts digests ${name}`, async () => {
     const bed = await TestBed.start();

@@ -1,13 +1,3 @@
-/**
- * The path of a write where it is decided: on a standalone server and on a leader.
- *
- *   submit ─► prepare ─► propose (log, and in an ensemble the followers) ─► committed ─► apply ─► reply + watch events
- *
- * Proposals are committed in the order of their zxids, and nothing is applied or answered before it is committed:
- * on a standalone server, before it is on disk. Many that are committed together are applied in slices, so that no
- * turn of the event loop takes longer than its budget.
- */
-
 import { Fifo, invariant, limitInBytes, type MemoryBudget } from "@vivarium/core/base";
 import {
   assertEntryZxid,
@@ -30,34 +20,34 @@ import { MemoryLimit } from "./memory-limit.ts";
 import { replyToWrite } from "./reply-to-write.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
 
-/** How many transactions are applied between looks at the clock. */
+/** The number of transactions applied between checks of the time budget. */
 const APPLY_SLICE = 16;
 
 /**
- * What deciding has found out travels beside a transaction here, the digests of its nodes too, so that comparing the tree's
- * digest with the predicted one would only show that both are the same mistake. One transaction in so many is therefore
- * applied as followers do it, without that.
+ * Transactions are normally applied with hints from the prepare step, including node digests. A wrong hint would
+ * corrupt the predicted and the actual digest alike, and go unnoticed. One in this many transactions is therefore
+ * applied without hints, as followers do.
  */
 const SAMPLE_INTERVAL = 64;
 
-/** What carries transactions to durability: the log of a standalone server, Zab in an ensemble. */
+/** Commits transactions: through the log on a standalone server, through Zab in an ensemble. */
 export interface Agreement {
-  /** Called in zxid order. `LeaderPath.committed` follows, never within this call. */
+  /** Called in zxid order. `LeaderPath.committed` is called later, never from within this call. */
   propose(entry: Uint8Array, txn: Txn): void;
-  /** Up to which zxid nobody looks at entries any more, once they are applied: their memory is used again. */
+  /** The zxid up to which entries are no longer needed once they are applied, so that their memory can be reused. */
   released(): Zxid;
   /** The zxid of the next transaction. */
   nextZxid(): Zxid;
   /**
-   * Calls back once a leader has made sure that it knows everything committed before now. Left out where the server is
-   * its own quorum.
+   * Calls `done` once the leader has confirmed that it knows everything committed so far. Absent on a standalone
+   * server.
    */
   sync?(done: () => void): void;
-  /** See the same of Prepare. Left out where there is no membership to change. */
+  /** See the `reconfig` option of `Prepare`. Absent on a standalone server. */
   reconfig?(request: WriteRequest, zxid: Zxid): Uint8Array | number;
 }
 
-/** What deciding needs of the server beyond what every path of writes does. */
+/** The parts of the server that a leader's write path needs in addition to `WriteHost`. */
 export interface DecidingHost extends WriteHost {
   readonly auth: AuthRegistry;
   readonly config: ServerConfig;
@@ -73,23 +63,32 @@ export interface DecidingHost extends WriteHost {
 
 export interface LeaderPathOptions {
   agreement: Agreement;
-  /** All sessions that the whole ensemble knows. */
+  /** The global sessions. */
   sessions: SessionTracker;
-  /** Whether a session may write. Default: if it is one of those. */
+  /** Returns OK if the session may write, otherwise an error code. Default: checks it against `sessions`. */
   checkSession?(write: OwnedWrite, isEphemeral: boolean): number;
-  /** For the digests that transactions carry. */
+  /** Computes the digests that transactions carry. */
   crc32: Crc32;
-  /** The tree has applied everything up to this zxid: once per turn. */
+  /** Called once per turn with the last zxid applied to the tree. */
   applied?(zxid: Zxid): void;
 }
 
 interface Proposal {
   readonly prepared: Prepared;
-  /** Who waits for the reply; null for the server's own requests and those of other servers. */
+  /** The connection that waits for the reply; null for internal requests and requests forwarded by other servers. */
   readonly connection: ClientConnection | null;
   readonly request: PendingRequest | null;
 }
 
+/**
+ * The write path of a leader or a standalone server.
+ *
+ *   submit ─► prepare ─► propose (log, followers) ─► committed ─► apply ─► reply + watch events
+ *
+ * Proposals are committed in zxid order, and nothing is applied or answered before it is committed. On a standalone
+ * server, committed means durable on disk. A large batch of commits is applied in slices, so that no event-loop turn
+ * exceeds its budget.
+ */
 export class LeaderPath implements WritePath {
   readonly #server: DecidingHost;
   readonly #agreement: Agreement;
@@ -97,7 +96,7 @@ export class LeaderPath implements WritePath {
   readonly #onApplied: (zxid: Zxid) => void;
   readonly #prepare: Prepare;
   readonly #proposals = new Fifo<Proposal>();
-  /** Who waits until all up to a zxid is applied. */
+  /** Callbacks that wait until everything up to a zxid is applied. */
   readonly #waiters = new Fifo<{ zxid: Zxid; action: () => void }>();
   #proposedZxid: Zxid = -1;
   #committedZxid: Zxid = -1;
@@ -130,8 +129,8 @@ export class LeaderPath implements WritePath {
         aclBytes: config.maxBufferBytes,
         ephemeralPathBytes: pathBytes === -1 ? undefined : pathBytes,
         onTooManyEphemerals: (sessionId) =>
-          log.warn("refused an ephemeral: its session has too many", { session: `0x${sessionHex(sessionId)}` }),
-        onBadRoles: (problem) => log.warn("refused roles that make no sense", { problem }),
+          log.warn("refused an ephemeral node: its session has too many", { session: `0x${sessionHex(sessionId)}` }),
+        onBadRoles: (problem) => log.warn("refused an invalid roles document", { problem }),
         isOutOfMemory: (bytes) => memory.refuses(bytes),
         heapBytes: limitInBytes(config.treeHeapLimit, server.memory.heapBytes),
         onOutOfHeap: () => log.warn("refused a new ACL or quota: delete some, or raise treeHeapLimit"),
@@ -156,7 +155,7 @@ export class LeaderPath implements WritePath {
   }
 
   submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
-    // A client's requests come in turns, which end with an answer; another server's come at any time.
+    // Client requests can use the wall time cached for the current turn. Forwarded requests arrive outside such turns.
     const nowMs = connection === null ? this.#server.clock.wallMs() : this.#server.listener.turn.wallMs;
     const decided = this.#prepare.prepare(write, nowMs);
     if (decided === undefined && connection !== null && request !== null) {
@@ -164,12 +163,14 @@ export class LeaderPath implements WritePath {
       return;
     }
     if (decided === undefined) return this.refuse(write, ErrorCode.MARSHALLINGERROR);
-    // The session's end is decided: nothing it asks for after this will be done.
+    // Once closeSession is prepared, later requests of the session must fail.
     if (write.type === OpCode.closeSession) this.#sessions.setClosing(write.sessionId);
     this.#propose({ prepared: decided, connection, request });
   }
 
-  /** Another server, which forwards without looking, can be answered by a transaction only. */
+  /**
+   * Refuses a write with an error transaction. That is the only way to answer a server that has forwarded the write.
+   */
   refuse(write: OwnedWrite, err: number): void {
     const prepared = this.#prepare.refuse(write, this.#server.clock.wallMs(), err);
     this.#propose({ prepared, connection: null, request: null });
@@ -182,8 +183,8 @@ export class LeaderPath implements WritePath {
   }
 
   /**
-   * Where a server is its own quorum, a sync waits for all that is proposed. The session may have asked for some of it on
-   * a connection that broke, and looks now whether it was done.
+   * On a standalone server, a sync waits for all proposals. The session may have sent some of them on a lost connection
+   * and may now be checking whether they took effect.
    */
   sync(connection: ClientConnection, request: PendingRequest): boolean {
     const done = (): void => {
@@ -201,7 +202,7 @@ export class LeaderPath implements WritePath {
     else this.#agreement.sync(done);
   }
 
-  /** All transactions up to this zxid are committed. */
+  /** Applies the transactions up to this zxid, which are now committed. */
   committed(zxid: Zxid): void {
     this.#committedZxid = Math.max(this.#committedZxid, zxid);
     if (this.#isApplying || this.#isStopped) return;
@@ -212,13 +213,13 @@ export class LeaderPath implements WritePath {
     this.#server.endOfTurn();
   }
 
-  /** Calls back once the tree has everything that is committed by now. */
+  /** Calls `action` once everything committed so far is applied. */
   whenApplied(action: () => void): void {
     this.#waiters.push({ zxid: this.#committedZxid, action });
     if (!this.#isApplying) this.#tellWaiters();
   }
 
-  /** Nothing is applied any more: the term is over, and what is in the log is the next one's business. */
+  /** Stops applying transactions at the end of the term. The next term handles whatever remains in the log. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -256,7 +257,7 @@ export class LeaderPath implements WritePath {
     }
   }
 
-  /** Returns the size of the transaction; 0 if there is none. */
+  /** Applies the next committed transaction and returns its size; 0 if there is none. */
   #applyNext(): number {
     const proposal = this.#proposals.peek();
     if (proposal === undefined || proposal.prepared.txn.header.zxid > this.#committedZxid) return 0;

@@ -1,13 +1,3 @@
-/**
- * Refuses writes that make the tree grow while the process holds too much memory, before the system ends it. Everything
- * else goes on: reads, deletes, pings, sessions that come and go. Whoever decides on writes asks: a standalone server, or the
- * leader for all.
- *
- *   below the limit ─► above it: the tree may not outgrow its peak size ─► below it again
- *
- * A delete frees capacity at once, although the process returns the memory later or never: the tree reuses it. Every
- * member's tree records its own peak size, so this also holds for a leader that was elected after the deletes.
- */
 import { type MemoryBudget, splitMemory } from "@vivarium/core/base";
 import type { LogThrottle, MemoryGauge } from "@vivarium/core/runtime";
 import { type DataTree, ZNODE_BYTES } from "../tree/index.ts";
@@ -20,11 +10,11 @@ export interface MemoryLimitOptions {
   log: Pick<LogThrottle, "warn">;
 }
 
-/** How much may be written between looks at the gauge, which asks the operating system. */
+/** The bytes that may be written between memory checks, each of which is a system call. */
 const LOOK_BYTES = 1 << 20;
-/** A refused write counts for so much, so that room is found soon. */
+/** A refused write counts as this many bytes, so that freed memory is noticed soon. */
 const REFUSED_BYTES = 64 << 10;
-/** Address space to keep: the heap grows by many megabytes at a time, and ends the process when it cannot. */
+/** Address space to keep free. The heap grows by many megabytes at a time, and V8 aborts if it cannot. */
 const SPARE_ADDRESS_BYTES = 256 << 20;
 /** If the process grows by this share in spite of the limit, the tree is not reusing memory and must stop growing. */
 const TOLERANCE = 0.02;
@@ -34,30 +24,39 @@ const TOLERANCE = 0.02;
  */
 const SMALL_TREE_SHARE = 1 / 4;
 
+/**
+ * Refuses writes that grow the tree while the process uses too much memory, before the operating system kills it.
+ * Reads, deletes, pings and session changes continue. The check runs where writes are prepared: on the leader or a
+ * standalone server.
+ *
+ * Above the limit, the tree may not outgrow its peak size. A delete therefore frees capacity at once: the tree reuses
+ * the memory, even if the process never returns it to the system. Every member's tree records its own peak size, so
+ * this also holds for a leader that was elected after the deletes.
+ */
 export class MemoryLimit {
   readonly #options: MemoryLimitOptions;
   #sinceLookBytes = LOOK_BYTES;
-  /** The size that the tree may not outgrow; infinite while there is memory. */
+  /** The maximum size of the tree; infinite while memory is available. */
   #maxTreeSize = Number.POSITIVE_INFINITY;
-  /** What the process held besides its buffers when that size was fixed; 0 while there is memory. */
+  /** The process's memory, excluding buffers, when `#maxTreeSize` was set; 0 while memory is available. */
   #residentBytes = 0;
-  /** The size of the tree at the last look. */
+  /** The size of the tree at the last check. */
   #treeBytes = 0;
-  /** What there is too little of, for the log. */
+  /** Log fields that describe the shortage. */
   #shortage: Record<string, unknown> = {};
 
   constructor(options: MemoryLimitOptions) {
     this.#options = options;
   }
 
-  /** Whether there is no memory for a write by which the tree grows by so many bytes. */
+  /** Whether to refuse a write that grows the tree by `bytes`. */
   refuses(bytes: number): boolean {
     this.#sinceLookBytes += bytes + ZNODE_BYTES;
     if (this.#sinceLookBytes >= LOOK_BYTES) this.#look();
     if (this.#maxTreeSize === Number.POSITIVE_INFINITY || this.#options.tree.sizeBytes < this.#maxTreeSize)
       return false;
     this.#sinceLookBytes += REFUSED_BYTES;
-    this.#options.log.warn("refused a write, for there is no memory left", this.#shortage);
+    this.#options.log.warn("refused a write because there is no memory left", this.#shortage);
     return true;
   }
 
@@ -76,7 +75,7 @@ export class MemoryLimit {
       this.#maxTreeSize = Number.POSITIVE_INFINITY;
       this.#residentBytes = 0;
     } else if (unchargedBytes > this.#residentBytes * (1 + TOLERANCE)) {
-      // Deletes make garbage of their own: growth of the process while the tree shrank says nothing about reuse.
+      // Deletes produce garbage too, so process growth while the tree shrank is no evidence against reuse.
       const mayReuse = this.#maxTreeSize === Number.POSITIVE_INFINITY || hasShrunk;
       this.#maxTreeSize = Math.min(this.#maxTreeSize, mayReuse ? tree.peakSizeBytes : tree.sizeBytes);
       this.#residentBytes = unchargedBytes;
@@ -88,7 +87,7 @@ export class MemoryLimit {
           }
         : {
             residentMb: megabytes(residentBytes),
-            advice: "delete znodes, or raise the limit of address space (ulimit -v)",
+            advice: "delete znodes, or raise the address space limit (ulimit -v)",
           };
     }
   }

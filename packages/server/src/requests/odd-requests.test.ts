@@ -1,5 +1,5 @@
-// Requests that no client library sends, answered as Apache answers them. All of these were found by the differential
-// test (tests/interop/differential).
+// Requests that no client library sends must be answered as Apache ZooKeeper answers them. The differential test
+// (tests/interop/differential) found all these cases.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { AuthPacket, ErrorCode, OpCode, SaslToken } from "@vivarium/core/protoco
 import { brief, create, exists, ping, type Reply, raw, setData } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
-test("a write that cannot be decoded is refused in its turn, takes no zxid and leaves no record", async () => {
+test("a write that cannot be decoded is refused in order, uses no zxid and is not logged", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   const before = bed.server.lastProcessedZxid;
@@ -38,7 +38,7 @@ const unprovable = {
   "no scheme": { scheme: null, auth: new Uint8Array(1) },
 };
 for (const [what, packet] of Object.entries(unprovable)) {
-  test(`auth with ${what} is AUTHFAILED, and the connection closes behind it`, async () => {
+  test(`auth with ${what} gets AUTHFAILED, and the connection is closed`, async () => {
     const bed = await TestBed.start();
     const client = await bed.client();
     const reply = await client.call({ ...raw(OpCode.auth, encode(AuthPacket, { type: 0, ...packet })), xid: -4 });

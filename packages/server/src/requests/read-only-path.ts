@@ -1,4 +1,6 @@
-/** The path of writes where there is no quorum: it ends here, with NOTREADONLY. @see ReadOnlyRequestProcessor */
+/**
+ * The write path of a server without a quorum: it refuses every write with NOTREADONLY. @see ReadOnlyRequestProcessor
+ */
 import { ErrorCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/intake.ts";
@@ -16,7 +18,7 @@ export class ReadOnlyPath implements WritePath {
       this.#host.dispatcher.answer(connection, request, ErrorCode.NOTREADONLY);
   }
 
-  /** Nobody here can say that all is known. */
+  /** Refuses the sync, because a server without a quorum cannot know whether it is up to date. */
   sync(_connection: ClientConnection, request: PendingRequest): boolean {
     request.refusal = ErrorCode.NOTREADONLY;
     return false;

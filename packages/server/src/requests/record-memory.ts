@@ -1,14 +1,14 @@
-/**
- * Keeps the records of requests that have to wait, for what a socket delivers is only lent. They are small and many,
- * so they share memory; it goes when the last request of it is answered.
- */
 import { internalSizes } from "@vivarium/core/base";
 import { copyBytes } from "@vivarium/core/jute";
 import type { RequestFrame } from "../connections/intake.ts";
 
-/** A record larger than this share of a chunk gets memory of its own. */
+/** A body larger than this fraction of a chunk gets a separate buffer. */
 const LARGE_SHARE = 1 / 8;
 
+/**
+ * Copies the bodies of requests that have to wait, because socket buffers are only borrowed (zero-copy). Small bodies
+ * share a chunk, which is garbage collected once its last request is answered.
+ */
 export class RecordMemory {
   #chunk = new Uint8Array(0);
   #used = 0;

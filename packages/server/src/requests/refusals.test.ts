@@ -1,5 +1,5 @@
-// What clients may not send: the connection that does is answered as Apache ZooKeeper answers, or closed, with one line
-// in the log, and no other connection notices.
+// Invalid client input. The offending connection gets the same reply as from Apache ZooKeeper, or is closed with one
+// log line. Other connections are unaffected.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -48,7 +48,7 @@ for (const { name, request } of [
   { name: "createSession", request: raw(OpCode.createSession, Uint8Array.of(0, 0, 0x27, 0x10)) },
   { name: "deleteContainer", request: deleteContainer("/good") },
 ]) {
-  test(`${name}: UNIMPLEMENTED with zxid -1, then the connection ends`, async () => {
+  test(`${name}: UNIMPLEMENTED with zxid -1, then the connection is closed`, async () => {
     const { bed, bad, good } = await twoClients();
     const zxid = bed.server.lastProcessedZxid;
     bad.send(request);
@@ -58,13 +58,13 @@ for (const { name, request } of [
     assert.deepEqual([reply?.xid, reply?.zxid, reply?.err], [1, -1, ErrorCode.UNIMPLEMENTED]);
     assert.deepEqual(others, []);
     assert.equal(bad.isClosed, true);
-    assert.equal(bed.server.lastProcessedZxid, zxid, "nothing was done");
+    assert.equal(bed.server.lastProcessedZxid, zxid, "no transaction was created");
     assert.equal(bed.said("warn").length, 1);
     await assertUnharmed(bed, good);
   });
 }
 
-test("deleteContainer does not take anybody's nodes: not those without children, not even containers", async () => {
+test("a client cannot use deleteContainer, even on an empty container", async () => {
   const { bed, bad, good } = await twoClients();
   await good.call(createContainer("/container"));
   bad.send(deleteContainer("/container"));
@@ -76,20 +76,20 @@ test("deleteContainer does not take anybody's nodes: not those without children,
 const utf8Path = encode(CreateRequest, createBody("/a__b", { mode: CreateMode.PERSISTENT }));
 utf8Path.set([0xc3, 0x28], 4 + 2);
 
-/** Each of them ends the connection without an answer, once its session is there. */
+/** Each of these closes an established connection without a reply. */
 const nonsense: readonly { name: string; bytes: Uint8Array }[] = [
   { name: "a negative length", bytes: Uint8Array.of(0xff, 0xff, 0xff, 0xff) },
   { name: "the most negative length", bytes: Uint8Array.of(0x80, 0, 0, 0) },
   { name: "a length over jute.maxbuffer", bytes: Uint8Array.of(0, 0x10, 0, 0) },
-  { name: "the largest length there is", bytes: Uint8Array.of(0x7f, 0xff, 0xff, 0xff) },
+  { name: "the largest possible length", bytes: Uint8Array.of(0x7f, 0xff, 0xff, 0xff) },
   { name: "an empty frame", bytes: Uint8Array.of(0, 0, 0, 0) },
-  { name: "a frame without room for a header", bytes: framed(Uint8Array.of(0, 0, 0, 1, 0, 0, 0)) },
+  { name: "a frame too short for a header", bytes: framed(Uint8Array.of(0, 0, 0, 1, 0, 0, 0)) },
   { name: "a SASL request without a token", bytes: requestFrame(raw(OpCode.sasl, new Uint8Array(4).fill(255)), 1) },
-  { name: "an auth packet that is cut off", bytes: requestFrame(raw(OpCode.auth, Uint8Array.of(0, 0, 0, 0)), -4) },
+  { name: "a truncated auth packet", bytes: requestFrame(raw(OpCode.auth, Uint8Array.of(0, 0, 0, 0)), -4) },
 ];
 
 for (const { name, bytes } of nonsense) {
-  test(`${name} ends the connection without an answer, with one line in the log`, async () => {
+  test(`${name} closes the connection without a reply and logs one warning`, async () => {
     const { bed, bad, good } = await twoClients();
     bad.sendBytes(bytes);
     bad.send(create("/after"));
@@ -103,14 +103,14 @@ for (const { name, bytes } of nonsense) {
 }
 
 for (const { name, bytes } of [
-  { name: "a length that no ConnectRequest has", bytes: Uint8Array.of(0x7f, 0xff, 0xff, 0xff) },
+  { name: "an impossible length", bytes: Uint8Array.of(0x7f, 0xff, 0xff, 0xff) },
   { name: "a negative length", bytes: Uint8Array.of(0xff, 0xff, 0xff, 0xff) },
   { name: "HTTP", bytes: Buffer.from("GET / HTTP/1.1\r\n\r\n") },
   { name: "TLS", bytes: Buffer.from("1603010200010001fc0303", "hex") },
-  { name: "a ConnectRequest that is cut off", bytes: framed(new Uint8Array(20)) },
+  { name: "a truncated ConnectRequest", bytes: framed(new Uint8Array(20)) },
   { name: "an empty frame", bytes: framed(new Uint8Array(0)) },
 ]) {
-  test(`instead of a ConnectRequest, ${name}: closed, with one line in the log`, async () => {
+  test(`${name} as the first message closes the connection and logs one warning`, async () => {
     const { bed, good } = await twoClients();
     const bad = await bed.connect();
     bad.sendBytes(bytes);
@@ -123,13 +123,18 @@ for (const { name, bytes } of [
 }
 
 for (const { name, request, answer, zxids = 0 } of [
-  { name: "a write whose record is cut off", request: raw(OpCode.create, Uint8Array.of(0, 0, 0, 9, 47)) },
-  { name: "a path that is no UTF-8", request: raw(OpCode.create, utf8Path), answer: "#1 BADARGUMENTS", zxids: 1 },
-  { name: "a read without its record", request: raw(OpCode.getData) },
-  { name: "a multi without an end", request: raw(OpCode.multi, Uint8Array.of(0, 0, 0, 13, 0)), zxids: 1 },
-  { name: "a vector of two thousand million", request: raw(OpCode.setWatches, new Uint8Array(12).fill(0x7f)) },
+  { name: "a truncated write", request: raw(OpCode.create, Uint8Array.of(0, 0, 0, 9, 47)) },
+  {
+    name: "a path that is not valid UTF-8",
+    request: raw(OpCode.create, utf8Path),
+    answer: "#1 BADARGUMENTS",
+    zxids: 1,
+  },
+  { name: "a read without a body", request: raw(OpCode.getData) },
+  { name: "a multi without an end marker", request: raw(OpCode.multi, Uint8Array.of(0, 0, 0, 13, 0)), zxids: 1 },
+  { name: "a vector of two billion elements", request: raw(OpCode.setWatches, new Uint8Array(12).fill(0x7f)) },
 ]) {
-  test(`${name} gets the answer and uses the zxids that it would at Apache ZooKeeper, and harms nobody`, async () => {
+  test(`${name} gets the same reply and uses the same zxids as in Apache ZooKeeper, without affecting other clients`, async () => {
     const { bed, bad, good } = await twoClients();
     const zxid = bed.server.lastProcessedZxid;
     bad.send(request);
@@ -140,7 +145,7 @@ for (const { name, request, answer, zxids = 0 } of [
   });
 }
 
-test("a frame that hangs half-sent takes no more memory than has arrived, and ends with its session", async () => {
+test("an incomplete frame uses memory only for the bytes received, and is dropped when its session expires", async () => {
   const { bed, bad, good } = await twoClients();
   bad.sendBytes(Uint8Array.of(0, 0x0f, 0xff, 0xff, 0, 0, 0, 1));
   await bed.settle();
@@ -155,7 +160,7 @@ test("a frame that hangs half-sent takes no more memory than has arrived, and en
   await assertUnharmed(bed, good);
 });
 
-test("a request that arrives byte by byte is a request", async () => {
+test("a request that arrives byte by byte is processed", async () => {
   const { bed, bad } = await twoClients();
   for (const byte of requestFrame(getData("/good"), 7)) {
     bad.sendBytes(Uint8Array.of(byte));
@@ -172,7 +177,7 @@ test("bytes after a request's record are ignored, as Apache ZooKeeper ignores th
   await bed.stop();
 });
 
-test("jute.maxbuffer is the largest frame that is taken, to the byte", async () => {
+test("jute.maxbuffer is the exact maximum frame size", async () => {
   const limit = 4096;
   const { bed, bad, good } = await twoClients({ "jute.maxbuffer": limit });
   const overhead = requestFrame(create("/x"), 1).length - 4;
@@ -186,7 +191,7 @@ test("jute.maxbuffer is the largest frame that is taken, to the byte", async () 
   await assertUnharmed(bed, good);
 });
 
-test("a client that closes its half of the connection gets its answers first", async () => {
+test("a client that half-closes the connection still gets its replies", async () => {
   const { bed, bad } = await twoClients();
   bad.send(getData("/good"));
   bad.connection.end();

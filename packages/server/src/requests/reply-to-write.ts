@@ -1,4 +1,4 @@
-/** The answer to a write, once its transaction is applied and before the next one is. */
+/** Replies to a write. Call it after its transaction is applied and before the next one is. */
 import { invariant } from "@vivarium/core/base";
 import { ErrorCode, OpCode, type Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
@@ -20,7 +20,7 @@ export function replyToWrite(
     server.stats.staleReplies++;
     return;
   }
-  invariant(connection.intake.pending.shift() === request, "a session's writes are answered in their order");
+  invariant(connection.intake.pending.shift() === request, "a session's writes are answered in order");
   const { zxid, result } = applied;
   const at = connection.outlet.beginReply();
   const err = writeResult(connection.outlet.out, server.tree.nodes, request.type, result);

@@ -1,14 +1,3 @@
-/**
- * Takes each request of an open connection to where it is carried out, in the order in which it came.
- *
- *   frame ─► auth, sasl, what we do not know: answered at once
- *         ─► write: prepared and proposed now; its reply waits for the commit
- *         ─► read, ping: answered now, or after this session's own earlier writes
- *
- * Reads of one session never wait for another's writes. While too many requests are unanswered, or a client does not
- * take its replies, the connection is not read; nothing is dropped or reordered. Source: client protocol facts,
- * sections 1, 4, 11 and 13.
- */
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
@@ -28,47 +17,59 @@ import { RequestThrottle } from "./request-throttle.ts";
 import { mayTakeLong, type Route, routeOf, sendsEvents } from "./routes.ts";
 import type { Read, TrafficWatch } from "./traffic-watch.ts";
 
-/** The record of a request that is refused without being looked at again. */
+/** The empty body of a request that is answered with an error without being executed. */
 const NO_RECORD = { bytes: new Uint8Array(0), start: 0, end: 0 };
-/** What a sync of the server's own has for a record: nobody is told of it. */
+/** Marks an internal sync, for which no reply is sent. */
 const BARRIER = { ...NO_RECORD };
 
-/** Requests of one connection between looks at the clock. */
+/** The number of requests of one connection processed between checks of the time budget. */
 const REQUESTS_SLICE = 8;
 
-/** What the dispatcher needs of the rest of the server. */
+/** The parts of the server that the dispatcher uses. */
 export interface Dispatch {
   readonly tree: DataTree;
   readonly clock: Clock;
   readonly limits: RequestLimits;
   readonly stats: ServerStats;
   readonly identification: Identification;
-  /** Prepares and proposes a write; its reply comes by `completed`. False: the connection is to be closed. */
+  /** Prepares and proposes a write. The reply is sent when its transaction is applied. */
   submit(connection: ClientConnection, request: PendingRequest, reader: Reader): void;
-  /** A sync that has to reach the leader first: `synced` follows. False: it may be answered like a read. */
+  /** Starts a sync. Returns true if `synced` will be called, or false if the sync can be answered like a read. */
   sync(connection: ClientConnection, request: PendingRequest): boolean;
   readonly read: Read;
   readonly traffic: TrafficWatch | undefined;
   lastProcessedZxid(): number;
-  /** The client has sent a whole request by then. False: its session is ending, and nothing more is done in it. */
+  /**
+   * Records that a complete request arrived at `atMs`. Returns false if the session is closing and must not be served.
+   */
   showsLife(connection: ClientConnection, atMs: number): boolean;
-  /** This turn of the event loop should do no more. */
+  /** Whether this event-loop turn has used up its time budget. */
   isTurnOver(): boolean;
   /** Drains the connection in a later turn. */
   postpone(connection: ClientConnection): void;
-  /** The connection has sent what cannot be a request: close it, with one log line. */
+  /** Logs a protocol error and closes the connection that caused it. */
   nonsense(connection: ClientConnection, error: ProtocolError): void;
   log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
-  /** Every request that was answered without a transaction passes here. */
+  /** Called for every request that was answered without a transaction. */
   answered(connection: ClientConnection, request: PendingRequest, zxid: number): void;
 }
 
+/**
+ * Routes the requests of open connections, in arrival order.
+ *
+ *   frame ─► auth, sasl, unknown opcode: answered at once
+ *         ─► write: prepared and proposed now; its reply waits for the commit
+ *         ─► read, ping: answered now, or after the same session's earlier writes
+ *
+ * One session's reads never wait for another's writes. A connection is paused (backpressure) while too many requests
+ * are outstanding or its client does not read its replies. Requests are not dropped or reordered.
+ */
 export class RequestDispatcher {
   readonly #dispatch: Dispatch;
   readonly #reader = new Reader(new Uint8Array(0));
-  /** The request that is answered as it is read: most are, and need no object of their own. */
+  /** Reused for requests that are answered immediately. Most are, so this avoids an allocation per request. */
   readonly #immediate = newRequest();
-  /** Of the requests that wait. */
+  /** Holds the bodies of waiting requests. */
   readonly #records = new RecordMemory();
   readonly #read: Read;
   readonly #backlog: Backlog;
@@ -99,8 +100,8 @@ export class RequestDispatcher {
   }
 
   /**
-   * Carries out what has arrived on an open connection, as far as its limits and the turn's time let it. Nonsense closes
-   * the connection.
+   * Processes the buffered requests of an open connection, as far as the limits and the turn budget allow. A malformed
+   * request closes the connection.
    */
   drain(connection: ClientConnection, nowMs: number): void {
     const { frames, reading } = connection.intake;
@@ -120,8 +121,8 @@ export class RequestDispatcher {
   }
 
   /**
-   * What was held back shows life of when it came. Mostly that is now, and the same number makes no new object. Who has
-   * stood in line behind the heavy writes of others could not be heard meanwhile, and is not to lose its session for that.
+   * Touches the session with the arrival time of its input. That is usually `nowMs`, and passing the same number avoids
+   * an allocation. Time spent queued behind other clients' heavy writes does not count as silence.
    */
   #showsLife(connection: ClientConnection, nowMs: number): boolean {
     const { intake } = connection;
@@ -130,7 +131,7 @@ export class RequestDispatcher {
     return this.#dispatch.showsLife(connection, intake.silentSinceMs);
   }
 
-  /** Goes on reading connections whose reason to wait has gone. Called after replies left and after drains. */
+  /** Resumes connections that no longer need to wait. Called after replies are sent and after drain events. */
   resume(nowMs: number): void {
     for (let next = this.throttle.next(); next !== undefined; next = this.throttle.next()) {
       if (next.intake.hasEnded || this.#dispatch.isTurnOver()) this.#dispatch.postpone(next);
@@ -139,7 +140,7 @@ export class RequestDispatcher {
     }
   }
 
-  /** The connection is over, and nobody waits for its answers. */
+  /** Releases the pending requests of a closed connection. */
   closing(connection: ClientConnection): void {
     const { session } = connection;
     for (
@@ -158,8 +159,8 @@ export class RequestDispatcher {
   }
 
   /**
-   * The session goes on on this connection. What it had asked for on one that broke is done before anything that it asks
-   * for now: so whoever looks whether his node was made finds it. A sync without an answer waits for that.
+   * Called when a session resumes on this connection. Writes still in flight from its previous connection must finish
+   * first, so that a client that checks whether they took effect sees them. An internal sync enforces that.
    */
   resumed(connection: ClientConnection, session: Session): void {
     if (!session.hasWritesUnderWay) return;
@@ -171,7 +172,7 @@ export class RequestDispatcher {
     if (!this.#dispatch.sync(connection, request)) this.synced(connection, request);
   }
 
-  /** Takes up the current frame, or puts it back. Returns whether that may have taken long. */
+  /** Processes the current frame, or puts it back if it must wait. Returns whether the request may have been slow. */
   #request(connection: ClientConnection, nowMs: number): boolean {
     const { bytes, start, end } = connection.intake.frames;
     const reader = this.#reader;
@@ -196,14 +197,14 @@ export class RequestDispatcher {
     return request.size + request.heavyBytes > LIGHT_WRITE_BYTES || mayTakeLong(type);
   }
 
-  /** If there is none, `wake` follows when there is. */
+  /** Whether the request may proceed now. If not, `#wake` is called when it may. */
   #hasRoom(connection: ClientConnection, request: PendingRequest, route: Route): boolean {
     const { intake } = connection;
     if (route === "write" || request.type === OpCode.sync) {
       intake.load.isAwaited = !this.#backlog.takesWrite(connection, request);
       return !intake.load.isAwaited && this.heavyWrites.hasRoom(connection, request, this.#reader);
     }
-    // A write that is held is made by who its client was when he asked for it.
+    // Auth packets wait for held writes, which must run with the identities that the client had when it sent them.
     intake.load.isAwaited =
       route === "read" ? !this.#backlog.takesRead(connection, request, this.#reader) : intake.heldWrites > 0;
     if (intake.load.isAwaited) return false;
@@ -216,7 +217,10 @@ export class RequestDispatcher {
     connection.intake.reading.goOn();
   }
 
-  /** Counts a read or a write that is to be answered in its order. False: it is something else, and is dealt with. */
+  /**
+   * Admits a read or write that is to be answered in order. Returns false if the request was fully handled here
+   * instead.
+   */
   #admits(connection: ClientConnection, request: PendingRequest, route: Route, nowMs: number): boolean {
     const { identification } = this.#dispatch;
     connection.countReceived();
@@ -247,7 +251,7 @@ export class RequestDispatcher {
       request.frame = this.#records.keep(bytes, reader.offset, end);
       request.isSyncing = true;
       connection.intake.syncs++;
-      // On a leader with nothing on its way `synced` follows within this very call.
+      // On a leader with nothing in flight, `synced` is called from within this call.
       if (!this.#dispatch.sync(connection, request)) this.synced(connection, request);
     } else {
       request.frame = this.#records.keep(bytes, reader.offset, end);
@@ -255,7 +259,7 @@ export class RequestDispatcher {
     }
   }
 
-  /** What ZooKeeper's protocol does not let a client send. */
+  /** Handles an opcode that clients may not send in the ZooKeeper protocol. */
   #foreign(connection: ClientConnection, xid: number, type: number): void {
     if (type === TRACE_CONTEXT_OP && this.traffic?.takesTraces)
       return this.traffic.traced(connection, xid, this.#reader.ustring());
@@ -267,7 +271,10 @@ export class RequestDispatcher {
     connection.close("unknown request");
   }
 
-  /** A request that the throttles held back may be too old: then it is refused, or dropped with its connection. */
+  /**
+   * Checks how long a throttled request has waited. It may be marked as THROTTLEDOP. Returns true if it was dropped and
+   * its connection closed.
+   */
   #isStale(connection: ClientConnection, request: PendingRequest, nowMs: number): boolean {
     const { dropStaleRequests, throttledOpWaitTimeMs } = this.#dispatch.limits;
     const waitedMs = nowMs - request.receivedMs;
@@ -289,14 +296,14 @@ export class RequestDispatcher {
     return false;
   }
 
-  /** Answers a pending request, without a transaction, once those before it are answered. `err` may be OK for closeSession. */
+  /** Answers a pending request without a transaction, after all earlier requests. `err` may be OK for closeSession. */
   answer(connection: ClientConnection, request: PendingRequest, err: number): void {
     request.refusal = err;
     request.frame = NO_RECORD;
     this.drainPending(connection);
   }
 
-  /** The leader has answered a sync: the request is a read from now on. */
+  /** Called when the leader has answered a sync. From now on the request is treated as a read. */
   synced(connection: ClientConnection, request: PendingRequest): void {
     request.isSyncing = false;
     connection.intake.syncs--;
@@ -305,8 +312,8 @@ export class RequestDispatcher {
   }
 
   /**
-   * A write behind a sync is not on its way before that is answered: it could be committed first, for the leader asks
-   * its quorum about the sync, and what is read between the two would show it.
+   * Holds a write until the sync before it is answered. The leader confirms a sync with its quorum, so the write could
+   * otherwise commit first, and a read between the two would see it.
    */
   #hold(connection: ClientConnection, request: PendingRequest, frame: RequestFrame): void {
     request.frame = frame;
@@ -314,11 +321,11 @@ export class RequestDispatcher {
     connection.intake.heldWrites++;
   }
 
-  /** The writes up to the next sync that is not answered. */
+  /** Submits the held writes up to the next unanswered sync. */
   #submitHeld(connection: ClientConnection): void {
     if (connection.intake.heldWrites === 0) return;
     for (const request of connection.intake.pending.toArray()) {
-      // An answer on the way can end the connection, and with it all that it has asked for.
+      // Submitting a write can close the connection, which discards its pending requests.
       if (request.isSyncing || connection.state !== "open") return;
       if (!request.isHeld || request.frame === null) continue;
       const { bytes, start, end } = request.frame;
@@ -330,7 +337,7 @@ export class RequestDispatcher {
     }
   }
 
-  /** After the connection's first pending write was answered: the reads that waited for it, up to the next write. */
+  /** Answers the reads that waited for the write just answered, up to the next write. */
   drainPending(connection: ClientConnection): void {
     const { pending } = connection.intake;
     for (let next = pending.peek(); next?.frame && !isWaiting(next); next = pending.peek()) {
@@ -347,14 +354,18 @@ export class RequestDispatcher {
 
   #cutOff(connection: ClientConnection): void {
     const client = connection.describe();
-    this.#dispatch.log("warn", "closed a connection whose reads have grown too large behind its write", { client });
-    connection.close("it asks for more than it takes");
+    this.#dispatch.log(
+      "warn",
+      "closed a connection whose queued reads became too large while they waited for a write",
+      { client },
+    );
+    connection.close("the queued reads are too large");
   }
 
   #answerRead(connection: ClientConnection, request: PendingRequest, reader: Reader): void {
     const { type } = request;
     const xid = type === OpCode.ping ? SpecialXid.ping : request.xid;
-    // What may send events of its own is done before the reply begins, for packets cannot lie inside one another.
+    // A request that may send watch events runs before its reply is started, because packets cannot be nested.
     const at = sendsEvents(type) ? -1 : connection.outlet.beginReply();
     const err = this.#err(connection, request, reader);
     const zxid = this.#dispatch.lastProcessedZxid();
@@ -375,7 +386,7 @@ export class RequestDispatcher {
   }
 }
 
-/** It has its bytes still, and may not be carried out yet. */
+/** Whether a request that still has its body must not be executed yet. */
 function isWaiting({ isSyncing, isHeld }: PendingRequest): boolean {
   return isSyncing || isHeld;
 }

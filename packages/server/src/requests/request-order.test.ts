@@ -1,4 +1,5 @@
-// What one session may rely on: its requests are answered in order, its reads see its own writes, nobody else waits.
+// Ordering guarantees: a session's requests are answered in order, its reads see its own writes, and other sessions do
+// not wait.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -23,7 +24,7 @@ import { TestBed } from "../service/testing/test-bed.ts";
 
 const SLOW_SYNC_MS = 50;
 
-/** A server whose disk takes its time, and clients that are already connected. */
+/** Starts a server with a slow disk and connects clients to it. */
 async function slowBed(clients: number) {
   const bed = await TestBed.start();
   const connected = [];
@@ -37,7 +38,7 @@ async function stop(bed: TestBed): Promise<void> {
   await bed.stop();
 }
 
-test("reads and writes sent in one breath are answered in order, and each read sees the writes before it", async () => {
+test("pipelined reads and writes are answered in order, and each read sees the writes before it", async () => {
   const { bed, clients } = await slowBed(1);
   const [client] = clients;
   assert.ok(client);
@@ -60,12 +61,12 @@ test("reads and writes sent in one breath are answered in order, and each read s
   assert.deepEqual(
     zxids,
     zxids.toSorted((a, b) => a - b),
-    "zxids never go back",
+    "zxids never decrease",
   );
   await stop(bed);
 });
 
-test("a failed write takes its turn like any other, and its reply carries the zxid it used up", async () => {
+test("a failed write is answered in order, and its reply carries the zxid that it consumed", async () => {
   const { bed, clients } = await slowBed(1);
   const [client] = clients;
   assert.ok(client);
@@ -97,7 +98,7 @@ test("reads of one session do not wait for another's writes, and do not see them
 
 for (const again of [1, 2]) {
   for (const looks of [[exists("/a")], [sync("/"), exists("/a")]]) {
-    test(`after ${again} broken connections a session that ${looks.length === 1 ? "looks" : "syncs and looks"} finds what it had asked for`, async () => {
+    test(`after ${again} lost connections, a session that ${looks.length === 1 ? "reads" : "syncs and reads"} sees its earlier write`, async () => {
       const { bed, clients } = await slowBed(1);
       let [client] = clients;
       client?.send(create("/a"));
@@ -120,7 +121,7 @@ for (const again of [1, 2]) {
   }
 }
 
-test("many writers share one fsync: what arrives during it rides on the next", async () => {
+test("group commit: writes that arrive during an fsync share the next one", async () => {
   const { bed, clients } = await slowBed(20);
   const before = bed.server.tree.nodes.size;
   let syncs = 0;
@@ -151,7 +152,7 @@ test("auth is answered at once, ahead of the writes before it", async () => {
   await stop(bed);
 });
 
-test("writes prepared on top of each other succeed or fail as if each had waited for the one before", async () => {
+test("concurrently prepared writes succeed or fail as if they had run one at a time", async () => {
   const { bed, clients } = await slowBed(2);
   const [one, two] = clients;
   assert.ok(one && two);
@@ -187,7 +188,7 @@ test("sequential nodes of many sessions get numbers without gaps or repeats", as
   await stop(bed);
 });
 
-test("a reply far larger than the socket takes at once arrives whole, in its place", async () => {
+test("a reply far larger than the socket buffer arrives complete and in order", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   await client.call(create("/big", { data: new Uint8Array(1_000_000).fill(7) }));

@@ -1,13 +1,3 @@
-/**
- * How much the server takes on at a time, and which connections are not read meanwhile. Nothing is dropped or reordered:
- * what their clients send waits in the sockets.
- *
- *   read ─┬─► much of its output waits ──────────────────► its socket has taken it ──────────────┬─► read
- *         └─► too many requests of all are unanswered ───► there is room, or all its own are ────┘
- *
- * Who waits is not looked at before its reason may have gone, so that a turn costs the same however many there are.
- * Source: client protocol facts, section 13. @see RequestThrottler, ZooKeeperServer.shouldThrottle
- */
 import { invariant } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import type { ClientConnection } from "../connections/client-connection.ts";
@@ -16,25 +6,38 @@ import { type Reading, Reason } from "../connections/reading.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { RequestLimits } from "../service/server-limits.ts";
 
-/** The objects of a request that is not answered, besides its record. */
+/** The memory overhead of a pending request, in addition to its body. */
 const REQUEST_BYTES = 256;
 
+/**
+ * Limits outstanding requests by pausing connections (backpressure). Requests wait in the sockets and are not dropped
+ * or reordered.
+ *
+ *   paused because                      resumed when
+ *   too much of its output is unsent    its socket has drained
+ *   too many requests are outstanding   capacity is free, or it has no pending request
+ *
+ * A paused connection is checked only when its reason may have cleared, so the cost of a turn does not depend on how
+ * many are paused.
+ *
+ * @see RequestThrottler, ZooKeeperServer.shouldThrottle
+ */
 export class RequestThrottle {
   readonly #limits: RequestLimits;
   readonly #stats: ServerStats;
-  /** Wait until their sockets have taken their output. */
+  /** Connections that wait for their sockets to drain. */
   readonly #unsent = new Set<ClientConnection>();
-  /** Wait for room, the first to come first. */
+  /** Connections that wait for capacity, in FIFO order. */
   readonly #queue = new Set<ClientConnection>();
-  /** The reason for which they waited has gone. */
+  /** Connections that can be resumed. */
   readonly #ready = new Set<ClientConnection>();
   /** Requests with an xid above 0 that are not yet answered. */
   outstanding = 0;
-  /** Requests taken up and not yet answered, whatever their xid. */
+  /** Requests admitted and not yet answered, regardless of xid. */
   #inProcess = 0;
-  /** Writes under way whose connections are gone. */
+  /** Writes in flight whose connections have closed. */
   #orphans = 0;
-  /** Above so many bytes a request is a large one. */
+  /** A request above this many bytes counts as large. */
   readonly #largeAbove: number;
   /** Bytes of large requests that are not yet answered. */
   #largeBytes = 0;
@@ -46,7 +49,10 @@ export class RequestThrottle {
     this.#largeAbove = threshold === -1 ? Number.MAX_SAFE_INTEGER : threshold;
   }
 
-  /** Counts a request that is taken up. @throws ProtocolError if the large ones would be too many bytes */
+  /**
+   * Counts an admitted request.
+   * @throws ProtocolError if it would exceed `largeRequestMaxBytes`
+   */
   admit(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeAbove) this.#admitLarge(request.size);
     this.#inProcess++;
@@ -62,14 +68,13 @@ export class RequestThrottle {
     if (this.#largeBytes + sizeBytes > largeRequestMaxBytes) {
       this.#stats.largeRequestsRejected++;
       throw new ProtocolError(
-        `a request of ${sizeBytes} bytes while ${this.#largeBytes} bytes of large requests are on the way: ` +
-          `largeRequestMaxBytes is ${largeRequestMaxBytes}`,
+        `refused a request of ${sizeBytes} bytes while ${this.#largeBytes} bytes of large requests are in flight: `,
       );
     }
     this.#largeBytes += sizeBytes;
   }
 
-  /** The reverse, when a request is answered or its connection has gone. */
+  /** Reverses `admit` when a request is answered or its connection has closed. */
   release(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeAbove) this.#largeBytes -= request.size;
     this.#inProcess--;
@@ -82,12 +87,14 @@ export class RequestThrottle {
     if (this.#queue.size > 0) this.#reconsider(connection);
   }
 
-  /** A write is released, but goes on: to hang up must not make room for a thousand more. */
+  /**
+   * Keeps counting a released write that is still in flight, so that a client cannot bypass the limit by disconnecting.
+   */
   orphaned(): void {
     this.#orphans++;
   }
 
-  /** It is applied, or will never be. */
+  /** Called when an orphaned write is applied or abandoned. */
   orphanEnded(): void {
     this.#orphans--;
   }
@@ -96,7 +103,7 @@ export class RequestThrottle {
     if (connection.intake.pending.length === 0 && this.#queue.delete(connection)) this.#ready.add(connection);
   }
 
-  /** Stops reading a connection that has a reason to wait; returns whether it has. */
+  /** Pauses the connection if it has to wait, and returns whether it does. */
   holdsBack(connection: ClientConnection): boolean {
     if (connection.outlet.staysHigh()) this.#unsent.add(connection);
     else if (this.#isFullFor(connection)) this.#queue.add(connection);
@@ -111,12 +118,12 @@ export class RequestThrottle {
     reading.stop(Reason.limits);
   }
 
-  /** Who has nothing outstanding may always ask for one thing, unless there is a limit on all that is under way. */
+  /** A connection with nothing pending may always send one request, unless `requestThrottleMaxRequests` is reached. */
   #isFullFor(connection: ClientConnection): boolean {
     const { globalOutstandingLimit, requestThrottleMaxRequests } = this.#limits;
     if (requestThrottleMaxRequests > 0 && this.#inProcess >= requestThrottleMaxRequests) return true;
     if (globalOutstandingLimit <= 0) return false;
-    // By all that is in process: a client chooses its xids.
+    // Uses `#inProcess` rather than `outstanding`, because a client could evade the latter by its choice of xids.
     return this.#inProcess + this.#orphans > globalOutstandingLimit && connection.intake.pending.length > 0;
   }
 
@@ -125,14 +132,14 @@ export class RequestThrottle {
     return this.#unsent.has(connection);
   }
 
-  /** The connection's socket has taken all it was given. */
+  /** Called when the connection's socket has drained. */
   sent(connection: ClientConnection): void {
     if (this.#unsent.delete(connection)) this.#ready.add(connection);
   }
 
   /** The next connection that can be read again, if there is one. */
   next(): ClientConnection | undefined {
-    // Nearly always.
+    // The common case.
     if (this.#ready.size === 0 && this.#queue.size === 0) return undefined;
     return this.#nextOf(this.#ready) ?? this.#nextOf(this.#queue);
   }
@@ -148,7 +155,7 @@ export class RequestThrottle {
     return undefined;
   }
 
-  /** The connection is over. */
+  /** Removes a closed connection from all queues. */
   forget(connection: ClientConnection): void {
     this.#unsent.delete(connection);
     this.#queue.delete(connection);

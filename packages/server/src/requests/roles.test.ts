@@ -1,4 +1,4 @@
-// Roles: /zookeeper/roles says who may do what, beside the ACLs, from when it is there until it is gone.
+// Role-based access control: while /zookeeper/roles exists, its rules apply in addition to ACLs.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -27,10 +27,10 @@ const SUPER = { "DigestAuthenticationProvider.superDigest": "super:xQJmxLMiHGwaq
 const ALICE = `digest:alice:${createHash("sha1").update("alice:secret").digest("base64")}`;
 const roles = JSON.stringify({
   writers: { members: [ALICE], paths: { "/app/**": "cdrwa" } },
-  everybody: { members: ["world:anyone"], paths: { "/": "r", "/app/*/open": "r" } },
+  readers: { members: ["world:anyone"], paths: { "/": "r", "/app/*/open": "r" } },
 });
 
-/** The super user, alice, and somebody, in a tree with open ACLs. */
+/** Starts a server with open ACLs and three clients: the super user, alice and an unauthenticated client. */
 async function begin() {
   const bed = await TestBed.start(SUPER);
   const [root, alice, other] = [await bed.client(), await bed.client(), await bed.client()];
@@ -46,7 +46,7 @@ async function outcomes(client: RawClient, ...requests: Request[]): Promise<stri
   return found.join(" ");
 }
 
-test("what no role allows is refused, from the next request on, on living connections and after a restart", async () => {
+test("requests that no role allows are refused at once, on existing connections and after a restart", async () => {
   const { bed, root, alice, other } = await begin();
   assert.equal(await other.outcome(setData("/app/a", "x")), "OK");
   assert.equal(await root.outcome(create(ROLES, { data: roles })), "OK");
@@ -75,7 +75,7 @@ test("what no role allows is refused, from the next request on, on living connec
   await bed.stop();
 });
 
-test("a role gives nothing that the node's ACL does not", async () => {
+test("a role grants nothing that the node's ACL denies", async () => {
   const { bed, root, alice } = await begin();
   const nobodyButRoot: ACL[] = [{ perms: Perms.ALL, id: { scheme: "ip", id: "1.2.3.4" } }];
   await root.call(setACL("/app/a", nobodyButRoot));
@@ -84,19 +84,23 @@ test("a role gives nothing that the node's ACL does not", async () => {
   await bed.stop();
 });
 
-test("nobody but the super user makes, changes or deletes roles, alone or in a multi, whatever their ACL says", async () => {
+test("only the super user can create, change or delete roles, even in a multi and regardless of their ACL", async () => {
   const { bed, root, alice } = await begin();
   const inMulti = multi({ type: OpCode.delete, path: ROLES, version: -1 });
   assert.equal(await alice.outcome(create(ROLES, { data: roles })), "NOAUTH");
   assert.equal(await root.outcome(create(ROLES, { data: roles })), "OK");
   const changes = [setData(ROLES, "{}"), remove(ROLES), setACL(ROLES, OPEN_ACL_UNSAFE), inMulti];
-  assert.equal(await outcomes(alice, ...changes), "NOAUTH NOAUTH NOAUTH OK", "a multi says it within");
+  assert.equal(
+    await outcomes(alice, ...changes),
+    "NOAUTH NOAUTH NOAUTH OK",
+    "a multi reports the error in its results",
+  );
   assert.equal(await outcomes(root, getData(ROLES), setData(ROLES, "{}")), "OK OK");
-  assert.equal(await alice.outcome(getData("/")), "NOAUTH", "nobody has a role now");
+  assert.equal(await alice.outcome(getData("/")), "NOAUTH", "no client has a role now");
   await bed.stop();
 });
 
-test("roles that make no sense, or would go by themselves, are refused and change nothing", async () => {
+test("invalid or ephemeral roles are refused and change nothing", async () => {
   const { bed, root, other } = await begin();
   assert.equal(await root.outcome(create(ROLES, { data: "{" })), "BADARGUMENTS");
   assert.equal(await root.outcome(create(ROLES, { data: roles, mode: CreateMode.EPHEMERAL })), "BADARGUMENTS");
@@ -109,7 +113,7 @@ test("roles that make no sense, or would go by themselves, are refused and chang
   await bed.stop();
 });
 
-test("nobody hears by a watch of what no role lets him read", async () => {
+test("a client gets no watch events for nodes that its roles do not let it read", async () => {
   const { bed, root, alice, other } = await begin();
   await root.call(create(ROLES, { data: roles }));
   for (const client of [alice, other]) {

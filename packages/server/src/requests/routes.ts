@@ -1,10 +1,10 @@
-/** What happens to requests of each type. */
+/** How the dispatcher handles a request type. */
 import { OpCode } from "@vivarium/core/protocol";
 
 export type Route = "read" | "write" | "auth" | "sasl" | "unimplemented";
 
 const LOWEST_TYPE = OpCode.closeSession;
-/** An array, for each request looks here twice. */
+/** An array rather than a Map, because it is read twice per request. */
 const routes: Route[] = [];
 for (const type of [
   OpCode.exists,
@@ -47,7 +47,7 @@ export function routeOf(type: number): Route {
   return routes[type - LOWEST_TYPE] ?? "unimplemented";
 }
 
-/** Whether one such request can be milliseconds of work without being large or getting a large answer. */
+/** Whether a request of this type can take milliseconds even if the request and its reply are small. */
 export function mayTakeLong(type: number): boolean {
   return type === OpCode.multiRead || type === OpCode.getEphemerals || type === OpCode.closeSession;
 }

@@ -1,4 +1,4 @@
-// Logging in by SASL, as clients do it: what the tokens prove, what becomes of who proves nothing.
+// SASL authentication from the client's side: the identities it grants, and what happens when it fails.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -38,7 +38,7 @@ async function login(client: RawClient, by: SaslClient): Promise<string> {
 }
 
 for (const [name, by] of Object.entries({ "DIGEST-MD5": digest, "SCRAM-SHA-256": scram })) {
-  test(`${name}: a user is known by name in ACLs, on his connection only`, async () => {
+  test(`${name}: ACLs match the user name, only on the authenticated connection`, async () => {
     const bed = await TestBed.start({}, { jaas });
     const [bob, eve, stranger] = [await bed.client(), await bed.client(), await bed.client()];
     assert.equal(await login(bob, by("bob", "secret")), "OK");
@@ -53,7 +53,7 @@ for (const [name, by] of Object.entries({ "DIGEST-MD5": digest, "SCRAM-SHA-256":
     await bed.stop();
   });
 
-  test(`${name}: a wrong password is AUTHFAILED, the connection ends, and the log has one line without secrets`, async () => {
+  test(`${name}: a wrong password gets AUTHFAILED, closes the connection and logs one line without secrets`, async () => {
     const bed = await TestBed.start({}, { jaas });
     const [guesser, bob] = [await bed.client(), await bed.client()];
     assert.equal(await login(guesser, by("bob", "mistaken")), "AUTHFAILED");
@@ -62,12 +62,12 @@ for (const [name, by] of Object.entries({ "DIGEST-MD5": digest, "SCRAM-SHA-256":
     const said = bed.logs.records.filter(({ message }) => message === "a SASL login failed");
     assert.equal(said.length, 1);
     assert.doesNotMatch(JSON.stringify(bed.logs.records), /"secret"|mistaken/);
-    assert.equal(await login(bob, by("bob", "secret")), "OK", "others are not concerned");
+    assert.equal(await login(bob, by("bob", "secret")), "OK", "other clients are unaffected");
     await bed.stop();
   });
 }
 
-test("super means every ACL of the scheme; a superUser everything", async () => {
+test("the user super matches every sasl ACL, and a configured superUser bypasses all ACLs", async () => {
   const bed = await TestBed.start({ "superUser.1": "eve" }, { jaas });
   const [bob, root, eve] = [await bed.client(), await bed.client(), await bed.client()];
   await login(bob, digest("bob", "secret"));
@@ -80,7 +80,7 @@ test("super means every ACL of the scheme; a superUser everything", async () => 
   await bed.stop();
 });
 
-test("sessionRequireClientSASLAuth: nothing before the login, and everything after it", async () => {
+test("sessionRequireClientSASLAuth: requests are refused before the login and served after it", async () => {
   const bed = await TestBed.start({ sessionRequireClientSASLAuth: true }, { jaas });
   const [bob, hasty, guesser] = [await bed.client(), await bed.client(), await bed.client()];
   assert.equal(await hasty.outcome(ping), "SESSIONCLOSEDREQUIRESASLAUTH");
@@ -92,12 +92,12 @@ test("sessionRequireClientSASLAuth: nothing before the login, and everything aft
   await bed.stop();
 });
 
-test("allowSaslFailedClients: who fails goes on as a stranger, and may try again", async () => {
+test("allowSaslFailedClients: a client that fails continues unauthenticated and may retry", async () => {
   const bed = await TestBed.start({ allowSaslFailedClients: true }, { jaas });
   const client = await bed.client();
   const reply = await client.call(saslRequest(new Uint8Array(0)));
   assert.equal(reply.err, ErrorCode.OK);
-  const refused = await client.call(saslRequest(Buffer.from("nonsense")));
+  const refused = await client.call(saslRequest(Buffer.from("invalid")));
   assert.deepEqual([refused.err, decode(SaslToken, refused.body).token], [ErrorCode.OK, null]);
   assert.equal(await client.outcome(create("/a", { acl: CREATOR_ALL_ACL })), "INVALIDACL");
   assert.equal(await login(client, digest("bob", "secret")), "OK");
@@ -105,7 +105,7 @@ test("allowSaslFailedClients: who fails goes on as a stranger, and may try again
   await bed.stop();
 });
 
-test("hostile tokens end their own connection, and nobody else notices", async () => {
+test("a malicious token closes only its own connection", async () => {
   const bed = await TestBed.start({}, { jaas });
   const bob = await bed.client();
   await login(bob, digest("bob", "secret"));
@@ -117,7 +117,7 @@ test("hostile tokens end their own connection, and nobody else notices", async (
   }
   const silent = await bed.client();
   await silent.call(saslRequest(new Uint8Array(0)));
-  assert.equal(await silent.outcome(create("/s")), "OK", "a login that is never finished holds nobody up");
+  assert.equal(await silent.outcome(create("/s")), "OK", "an unfinished login does not block requests");
   assert.equal(await bob.outcome(create("/a", { acl: CREATOR_ALL_ACL })), "OK");
   await bed.stop();
 });
@@ -131,7 +131,7 @@ test("an auth packet cannot claim a SASL name", async () => {
   await bed.stop();
 });
 
-test("passwords that are not hashed are warned of, once, when the server starts", async () => {
+test("unhashed passwords cause one warning at startup", async () => {
   const isWarning = (message: string) => /DIGEST-MD5/.test(message);
   const bed = await TestBed.start({}, { jaas });
   await login(await bed.client(), digest("bob", "secret"));

@@ -1,4 +1,4 @@
-// Authentication checks that only show when two features meet.
+// Authentication checks for combinations of features.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Bearer tokens: whom a token lets in as whom, which ones prove nothing, and what comes after a token's end.
+// Bearer token authentication: the identities that tokens grant, invalid tokens, and token expiry.
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync, type KeyObject, sign as signBytes } from "node:crypto";
@@ -50,7 +50,10 @@ function sign(bed: TestBed, claims: object, key = issuer.privateKey, alg = "ES25
   return `${signed}.${signature.toString("base64url")}`;
 }
 
-/** What is proven by cryptography takes real time, which the test bed's clock does not know. */
+/**
+ * Sends requests and polls for their results. Signature verification takes real time, which the virtual clock does not
+ * cover.
+ */
 async function answer(bed: TestBed, client: RawClient, ...requests: Request[]): Promise<string[]> {
   for (const request of requests) client.send(request);
   const answers: string[] = [];
@@ -62,7 +65,7 @@ async function answer(bed: TestBed, client: RawClient, ...requests: Request[]): 
   return answers.map((line) => line.split(" ")[1] ?? "");
 }
 
-test("a token's claims are ids in ACLs, and what its client asks for behind it waits for them", async (t) => {
+test("a token's claims become ACL identities, and requests pipelined after it wait for them", async (t) => {
   const { bed } = await begin(t);
   const [alice, other] = [await bed.client(), await bed.client()];
   const token = sign(bed, { groups: ["dev", "ops"], realm_access: { roles: "reader" } });
@@ -79,7 +82,7 @@ test("a token's claims are ids in ACLs, and what its client asks for behind it w
   assert.equal(await admin.outcome(getData("/a")), "OK");
 });
 
-test("tokens that prove nothing: AUTHFAILED, one line that says why and holds no token, and nobody else notices", async (t) => {
+test("an invalid token gets AUTHFAILED and one log line with the reason but not the token; other clients are unaffected", async (t) => {
   const { bed } = await begin(t);
   const other = await bed.client();
   const good = sign(bed, {});
@@ -87,21 +90,21 @@ test("tokens that prove nothing: AUTHFAILED, one line that says why and holds no
     ["another issuer", sign(bed, { iss: "https://evil.example" }), /"iss"/],
     ["for another service", sign(bed, { aud: "kafka" }), /"aud"/],
     ["expired", sign(bed, { exp: nowSec(bed) - 31 }), /expired/],
-    ["without an end", sign(bed, { exp: undefined }), /"exp"/],
-    ["not yet good", sign(bed, { nbf: nowSec(bed) + 100 }), /"nbf"/],
-    ["signed by a stranger", sign(bed, {}, stranger.privateKey), /signature/],
+    ["without an expiry time", sign(bed, { exp: undefined }), /"exp"/],
+    ["not yet valid", sign(bed, { nbf: nowSec(bed) + 100 }), /"nbf"/],
+    ["signed with an unknown key", sign(bed, {}, stranger.privateKey), /signature/],
     ["an algorithm that is not allowed", sign(bed, {}, rsa.privateKey, "RS384"), /token.algorithms/],
-    ["signed by nobody", `${part({ alg: "none" })}.${good.split(".")[1]}.`, /token.algorithms|signature/i],
+    ["unsigned", `${part({ alg: "none" })}.${good.split(".")[1]}.`, /token.algorithms|signature/i],
     ["changed", good.replace(/\.[^.]+\./, `.${part({ sub: "root" })}.`), /signature/],
     ["without a user", sign(bed, { sub: undefined }), /no claim sub/],
     ["an empty user", sign(bed, { sub: "" }), /no claim sub/],
-    ["a user who calls himself a group", sign(bed, { sub: "groups=admins" }), /like a group/],
-    ["no token", "alice", /./],
+    ["a user name that imitates a group", sign(bed, { sub: "groups=admins" }), /like a group/],
+    ["not a JWT", "alice", /./],
     ["nothing", "", /./],
     ["too long", "x".repeat(100_000), /100000 bytes/],
   ];
   for (const [name, token, reason] of cases) {
-    // Of many equal lines the log keeps a few for each ten seconds.
+    // The log throttle allows only a few identical messages per ten seconds.
     await bed.clock.run(1_100);
     other.send(getData("/"));
     const client = await bed.client();
@@ -115,7 +118,7 @@ test("tokens that prove nothing: AUTHFAILED, one line that says why and holds no
   assert.equal(await other.outcome(getData("/after")), "NONODE");
 });
 
-test("a connection ends with its token, unless that is renewed before", async (t) => {
+test("a connection is closed when its token expires, unless the token is renewed first", async (t) => {
   const { bed } = await begin(t);
   const [renewing, silent] = [await bed.client({ timeOut: 20_000 }), await bed.client({ timeOut: 20_000 })];
   const short = sign(bed, { exp: nowSec(bed) + 5 });
@@ -129,10 +132,10 @@ test("a connection ends with its token, unless that is renewed before", async (t
   assert.deepEqual([renewing.isClosed, silent.isClosed], [false, false], "clocks may differ by 30 s");
   await live(2_000);
   assert.deepEqual([renewing.isClosed, silent.isClosed], [false, true]);
-  assert.ok(await bed.client(silent.session), "the session lives on");
+  assert.ok(await bed.client(silent.session), "the session stays alive");
 });
 
-test("an expired token can be told to prove nothing and to harm nobody", async (t) => {
+test("token.ignoreExpired: an expired token is accepted but grants no identity", async (t) => {
   const { bed } = await begin(t, { "token.ignoreExpired": true });
   const client = await bed.client();
   const [expired, fresh] = [sign(bed, { exp: nowSec(bed) - 100 }), sign(bed, {})];
@@ -146,7 +149,7 @@ test("an expired token can be told to prove nothing and to harm nobody", async (
   ]);
 });
 
-test("keys that are exchanged count from the next token on; a damaged file changes nothing but the log", async (t) => {
+test("rotated keys apply from the next token on; a corrupt key file is logged and ignored", async (t) => {
   const { bed, file } = await begin(t);
   const outcome = async (key: KeyObject) => answer(bed, await bed.client(), auth("token", sign(bed, {}, key)));
   assert.deepEqual(await outcome(stranger.privateKey), ["AUTHFAILED"]);
@@ -158,7 +161,7 @@ test("keys that are exchanged count from the next token on; a damaged file chang
   assert.match(JSON.stringify(bed.said("warn")), /the old ones stay in force/);
 });
 
-test("while an old and a new key are both in the file, tokens that name neither count by either", async (t) => {
+test("during key rotation, a token without a key ID is verified against both keys", async (t) => {
   const { bed, file } = await begin(t);
   const renewed = generateKeyPairSync("ec", curve);
   await writeKeys(file, issuer.publicKey, renewed.publicKey);
@@ -169,7 +172,7 @@ test("while an old and a new key are both in the file, tokens that name neither 
   assert.deepEqual(outcomes, ["OK", "OK", "AUTHFAILED"]);
 });
 
-test("a file that holds no public keys stops the start, and is not quoted", async (t) => {
+test("a key file without public keys fails startup, and the error does not quote its content", async (t) => {
   const file = await keyFile(t, issuer.privateKey);
   const start = () => TestBed.start({ ...SETTINGS, "token.jwks": file }, { readsFiles: true });
   await assert.rejects(start(), /it holds a private key/);

@@ -1,33 +1,39 @@
-/**
- * The seam for all that looks at single requests: rates, samples, spans, bytes by namespace. The room `traffic` fills it where a
- * configuration asks for one of them; elsewhere a request pays for two looks at an empty field.
- */
 import type { Reader, Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/intake.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 
-/** Carries out a read, appending the reply's body, and returns the error code. */
+/** Executes a read, appends the reply body to `out`, and returns the error code. */
 export type Read = (connection: ClientConnection, type: number, reader: Reader, out: Writer) => number;
 
-/** What it needs of the server in service. */
+/** The parts of the server that a `TrafficMonitor` uses. */
 export interface TrafficHost {
   readonly stats: ServerStats;
-  /** Goes on with what the connection has sent, in a later turn. */
+  /** Resumes processing the connection's input in a later turn. */
   postpone(connection: ClientConnection): void;
   readonly read: Read;
 }
 
+/**
+ * The extension point for per-request features: rate limits, sampling, tracing and per-namespace metrics. The `traffic`
+ * module implements it. Without an implementation, each request costs only two checks for undefined.
+ */
 export interface TrafficWatch {
-  /** Whether clients may tell their spans. */
+  /** Whether clients may send trace context. */
   readonly takesTraces: boolean;
-  /** A term of service begins. @returns what reads in it */
+  /**
+   * Called when a term starts.
+   * @returns the read function to use during the term
+   */
   beginTerm(host: TrafficHost): Read;
-  /** The request of this xid, which comes next, is part of a trace. */
+  /** Records the trace context of the next request, which has this xid. */
   traced(connection: ClientConnection, xid: number, traceParent: string): void;
-  /** Before anything is done about it; may give it a `refusal`. `reader` stands at its record, and is left there. */
+  /**
+   * Called before a request is executed, and may set its `refusal`. `reader` is at the start of the body and must be
+   * left there.
+   */
   asked(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void;
-  /** Its reply is the last that was written. */
+  /** Called immediately after the request's reply is written. */
   answered(request: PendingRequest, err: number, zxid: Zxid): void;
 }

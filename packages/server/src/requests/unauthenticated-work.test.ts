@@ -1,4 +1,4 @@
-// What a client can make the server do and log before it has authenticated is limited.
+// Limits on the work and the log output that an unauthenticated client can cause.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpCode } from "@vivarium/core/protocol";

@@ -1,4 +1,4 @@
-// A client learns that a node has changed before it can see the change, whoever made it.
+// A client receives a watch event before it can read the change, no matter which session made it.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,7 +19,7 @@ import {
 } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
-test("the event of one's own write comes before its reply", async () => {
+test("the event for a client's own write arrives before the reply", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   await client.call(exists("/a", true));
@@ -36,7 +36,7 @@ test("the event of one's own write comes before its reply", async () => {
   await bed.stop();
 });
 
-test("no reply shows another session's change before its event, at whatever moment it is asked for", async () => {
+test("no reply shows another session's change before its event, whenever the read is sent", async () => {
   const bed = await TestBed.start();
   const [writer, reader] = [await bed.client(), await bed.client()];
   await writer.call(create("/a", { data: "old" }));
@@ -55,12 +55,12 @@ test("no reply shows another session's change before its event, at whatever mome
   const firstNew = packets.findIndex(isNew);
   assert.ok(eventAt > 0, "some replies still showed the old data");
   assert.ok(firstNew > eventAt);
-  assert.equal(packets[eventAt]?.zxid, bed.server.lastProcessedZxid, "the event says which transaction it is of");
+  assert.equal(packets[eventAt]?.zxid, bed.server.lastProcessedZxid, "the event carries the zxid of its transaction");
   bed.disk.syncDelayMs = 0;
   await bed.stop();
 });
 
-test("when a session ends, watchers hear of each of its ephemerals, with the zxid of its end", async () => {
+test("when a session closes, watchers get an event for each of its ephemerals, with the zxid of the close", async () => {
   const bed = await TestBed.start();
   const [owner, watcher] = [await bed.client(), await bed.client()];
   await owner.call(create("/e1", { mode: CreateMode.EPHEMERAL }));
@@ -80,7 +80,7 @@ test("when a session ends, watchers hear of each of its ephemerals, with the zxi
   await bed.stop();
 });
 
-test("an event of a node that its watcher may not read does not reach it, and uses up the watch", async () => {
+test("an event for a node that the watcher may not read is not delivered, but consumes the watch", async () => {
   const bed = await TestBed.start();
   const [owner, other] = [await bed.client(), await bed.client()];
   await owner.call(auth("digest", "owner:secret"));
@@ -95,7 +95,7 @@ test("an event of a node that its watcher may not read does not reach it, and us
   await bed.stop();
 });
 
-test("watches end with their connection, though the session goes on", async () => {
+test("watches are removed when their connection closes, even though the session stays alive", async () => {
   const bed = await TestBed.start();
   const [first, writer] = [await bed.client(), await bed.client()];
   await first.call(exists("/a", true));

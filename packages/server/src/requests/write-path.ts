@@ -1,5 +1,3 @@
-/** The seam at which a write leaves its server's own rooms: decided here and agreed on, or forwarded to the leader. */
-
 import type { Txn, Zxid } from "@vivarium/core/protocol";
 import type { AuditTrail } from "../auth/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
@@ -8,40 +6,49 @@ import type { ServerStats } from "../metrics/server-stats.ts";
 import type { DataTree, WriteRequest } from "../tree/index.ts";
 import type { TrafficWatch } from "./traffic-watch.ts";
 
-/** A write on its way, and who speaks for its session. */
+/** A write request with the owner of its session. */
 export interface OwnedWrite extends WriteRequest {
-  /** Null: the server itself, which may act for any session. */
+  /** The server that the client is connected to. Null for internal writes, which may act for any session. */
   readonly owner: object | null;
 }
 
-/** Where writes go. */
+/**
+ * Handles writes according to the server's role: a leader prepares and replicates them, a learner forwards them to the
+ * leader.
+ */
 export interface WritePath {
-  /** `WriteHost.applied` follows. `connection` and `request` are null for the server's own writes. */
+  /** Submits a write. `WriteHost.applied` is called later. `connection` and `request` are null for internal writes. */
   submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void;
-  /** A `sync` that must reach the leader before it is answered; false: it may be answered like a read. */
+  /** Starts a sync. Returns true if it must wait for the leader, or false if it can be answered like a read. */
   sync(connection: ClientConnection, request: PendingRequest): boolean;
-  /** The server's own `sync`: calls `done` once it has applied what the leader had committed. Absent without a quorum. */
+  /**
+   * An internal sync: calls `done` once this server has applied everything the leader had committed. Absent without a
+   * quorum.
+   */
   catchUp?(done: () => void): void;
 }
 
-/** What a path of writes needs of the server whose clients it serves. */
+/** The parts of the server that a write path uses. */
 export interface WriteHost {
   readonly tree: DataTree;
   readonly stats: ServerStats;
-  /** Null: nothing is audited. */
+  /** Null if auditing is disabled. */
   readonly audit: AuditTrail | null;
   readonly dispatcher: {
     readonly traffic: TrafficWatch | undefined;
     readonly throttle: { orphanEnded(): void };
     readonly heavyWrites: { release(request: PendingRequest): void };
-    /** Answers a pending request, without a transaction, once those before it are answered. */
+    /** Answers a pending request without a transaction, after all earlier requests. */
     answer(connection: ClientConnection, request: PendingRequest, err: number): void;
-    /** The leader has answered a sync. */
+    /** Called when the leader has answered a sync. */
     synced(connection: ClientConnection, request: PendingRequest): void;
   };
-  /** A transaction was applied, before any reply. `connection`: the client that has asked for it, if it is here. */
+  /**
+   * Called after a transaction is applied and before any reply. `connection` is the requesting client, if it is
+   * connected to this server.
+   */
   applied(txn: Txn, connection: ClientConnection | null): void;
-  /** The reply of a pending write is written. */
+  /** Called after the reply to a pending write is written. */
   answered(connection: ClientConnection, request: PendingRequest, zxid: Zxid): void;
   /** Ends a turn in which transactions were applied or syncs answered. */
   endOfTurn(): void;

@@ -67,7 +67,7 @@ for (const [name, settings] of Object.entries<Settings>({
   "snappy snapshots": { snapCount: 20, "snapshot.compression.method": "snappy" },
   "a separate dataLogDir, without forceSync": { snapCount: 30, dataLogDir: "/logs", forceSync: "no" },
 })) {
-  test(`any damaged block ends with all data served or a refusal that names it: ${name}`, async () => {
+  test(`after any corrupt block, the server serves all data or refuses to start and names the file: ${name}`, async () => {
     const { files, state } = await acknowledgedFiles(settings);
     const outcomes = new Set<string>();
     for (const damage of [...files].flatMap(([path, content]) => [...damagedVersions(path, content)])) {
@@ -85,7 +85,7 @@ for (const [name, settings] of Object.entries<Settings>({
         continue;
       }
       assert.ok(refusal instanceof DamagedDataError, `${damage.name}: ${refusal.stack}`);
-      assert.doesNotMatch(damage.path, /watermark/, "the watermark alone never stops a start");
+      assert.doesNotMatch(damage.path, /watermark/, "a corrupt watermark alone never prevents startup");
       const isExplained = refusal.message.includes(basename(damage.path)) || /missing/.test(refusal.problem);
       assert.ok(isExplained, `${damage.name}: ${refusal.message}`);
       assert.deepEqual(bed.disk.contents(), before, `${damage.name}: a refusal changes nothing`);

@@ -1,8 +1,3 @@
-/**
- * What a server knows, in memory and on disk: the tree, and the log and snapshots it can be rebuilt from. @see ZKDatabase
- *
- *   open ─► load ─► (append … flushed, snapshot) ─► close
- */
 import { crc32 as zlibCrc32 } from "node:zlib";
 import { ProtocolError } from "@vivarium/core/jute";
 import { type Txn, type Zxid, zxidHex } from "@vivarium/core/protocol";
@@ -27,34 +22,41 @@ export interface DatabaseOptions {
   ports: ServerPorts;
   logger: Logger;
   stats: ServerStats;
-  /** Everything appended up to this zxid is safe. */
+  /** Called when everything appended up to this zxid is durable. */
   onFlushed(zxid: Zxid): void;
-  /** Called now and then while the tree is busy with one transaction. */
+  /** Called periodically while the tree applies a long transaction. */
   whileBusy?: () => void;
-  /** Nothing more can be kept: the server must end. */
+  /** Called on a fatal write error. Must shut the server down. */
   onFatal(message: string, error: Error): void;
 }
 
 /**
- * The platform's checksum is several times faster than the tree's own, except where calling it costs more than the
- * work. It also forgets its seed when there is nothing to add.
+ * CRC-32 that uses zlib for large inputs, where it is several times faster. Small inputs use our implementation,
+ * because zlib has a high call overhead and ignores the seed for empty input.
  */
 export const crc32: Crc32 = (bytes, start, end, seed) =>
   end - start < ZLIB_CRC_MIN_BYTES
     ? ownCrc32(bytes, start, end, seed)
     : zlibCrc32(end - start === bytes.length ? bytes : bytes.subarray(start, end), seed);
 const ZLIB_CRC_MIN_BYTES = 256;
-/** A tree that is not what it should be is told of this often. */
+/** The minimum interval between log messages about digest mismatches. */
 const DIFFERENCE_INTERVAL_MS = 60_000;
 
-/** A discarded tree of this size is worth a garbage collection, which V8 would begin only after another 64 MiB. */
+/** Discarding a tree of this size forces a garbage collection. V8 would start one only after another 64 MiB. */
 const COLLECTED_TREE_BYTES = 8 << 20;
 
+/**
+ * A server's data: the in-memory tree, and the log and snapshots from which it is recovered.
+ *
+ *   open ─► load ─► (append … flushed, snapshot) ─► close
+ *
+ * @see ZKDatabase
+ */
 export class Database {
   readonly storage: Storage;
   readonly digestAlarm: DigestAlarm;
   tree: DataTree;
-  /** The last one that is safe on disk, by the clock on the wall. */
+  /** The zxid and wall-clock time of the last durable snapshot. */
   lastSnapshot: { readonly zxid: Zxid; readonly wallMs: number } | null = null;
   readonly #options: DatabaseOptions;
   readonly #treeOptions: DataTreeOptions;
@@ -63,7 +65,7 @@ export class Database {
   /** The empty tree that `discardTree` has left. */
   #placeholder: DataTree | null = null;
 
-  /** Makes, locks and checks the directories. @throws StorageError, DirectoryLockedError */
+  /** Creates, locks and validates the data directories. @throws StorageError, DirectoryLockedError */
   static async open(options: DatabaseOptions): Promise<Database> {
     const { config, ports, logger } = options;
     let database: Database | null = null;
@@ -101,7 +103,7 @@ export class Database {
       isEnabled: config.digestEnabled && config.digestOnMismatch === "compare",
       onFatal: options.onFatal,
     });
-    // Each transaction after the first difference has one, too.
+    // Throttled, because every transaction after the first mismatch also mismatches.
     const now = (): number => ports.clock.monotonicMs();
     const differences = new LogThrottle({ logger, now, burst: 1, intervalMs: DIFFERENCE_INTERVAL_MS });
     this.#treeOptions = {
@@ -115,15 +117,18 @@ export class Database {
       peakSize: { bytes: 0 },
       onRoles: (roles, problem) => {
         if (problem === undefined)
-          logger.info("roles say who may do what, beside the ACLs", { roles: roles?.size ?? 0 });
-        else logger.error("nobody but the super user may do anything: the roles make no sense", { problem });
+          logger.info("roles are active and apply in addition to ACLs", { roles: roles?.size ?? 0 });
+        else
+          logger.error("the roles are invalid; only the super user has access until /zookeeper/roles is fixed", {
+            problem,
+          });
       },
       onDigestMismatch: (zxid, expected, actual) => {
         stats.digestMismatches++;
         this.#mismatches.add(zxid, expected, actual);
         const fields = { zxid: `0x${zxidHex(zxid)}`, expected: expected.toString(16), actual: actual.toString(16) };
         differences.error(
-          "the tree differs from what the log says it should be; compare this server with others",
+          "digest mismatch: the tree differs from the digest in the log; compare this server with other members",
           fields,
         );
         this.digestAlarm.open("mismatch", zxid);
@@ -152,13 +157,14 @@ export class Database {
     return new SnapshotLoader(this.#treeOptions, zxid);
   }
 
-  /** The tree of a snapshot that somebody brings. @throws ProtocolError if it is none, or damaged */
+  /** Builds a tree from an uploaded snapshot. @throws ProtocolError if the data is not a snapshot or is corrupt */
   async read(chunks: AsyncIterable<Uint8Array>): Promise<DataTree> {
     const loader = this.loader(0);
     const parser = new SnapshotParser(loader);
     for await (const chunk of chunks) parser.push(chunk);
     parser.finish();
-    if (parser.lastProcessedZxid === null) throw new ProtocolError("the snapshot does not say which zxid it has");
+    if (parser.lastProcessedZxid === null)
+      throw new ProtocolError("the snapshot does not contain its last processed zxid");
     return loader.finish(parser.lastProcessedZxid);
   }
 
@@ -206,18 +212,21 @@ export class Database {
     return Math.min(this.tree.lastProcessedZxid, this.storage.lastDurable);
   }
 
-  /** Forgets everything after `zxid`, on disk and then in memory. @throws StorageError */
+  /** Discards everything after `zxid`, on disk and then in memory. @throws StorageError */
   async truncate(zxid: Zxid): Promise<void> {
     await this.storage.truncate(zxid);
     await this.load();
   }
 
-  /** Makes the tree, which came from elsewhere, what the files say. @throws StorageError */
+  /**
+   * Replaces the data files with a snapshot of the current tree, which came from the leader or a restore. @throws
+   * StorageError
+   */
   async replaceFiles(): Promise<void> {
     await this.#timed(() => this.storage.replace(this.tree.snapshotSource()));
   }
 
-  /** Everything appended is on disk, and no snapshot gets what the tree is given from now on. */
+  /** Abandons any snapshot in progress and waits until everything appended is on disk. */
   async atRest(): Promise<void> {
     this.storage.abandonSnapshot();
     await this.storage.drained();
@@ -228,7 +237,7 @@ export class Database {
     this.takeSnapshot().catch((error: Error) => this.#options.onFatal("a snapshot cannot be written", error));
   }
 
-  /** Writes a snapshot; done when it is safe on disk. Null: it was abandoned. @throws StorageError */
+  /** Writes a snapshot and resolves when it is durable, or to null if it was abandoned. @throws StorageError */
   takeSnapshot(): Promise<SnapshotFile | null> {
     return this.#timed(() => this.storage.takeSnapshot(this.tree.snapshotSource()));
   }

@@ -47,13 +47,13 @@ export class DigestAlarm {
     return this.#record?.state ?? "closed";
   }
 
-  /** Why this server must not serve, as a sentence without its full stop; undefined unless it is quarantined. */
+  /** Why this server must not serve, as a sentence without a final period; undefined unless it is quarantined. */
   get quarantineReason(): string | undefined {
     if (this.#record?.state !== "quarantined") return undefined;
     return digestAlarmText(this.#record);
   }
 
-  /** For a server that is to be the only copy of its data. @throws StorageError if it is quarantined */
+  /** Call this before serving as the only copy of the data. @throws StorageError if the server is quarantined */
   refuseIfQuarantined(): void {
     const reason = this.quarantineReason;
     if (reason === undefined) return;

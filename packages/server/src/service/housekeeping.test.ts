@@ -1,4 +1,4 @@
-// What the server does on its own account: empty containers, TTL nodes whose time is over, quotas that it only watches.
+// Deletion of empty containers and expired TTL nodes, and quota enforcement.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ const CHECK_MS = 60_000;
 /** Longer than any test, so that sessions do not end in the middle of it. */
 const LONG = { tickTime: 1000, maxSessionTimeout: 10 * CHECK_MS };
 
-test("a container goes at the next look after its last child has gone, not before it had one", async () => {
+test("a container is deleted at the next check after its last child is deleted, but not if it never had a child", async () => {
   const bed = await TestBed.start(LONG);
   const client = await bed.client({ timeOut: 10 * CHECK_MS });
   await client.call(createContainer("/used"));
@@ -25,11 +25,11 @@ test("a container goes at the next look after its last child has gone, not befor
     client.take().map((packet) => (packet.kind === "event" ? [packet.type, packet.path] : packet)),
     [[2, "/used"]],
   );
-  assert.equal(await client.outcome(exists("/never")), "OK", "it may still be meant for use");
+  assert.equal(await client.outcome(exists("/never")), "OK", "an unused container is kept");
   await bed.stop();
 });
 
-test("znode.container.maxNeverUsedIntervalMs: then containers that never had a child go too", async () => {
+test("znode.container.maxNeverUsedIntervalMs also deletes containers that never had a child", async () => {
   const bed = await TestBed.start({ ...LONG, "znode.container.maxNeverUsedIntervalMs": 90_000 });
   const client = await bed.client({ timeOut: 10 * CHECK_MS });
   await client.call(createContainer("/never"));
@@ -40,7 +40,7 @@ test("znode.container.maxNeverUsedIntervalMs: then containers that never had a c
   await bed.stop();
 });
 
-test("a TTL node goes once it has been childless and unchanged for its time", async () => {
+test("a TTL node is deleted once it has been childless and unchanged for its TTL", async () => {
   const bed = await TestBed.start({ ...LONG, extendedTypesEnabled: true });
   const client = await bed.client({ timeOut: 10 * CHECK_MS });
   await client.call(createTTL("/quiet", 50_000));
@@ -58,7 +58,7 @@ test("a TTL node goes once it has been childless and unchanged for its time", as
   await bed.stop();
 });
 
-test("a TTL node that is forgotten while the server is down goes after it is back", async () => {
+test("a TTL node that expires while the server is down is deleted after the restart", async () => {
   const bed = await TestBed.start({ ...LONG, extendedTypesEnabled: true });
   const client = await bed.client();
   await client.call(createTTL("/a", 5000));
@@ -79,7 +79,7 @@ test("znode.container.maxPerMinute spreads the work over time", async () => {
   await bed.settle();
   await bed.clock.run(CHECK_MS - (bed.clock.monotonicMs() % CHECK_MS) + 1000);
   const left = bed.server.tree.nodes.size - before;
-  assert.ok(left > 70 && left < 100, `${left} are left one second after the look began`);
+  assert.ok(left > 70 && left < 100, `${left} nodes remain one second after the check began`);
   await bed.clock.run(10_000);
   assert.equal(bed.server.tree.nodes.size, before);
   await bed.stop();
@@ -108,7 +108,7 @@ for (const { enforceQuota, limits, outcome, lines } of [
     assert.equal(warnings.length, lines);
     for (const { fields } of warnings) assert.deepEqual(fields, { path: "/q" });
     const refused = outcome === "OK" ? [] : [["q", 1]];
-    assert.deepEqual([...bed.server.stats.quotaExceeded], refused, "what a soft quota lets pass is no error");
+    assert.deepEqual([...bed.server.stats.quotaExceeded], refused, "exceeding a soft quota does not count as an error");
     await bed.stop();
   });
 }

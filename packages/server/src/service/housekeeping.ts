@@ -1,17 +1,18 @@
-/**
- * What a server in charge does on its own account: it deletes empty containers and TTL nodes whose time is over. Only a
- * standalone server or a leader does this; everyone else is told by transactions. @see ContainerManager
- */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ZooKeeperServer } from "./zookeeper-server.ts";
 
-/** The reaper submits its deletions in this many milliseconds at a time, to stay under containerMaxPerMinute. */
+/** The interval between batches of deletions, which are sized to stay under containerMaxPerMinute. */
 const REAP_SLICE_MS = 100;
 const MINUTE_MS = 60_000;
 
-/** What it needs of the server whose house this is. */
+/** The parts of the server that the reaper uses. */
 type House = Pick<ZooKeeperServer, "clock" | "config" | "deleteContainer" | "logger" | "stats" | "tree">;
 
+/**
+ * Deletes empty containers and expired TTL nodes. It runs only on a leader or standalone server; other members receive
+ * the deletions as transactions.
+ * @see ContainerManager
+ */
 export class Housekeeping {
   readonly #server: House;
   readonly #clock: Clock;

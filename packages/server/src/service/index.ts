@@ -1,4 +1,7 @@
-/** One ZooKeeper server: alone through `StandaloneServer`, and the parts of which `ensemble` makes a member. */
+/**
+ * The client-facing core of a server: `StandaloneServer`, and the parts from which the `ensemble` module builds a
+ * member.
+ */
 
 export { ClientConnection } from "../connections/client-connection.ts";
 export type { ClientListener } from "../connections/client-listener.ts";

@@ -28,7 +28,7 @@ for (const [when, residentBytes, garbageBytes, expected] of [
   });
 }
 
-test("garbage is collected within a turn of the event loop that charges and releases much", () => {
+test("garbage is collected within an event-loop turn that allocates and frees many buffers", () => {
   let allocatedBytes = 0;
   let peakBytes = 0;
   const collect = () => {

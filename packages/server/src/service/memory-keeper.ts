@@ -10,7 +10,7 @@ const MAX_INTERVAL_MS = 1000;
 const NEAR_BYTES = 512 << 20;
 /** Garbage is collected when the allocated memory has grown by this share of the limit, or by the minimum below. */
 const GARBAGE_SHARE = 0.04;
-/** More than V8's young generation, which needs no help. */
+/** Larger than V8's young generation, which V8 collects promptly on its own. */
 const MIN_GARBAGE_BYTES = 20 << 20;
 /** After a collection the next one waits this many times as long as it took. */
 const REST_FACTOR = 3;
@@ -32,7 +32,7 @@ export interface MemoryKeeperOptions {
 export class MemoryKeeper {
   readonly #options: MemoryKeeperOptions;
   #timer: Timer | null = null;
-  /** The least that was allocated since the last collection. */
+  /** The lowest allocated size seen since the last collection. */
   #liveBytes = 0;
   #restUntilMs = 0;
   /** How far the process was from the size at which garbage is collected, at the last check. */
@@ -53,9 +53,9 @@ export class MemoryKeeper {
 
   start(): void {
     const { budget, gauge } = this.#options;
-    // Servers that share a process, as in the simulator, have no memory of their own to keep.
+    // Servers that share a process, as in the simulator, have no memory limit to monitor.
     if (this.#timer !== null || !Number.isFinite(gauge.totalBytes)) return;
-    // One turn of the event loop can produce more garbage than the slack holds, and no timer fires within it.
+    // One event-loop turn can produce more garbage than the safety margin holds, and no timer fires within a turn.
     budget.onTurnover = () => {
       if (this.#headroomBytes < NEAR_BYTES) this.#checkProcess();
     };
@@ -82,7 +82,7 @@ export class MemoryKeeper {
     const residentBytes = gauge.residentBytes();
     // Starts below the point at which the tree stops growing, so that garbage does not take the tree's memory.
     this.#headroomBytes = dataBytes - garbageBytes - residentBytes;
-    // Once the slack is in use, memory matters more than the time that collections take.
+    // Once the safety margin is in use, memory matters more than the time that collections take.
     if (residentBytes > dataBytes + bufferBytes && residentBytes < processBytes) this.#restUntilMs = 0;
     if (this.#headroomBytes < 0) this.#collectAbove(garbageBytes);
   }

@@ -1,19 +1,20 @@
-/**
- * How a server ends: asked to, or by itself, with one line at level error that says why. The first word counts.
- *
- * What cannot be kept must not be acknowledged, and what is in memory after a fault of our own can be trusted by nobody:
- * in both cases the server ends, and not the process that holds it, which may be somebody's tests.
- */
 import { isFault } from "@vivarium/core/base";
 import type { Logger } from "@vivarium/core/runtime";
 
 export interface OutcomeOptions {
   readonly logger: Logger;
-  /** Breaks all clients' connections off, as if the process were gone: not even what is written may leave. */
+  /** Destroys all client connections without flushing their output, as if the process had crashed. */
   abandonClients(): void;
   stop(): Promise<void>;
 }
 
+/**
+ * Tracks how a server terminates: by a requested stop, or by a failure that is logged once at level error. Only the
+ * first cause counts.
+ *
+ * A server must stop if it cannot make writes durable, or if an internal error leaves its memory state untrustworthy.
+ * The process keeps running, because the server may be embedded, for example in a test.
+ */
 export class Outcome {
   readonly promise: Promise<void>;
   readonly #options: OutcomeOptions;
@@ -27,7 +28,7 @@ export class Outcome {
       this.#resolve = resolve;
       this.#reject = reject;
     });
-    // Whoever does not ask why it stopped has seen the log line.
+    // Avoid an unhandled rejection if no caller awaits the promise. The failure is logged anyway.
     this.promise.catch(() => {});
   }
 
@@ -36,24 +37,27 @@ export class Outcome {
     this.#resolve();
   }
 
-  /** @param message what cannot go on, for an error that the server is not to blame for */
+  /**
+   * Stops the server after an external failure, such as a disk error.
+   * @param message describes what failed
+   */
   fail(message: string, error: Error): void {
     if (isFault(error)) return this.fault(error);
     this.#end(message, error);
   }
 
-  /** Something was thrown that nobody had expected. */
+  /** Stops the server after an unexpected exception. */
   readonly fault = (error: Error): void => {
     if (!this.#isOver) this.#options.abandonClients();
-    this.#end("this server ends by a fault of its own; please report it", error);
+    this.#end("the server is shutting down because of an internal error; please report it", error);
   };
 
-  /** The way down is part of the server's life: what goes wrong there ends it, too, and nobody waits for ever. */
+  /** Awaits the shutdown. If it fails, `promise` is rejected so that callers do not wait forever. */
   async of(shutDown: Promise<void>): Promise<void> {
     try {
       await shutDown;
     } catch (error) {
-      this.fail("the server cannot stop in order", error as Error);
+      this.fail("the server could not shut down cleanly", error as Error);
       throw error;
     }
   }
@@ -64,7 +68,7 @@ export class Outcome {
     const { logger, stop } = this.#options;
     logger.error(message, { error });
     this.#reject(error);
-    // What else is broken shows as it goes down, and is no news.
+    // Further errors during shutdown are consequences of the one already logged.
     stop().catch(() => {});
   }
 }

@@ -1,4 +1,7 @@
-/** A server that has thrown is down, and its process lives. What members of an ensemble do is in the room `ensemble`. */
+/**
+ * An unexpected exception stops a standalone server but not its process. The `ensemble` module tests the same for
+ * members.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InvariantError } from "@vivarium/core/base";
@@ -8,7 +11,7 @@ import { TestBed } from "./testing/test-bed.ts";
 
 const SEQUENTIAL = { mode: CreateMode.PERSISTENT_SEQUENTIAL };
 
-test("a standalone server that throws is down, and starts again", async () => {
+test("a standalone server stops on an unexpected exception and can be restarted", async () => {
   const bed = await TestBed.start();
   for (let looks = 1; looks < 500; looks = Math.ceil(looks * 1.7)) {
     const client = await bed.client();
@@ -18,14 +21,14 @@ test("a standalone server that throws is down, and starts again", async () => {
       if (!client.isClosed) client.sendTogether(create("/n-", SEQUENTIAL), exists("/"), setData("/", "x"));
       await bed.clock.run(10);
     }
-    assert.ok(end.error instanceof InvariantError, `look ${looks}: ${end.error}`);
+    assert.ok(end.error instanceof InvariantError, `clock read ${looks}: ${end.error}`);
     assert.ok(client.isClosed);
     await bed.clock.runUntil(bed.running.stop().catch(() => {}));
     await bed.start();
   }
 });
 
-test("a server that throws while it is being stopped has ended, and nobody waits for it for ever", async () => {
+test("an exception during shutdown still settles the stopped promise", async () => {
   const ends = new Set<string>();
   for (let looks = 1; looks < 12; looks++) {
     const bed = await TestBed.start();
@@ -36,5 +39,5 @@ test("a server that throws while it is being stopped has ended, and nobody waits
     ends.add(end.error instanceof InvariantError ? "by the fault" : `${end.error}`);
   }
   assert.ok(ends.has("by the fault"));
-  assert.ok(!ends.has("undefined"), "it is neither up nor down");
+  assert.ok(!ends.has("undefined"), "the stopped promise was never settled");
 });

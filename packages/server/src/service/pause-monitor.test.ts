@@ -5,7 +5,7 @@ import { defaultConfig } from "../config/index.ts";
 import { ServerStats } from "../metrics/server-stats.ts";
 import { watchForPauses } from "./pause-monitor.ts";
 
-test("a process that stood still says for how long, by what the thresholds are", () => {
+test("a pause is logged with its duration, at the level that the thresholds select", () => {
   const { logger, records } = collectLogs();
   const clock = new VirtualClock();
   let stoodStillMs = 0;

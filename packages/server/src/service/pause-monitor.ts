@@ -1,8 +1,3 @@
-/**
- * Notices when the process stood still: a timer that comes much too late. Whatever the reason is (garbage collection, a
- * busy machine, a suspended one), sessions and other servers have waited as well. @see JvmPauseMonitor
- */
-
 import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
@@ -14,7 +9,12 @@ export interface PauseMonitorOptions {
   readonly stats: ServerStats;
 }
 
-/** Looks until the returned function is called. */
+/**
+ * Detects process pauses by measuring how late a timer fires. Causes include garbage collection, an overloaded machine
+ * and a suspended VM.
+ * @returns a function that stops the monitor
+ * @see JvmPauseMonitor
+ */
 export function watchForPauses({ config, clock, logger, stats }: PauseMonitorOptions): () => void {
   const { pauseMonitorIntervalMs: intervalMs, pauseInfoMs, pauseWarnMs } = config;
   let timer: Timer;
@@ -26,7 +26,7 @@ export function watchForPauses({ config, clock, logger, stats }: PauseMonitorOpt
         const pauseMs = Math.max(0, clock.monotonicMs() - beforeMs - intervalMs);
         stats.pauses.add(pauseMs);
         const say = pauseMs > pauseWarnMs ? "warn" : pauseMs > pauseInfoMs ? "info" : null;
-        if (say !== null) logger[say]("this process stood still", { pauseMs: Math.round(pauseMs) });
+        if (say !== null) logger[say]("detected a process pause", { pauseMs: Math.round(pauseMs) });
         look();
       },
       { background: true },

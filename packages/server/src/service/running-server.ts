@@ -1,4 +1,7 @@
-/** What whoever starts a server holds, alone or a member of an ensemble. */
+/**
+ * A handle to a started server, either standalone or an ensemble member. Call {@link RunningServer.stop} to release its
+ * ports and data directories.
+ */
 
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Address } from "../connections/client-port.ts";
@@ -6,32 +9,44 @@ import type { ServerFacts } from "./server-facts.ts";
 import type { ZooKeeperServer } from "./zookeeper-server.ts";
 
 export interface RunningServer {
-  /** Where clients come; with TLS alone, the same as `secureAddress`. */
+  /** The bound host and port for plaintext clients. Equal to `secureAddress` if the server accepts only TLS. */
   readonly address: Address;
-  /** Where clients speak TLS; null where they do not. */
+  /** The bound host and port for TLS clients; null if there is no secure client port. */
   readonly secureAddress: Address | null;
-  /** The server in service, for those who hold it in their own process. @throws Error while there is none */
+  /**
+   * The object that currently serves clients, for inspecting the tree and sessions in the same process. An ensemble
+   * member replaces it after each election.
+   * @throws Error if the server is not serving, for example during an election
+   */
   readonly server: ZooKeeperServer;
-  /** What it knows of itself at this moment; also before it serves, and while it has no leader. */
+  /**
+   * Returns the server's current role, ports, configuration and statistics. Also works while the server is not serving.
+   */
   facts(): ServerFacts;
   /**
-   * Puts what a snapshot holds in the place of all that this server has, in memory and on disk. Its clients are let go and
-   * may come again. Members of an ensemble have no such thing: their leader would bring them into step again.
-   * @throws ProtocolError when it is no whole snapshot: then nothing has changed
+   * Replaces all data, in memory and on disk, with a snapshot. Clients are disconnected and may reconnect. Defined only
+   * on a standalone server, because a leader would resync an ensemble member.
+   * @param snapshot the content of a snapshot file
+   * @returns the last zxid in the snapshot
+   * @throws ProtocolError if the snapshot is incomplete or corrupt; the data is unchanged in that case
    */
   restore?(snapshot: AsyncIterable<Uint8Array>): Promise<Zxid>;
   /**
-   * Sends an observer to another follower, where those serve observers. Undefined on a server that runs alone.
-   * @returns why that cannot be, and what can; null when it is on its way, or there
+   * Makes an observer replicate from another follower (see `observerMasterPort`). Undefined on a standalone server.
+   * @param serverId the ID of the follower
+   * @returns null if the observer is switching or already uses that follower; otherwise the reason for the refusal
    */
   learnFrom?(serverId: number): string | null;
-  /** Takes no more requests, lets what was proposed reach the disk, closes connections and files. */
+  /**
+   * Shuts down gracefully: stops reading requests, flushes proposed transactions to disk, and closes connections and
+   * files. It is safe to call more than once.
+   */
   stop(): Promise<void>;
-  /** Resolves once stopped; rejects if a fault was the reason. */
+  /** Resolves when the server has stopped on request. Rejects with the cause if it stopped because of a failure. */
   readonly stopped: Promise<void>;
 }
 
-/** Starts a server; one that cannot start leaves nothing open. @throws what `start` throws */
+/** Starts a server and returns it. If startup fails, releases its resources and rethrows the error. */
 export async function started<S extends RunningServer & { start(): Promise<void> }>(server: S): Promise<S> {
   try {
     await server.start();

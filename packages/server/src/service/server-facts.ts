@@ -1,4 +1,4 @@
-/** What a server knows of itself, for those who tell it: four-letter words, and the rooms beside the server. */
+/** The current status of a server, as used by four-letter words, admin commands and metrics. */
 
 import type { MemoryBudget } from "@vivarium/core/base";
 import type { ClusterId, Zxid } from "@vivarium/core/protocol";
@@ -10,32 +10,38 @@ import type { DigestAlarm } from "./digest-alarm.ts";
 import type { ServerInService } from "./server-in-service.ts";
 
 export interface ServerFacts {
-  /** Null while this process serves nobody. */
+  /** Null while the server is not serving clients. */
   readonly server: ServerInService | null;
+  /** The counters and distributions behind the metrics. */
   readonly stats: ServerStats;
   /** The memory budget of this server, which its admin port and its gateway share. */
   readonly budget: MemoryBudget;
+  /** The role in which the server serves clients. */
   readonly serverState: "standalone" | "leader" | "follower" | "observer" | "read-only";
-  /** Why this server deliberately serves no clients, as a sentence without its full stop; undefined otherwise. */
+  /** Why this server deliberately serves no clients, as a sentence without a final period; undefined otherwise. */
   readonly outOfService?: string | undefined;
+  /** The state of the digest alarm; see docs/digests.md. */
   readonly digestAlarm: DigestAlarm["state"];
-  /** What a member of an ensemble knows of it; undefined on a standalone server. */
+  /** Undefined on a standalone server. */
   readonly ensemble?: EnsembleFacts;
-  /** Null while it has none; see docs/cluster-identity.md. */
+  /** Null until the server has a cluster ID; see docs/cluster-identity.md. */
   readonly clusterId: ClusterId | null;
   /** Undefined until the data is loaded. */
   readonly sessionPasswords?: SessionPasswordStatus | undefined;
-  /** As in server.N and myid; 0 when there is none. */
+  /** The ID from the myid file; 0 on a standalone server. */
   readonly serverId: number;
-  /** -1: there is none. */
+  /** The bound plaintext client port; -1 if it is not open. */
   readonly clientPort: number;
+  /** The bound TLS client port; -1 if it is not open. */
   readonly secureClientPort: number;
+  /** The resolved configuration. */
   readonly config: ServerConfig;
-  /** The last snapshot that is safe on disk; null before the first is known. */
+  /** The last durable snapshot; null if none is known yet. */
   readonly lastSnapshot: { readonly zxid: Zxid; readonly wallMs: number } | null;
-  /** The last transaction that is agreed upon and on this server's disk; what its log has beyond may be taken back. */
+  /** The last transaction that is both committed and durable on this server. Later log entries may be truncated. */
   readonly lastSafe: Zxid;
+  /** Measures the size of the snapshot and log directories. */
   directorySizes(): Promise<{ dataDirBytes: number; dataLogDirBytes: number }>;
-  /** Writes a snapshot. Null: it was abandoned, because the server's role changed. @throws StorageError */
+  /** Writes a snapshot. Resolves to null if it was abandoned because the server's role changed. @throws StorageError */
   takeSnapshot(): Promise<{ readonly path: string; readonly zxid: Zxid } | null>;
 }

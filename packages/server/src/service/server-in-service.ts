@@ -1,6 +1,9 @@
 import type { ZooKeeperServer } from "./zookeeper-server.ts";
 
-/** What words, figures and admin commands get of a server: they look, and may end a session. No request passes through here. */
+/**
+ * The view of a serving server that four-letter words, metrics and admin commands get. They can inspect it and close
+ * sessions, but cannot submit client requests.
+ */
 export type ServerInService = Pick<
   ZooKeeperServer,
   | "audit"

@@ -1,4 +1,4 @@
-/** Which settings each part of the server takes: the limits on clients, the connection throttle, storage. */
+/** Derives the options for request limits, the connection throttle and storage from the server configuration. */
 import type { ServerConfig } from "../config/index.ts";
 import type { ConnectionThrottleOptions } from "../connections/connection-throttle.ts";
 import { type WriteLimits, writeLimits } from "../requests/heavy-writes.ts";
@@ -7,17 +7,17 @@ import type { StorageConfig } from "../storage/index.ts";
 const KIB = 1024;
 
 export interface RequestLimits extends WriteLimits {
-  /** Unanswered requests of all connections above which those that have some are not read. 0: no limit. */
+  /** Above this many unanswered requests in total, connections with pending requests are paused. 0 means no limit. */
   globalOutstandingLimit: number;
   /** The rate at which auth and SASL packets are processed. 0: no limit. */
   authBytesPerSecond: number;
-  /** The largest request. */
+  /** The maximum request size. */
   maxBufferBytes: number;
-  /** Requests larger than this count as large, in bytes; -1: none do. */
+  /** Requests above this many bytes count as large; -1 disables the check. */
   largeRequestThresholdBytes: number;
-  /** Large requests on the way, in bytes altogether; one that would exceed this closes its connection. */
+  /** The maximum total bytes of large requests in flight. A request that would exceed it closes its connection. */
   largeRequestMaxBytes: number;
-  /** Requests being carried out above which no more are taken up; 0 or less: no limit. */
+  /** The maximum number of requests in progress; 0 or less means no limit. */
   requestThrottleMaxRequests: number;
   /** A request that had to wait longer than this is answered THROTTLEDOP; 0: never. */
   throttledOpWaitTimeMs: number;
@@ -25,7 +25,7 @@ export interface RequestLimits extends WriteLimits {
   dropStaleRequests: boolean;
 }
 
-/** The largest replies. One reply must fit into the memory budget even while its buffer doubles. */
+/** The maximum reply sizes. One reply must fit into the memory budget even while its buffer doubles. */
 export function replyLimits(config: ServerConfig, budgetBytes: number) {
   const maxBytes = Math.floor(budgetBytes / 4);
   return {
@@ -72,7 +72,6 @@ export function throttleOptions(config: ServerConfig): ConnectionThrottleOptions
   };
 }
 
-/** What storage takes of the configuration. */
 export function storageConfig(config: ServerConfig): StorageConfig {
   return {
     preAllocSizeKb: config.preAllocBytes / KIB,

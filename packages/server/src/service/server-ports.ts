@@ -1,4 +1,4 @@
-/** The outside world of a server; each part may be replaced by another form, such as the simulator's. */
+/** The injected I/O of a server. Tests and the simulator replace its parts. */
 import { MemoryBudget } from "@vivarium/core/base";
 import type { Txn } from "@vivarium/core/protocol";
 import {
@@ -22,21 +22,21 @@ export interface ServerPorts {
   readonly clock: Clock;
   readonly random: Random;
   readonly network: Network;
-  /** On which clients come from within this process, without a handshake; undefined: none do. */
+  /** The network for in-process clients, which need no handshake; undefined if there are none. */
   readonly inside: Network | undefined;
-  /** What is said on new connections before their protocol. The server closes them with itself. */
+  /** The handshakes, such as TLS, that run on new connections. The server closes them when it stops. */
   readonly handshakes: Handshakes;
   readonly disk: Disk;
   readonly memory: MemoryGauge;
   /** Every buffer that a client or peer can grow is charged here. The server sets its limit from the configuration. */
   readonly budget: MemoryBudget;
-  /** Who looks on: told of every transaction once the server's tree has applied it, replayed ones included. */
+  /** Called for every transaction after the tree has applied it, including during log replay. */
   readonly onApplied: ((txn: Txn, tree: DataTree) => void) | undefined;
-  /** Who looks at single requests. */
+  /** Observes and rate-limits individual requests. */
   readonly traffic: TrafficWatch | undefined;
 }
 
-/** The given ports; where one is not given, the one that Node.js offers. */
+/** Creates an environment, using the Node.js implementation for each part that is not given. */
 export function portsOf(given: Partial<ServerPorts> = {}): ServerPorts {
   return {
     clock: given.clock ?? new NodeClock(),

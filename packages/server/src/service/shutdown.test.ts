@@ -1,4 +1,4 @@
-// How a server ends and comes back: what was proposed is kept, what was acknowledged is there again.
+// Shutdown and restart: proposed writes are flushed, and acknowledged writes survive.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +6,7 @@ import { CreateMode } from "@vivarium/core/protocol";
 import { brief, create, dataOf, exists, getData, setData } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
-test("stop: what was proposed reaches the disk and is answered, then connections end; nothing new is taken up", async () => {
+test("stop flushes and answers proposed writes, ignores new requests, then closes connections", async () => {
   const bed = await TestBed.start();
   const [client, idle] = [await bed.client(), await bed.client()];
   bed.disk.syncDelayMs = 50;
@@ -32,7 +32,7 @@ test("stop: what was proposed reaches the disk and is answered, then connections
   await bed.stop();
 });
 
-test("stop twice is stop once, and nothing is left behind: no timer, no connection, no lock", async () => {
+test("stop is idempotent and leaves no timer, connection or lock behind", async () => {
   const bed = await TestBed.start();
   await bed.client();
   const { running } = bed;
@@ -44,7 +44,7 @@ test("stop twice is stop once, and nothing is left behind: no timer, no connecti
   await bed.stop();
 });
 
-test("sessions, their ephemerals, data and versions are there after a restart, and zxids go on from where they were", async () => {
+test("sessions, ephemerals, data and versions survive a restart, and zxids continue", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   await client.call(create("/e", { mode: CreateMode.EPHEMERAL }));
@@ -63,7 +63,7 @@ test("sessions, their ephemerals, data and versions are there after a restart, a
   await bed.stop();
 });
 
-test("what was acknowledged is there after a kill at any moment, and nothing is half done", async () => {
+test("acknowledged writes survive a kill at any time, and no write is partly applied", async () => {
   const bed = await TestBed.start({ snapCount: 10 });
   let written = -1;
   for (let round = 0; round < 30; round++) {
@@ -85,7 +85,7 @@ test("what was acknowledged is there after a kill at any moment, and nothing is 
   await bed.stop();
 });
 
-test("an ephemeral without a session, such as a crash of an older version could leave, goes at the start", async () => {
+test("an ephemeral without a session, which a crash of an older version could leave, is deleted at startup", async () => {
   const bed = await TestBed.start({ snapCount: 4 });
   const [client, other] = [await bed.client(), await bed.client()];
   await client.call(create("/e", { mode: CreateMode.EPHEMERAL }));
@@ -97,7 +97,7 @@ test("an ephemeral without a session, such as a crash of an older version could 
   await bed.stop();
 });
 
-test("after a restart it still says when its last snapshot was written", async () => {
+test("the time of the last snapshot is still reported after a restart", async () => {
   const bed = await TestBed.start();
   await (await bed.client()).call(create("/a"));
   await bed.clock.runUntil(bed.running.facts().takeSnapshot());

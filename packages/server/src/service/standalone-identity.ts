@@ -5,7 +5,8 @@ import type { Database } from "./database.ts";
 import type { ServerPorts } from "./server-ports.ts";
 
 /**
- * Reads the ID, or creates one. The directory of an ensemble member gets none: the member could not return with it.
+ * Reads the ID, or creates one. No ID is created in an ensemble member's directory, because it would keep the member
+ * from rejoining.
  * @throws StorageError
  */
 export async function loadStandaloneId(database: Database, { disk, random }: ServerPorts): Promise<ClusterId | null> {

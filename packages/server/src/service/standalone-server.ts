@@ -1,8 +1,3 @@
-/**
- * A server that is its own quorum: files, recovery, the term of service, the client port and timers, in that order, and
- * back. Nothing is acknowledged after the log has failed: the server stops, and its `stopped` promise says why.
- */
-
 import { type ClusterId, firstSessionId, type Zxid } from "@vivarium/core/protocol";
 import type { Logger } from "@vivarium/core/runtime";
 import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "../auth/index.ts";
@@ -26,7 +21,7 @@ import { loadStandaloneId, renewStandaloneId } from "./standalone-identity.ts";
 import { supervised, supervisedPorts } from "./supervised-ports.ts";
 import { ZooKeeperServer } from "./zookeeper-server.ts";
 
-/** A standalone server has no myid; like Apache's it gives out session ids as server 1 would. */
+/** A standalone server has no myid. Like Apache ZooKeeper, it issues session IDs as server 1. */
 const STANDALONE_SERVER_ID = 1;
 
 export interface StandaloneServerOptions {
@@ -35,13 +30,20 @@ export interface StandaloneServerOptions {
   ports: ServerPorts;
 }
 
+/**
+ * A server without an ensemble. Startup opens the data directories, recovers the tree, starts serving and opens the
+ * client port. Shutdown reverses that.
+ *
+ * If the log cannot be written, no further write is acknowledged: the server stops, and `stopped` rejects with the
+ * cause.
+ */
 export class StandaloneServer implements RunningServer {
   readonly #options: StandaloneServerOptions;
   readonly #stats = new ServerStats();
   readonly #outcome: Outcome;
   readonly #port: ClientPort;
   #database: Database | null = null;
-  /** Who clients are, and what is written down of them: the same for as long as this server runs. */
+  /** Authentication and audit state. It lasts for the lifetime of the server, even across a restore. */
   #auth: ServerAuth | null = null;
   #clusterId: ClusterId | null = null;
   #sessionSecret: SessionSecret | null = null;
@@ -127,7 +129,7 @@ export class StandaloneServer implements RunningServer {
     logger.info("serving clients", this.#port.where);
   }
 
-  /** Clients are served on the tree that there is now. */
+  /** Starts serving clients from the database's current tree. */
   async #serve(database: Database, auth: ServerAuth): Promise<void> {
     const firstId = firstSessionId(STANDALONE_SERVER_ID, this.#options.ports.clock.wallMs());
     await this.#sessionSecret?.beginStandalone(this.#clusterId, firstId);
@@ -150,7 +152,7 @@ export class StandaloneServer implements RunningServer {
     try {
       this.#expiry?.stop();
       this.#housekeeping?.stop();
-      this.#port.listener.endService("a snapshot takes the place of all data");
+      this.#port.listener.endService("the data is being restored from a snapshot");
       await database.atRest();
       database.tree = tree;
       this.#clusterId = await renewStandaloneId(database, this.#options.ports);
@@ -159,7 +161,7 @@ export class StandaloneServer implements RunningServer {
       if (this.#stats.digestMismatches === mismatchesBefore) database.digestAlarm.close("a snapshot was restored");
       await this.#serve(database, auth);
     } catch (error) {
-      // Half of the old and half of the new would be neither.
+      // A partial restore leaves a mix of old and new data, so the server must stop.
       this.#outcome.fail("a snapshot could not be restored", error as Error);
       throw error;
     }
@@ -188,7 +190,7 @@ export class StandaloneServer implements RunningServer {
       memory,
       traffic,
       logger,
-      // localSessionsEnabled changes nothing here, as in Apache ZooKeeper: there is nobody else to know a session.
+      // As in Apache ZooKeeper, localSessionsEnabled has no effect on a standalone server.
       sessions: new Sessions({ local: null, global: sessions, canUpgrade: false }),
     });
     this.#path = new LeaderPath(server, { agreement: ownQuorum(database), sessions, crc32 });
@@ -215,12 +217,12 @@ export class StandaloneServer implements RunningServer {
   }
 }
 
-/** The agreement of one: what is on our own disk is committed. */
+/** Replication for a single server: a transaction is committed once it is on the local disk. */
 function ownQuorum({ storage, tree }: Database): Agreement {
   let zxid: Zxid = tree.lastProcessedZxid;
   return {
     nextZxid: () => ++zxid,
-    // The log has copied them.
+    // The log copies each entry when it is appended.
     released: () => tree.lastProcessedZxid,
     propose: (entry, txn) => storage.append(entry, txn.header.zxid),
   };

@@ -1,4 +1,4 @@
-// A disk that fails: the server says which file and what to do, acknowledges nothing that it could not keep, and ends.
+// Disk failures: the server reports the file and the fix, acknowledges nothing that is not durable, and stops.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,12 +11,12 @@ function failing(bed: TestBed, operation: DiskOperation, path: RegExp, code: str
   bed.disk.fault = (asked, file) => (asked === operation && path.test(file) ? code : null);
 }
 
-/** How the server ended. */
+/** Waits for the server to fail, and returns the error. */
 async function failure(bed: TestBed): Promise<Error & { file?: string; cause?: { code?: string } }> {
   const { stopped } = bed.running;
   return bed.clock.runUntil(
     stopped.then(
-      () => assert.fail("it stopped without saying that anything is wrong"),
+      () => assert.fail("the server stopped without an error"),
       (error) => error,
     ),
   );
@@ -40,7 +40,7 @@ const faults: Fault[] = [
   { name: "a write fails", operation: "write", path: LOG, code: "EIO", file: LOG, advice: /hardware error: check it/ },
   { name: "an fsync fails", operation: "datasync", path: LOG, code: "EIO", file: LOG, advice: /hardware error/ },
   {
-    name: "the file system is read-only now",
+    name: "the file system has become read-only",
     operation: "write",
     path: LOG,
     code: "EROFS",
@@ -48,7 +48,7 @@ const faults: Fault[] = [
     advice: /read-only/,
   },
   {
-    name: "there is no room to grow the log into",
+    name: "there is no space to preallocate the log",
     operation: "truncate",
     path: LOG,
     code: "ENOSPC",
@@ -59,7 +59,7 @@ const faults: Fault[] = [
 ];
 
 for (const { name, operation, path, code, file, advice, settings } of faults) {
-  test(`${name} (${code} at ${operation}): no acknowledgement, one error that says which file and what to do`, async () => {
+  test(`${name} (${code} at ${operation}): nothing is acknowledged, and one error names the file and the fix`, async () => {
     const bed = await TestBed.start({ snapCount: 1_000_000, ...settings });
     const [client, other] = [await bed.client(), await bed.client()];
     await client.call(create("/kept"));
@@ -89,7 +89,7 @@ for (const { name, operation, path, code, file, advice, settings } of faults) {
   });
 }
 
-test("a failed fsync is not tried again: pages that it lost would seem safe", async () => {
+test("a failed fsync is not retried, because lost pages would then appear durable", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   let syncs = 0;
@@ -113,7 +113,7 @@ for (const { operation, path } of [
   { operation: "rename", path: /snapshot\./ },
   { operation: "open", path: /snapshot\..*\.tmp$/ },
 ] as const) {
-  test(`a snapshot that cannot be written (${operation}) ends the server; what was acknowledged is in the log`, async () => {
+  test(`a snapshot that cannot be written (${operation}) stops the server, and acknowledged writes remain in the log`, async () => {
     const bed = await TestBed.start({ snapCount: 10 });
     const client = await bed.client();
     failing(bed, operation, path, "ENOSPC");
@@ -134,12 +134,12 @@ for (const { operation, path } of [
     const left = (await bed.clock.runUntil(bed.disk.readDirectory("/data/version-2"))).filter((name) =>
       name.endsWith(".tmp"),
     );
-    assert.deepEqual(left, [], "no half a snapshot stays");
+    assert.deepEqual(left, [], "no partial snapshot remains");
     await bed.stop();
   });
 }
 
-test("reads go on while the disk is slow, and the wait is reported with the file", async () => {
+test("reads continue while the disk is slow, and the slow fsync is logged with its file", async () => {
   const bed = await TestBed.start({ tickTime: 10_000 });
   const [writer, reader] = [await bed.client({ timeOut: 60_000 }), await bed.client({ timeOut: 60_000 })];
   bed.disk.syncDelayMs = 1500;
@@ -158,7 +158,7 @@ test("reads go on while the disk is slow, and the wait is reported with the file
 
 for (const { name, operation, path, code, message } of [
   {
-    name: "a directory that may not be made",
+    name: "a directory that cannot be created",
     operation: "makeDirectory",
     path: /./,
     code: "EACCES",
@@ -173,14 +173,14 @@ for (const { name, operation, path, code, message } of [
     message: /version-2/,
   },
   {
-    name: "no room for the first snapshot",
+    name: "no space for the first snapshot",
     operation: "write",
     path: /snapshot/,
     code: "ENOSPC",
     message: /snapshot\.0: .*Free/,
   },
 ] as const) {
-  test(`start: ${name} (${code}) is an error with the path and what to do, and nothing stays locked`, async () => {
+  test(`start: ${name} (${code}) fails with the path and the fix, and leaves nothing locked`, async () => {
     const bed = new TestBed();
     failing(bed, operation, path, code);
     await assert.rejects(bed.start(), (error: Error) => error.name === "StorageError" && message.test(error.message));
@@ -190,7 +190,7 @@ for (const { name, operation, path, code, message } of [
   });
 }
 
-test("start: a data directory in use is refused, and the server that uses it does not notice", async () => {
+test("start: a data directory in use is refused without affecting the server that uses it", async () => {
   const bed = await TestBed.start();
   const { running } = bed;
   const client = await bed.client();
@@ -200,7 +200,7 @@ test("start: a data directory in use is refused, and the server that uses it doe
   await bed.clock.runUntil(running.stop());
 });
 
-test("start: a snapshot with a flipped bit is not taken for the truth", async () => {
+test("start: a snapshot with a flipped bit is rejected", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   await client.call(create("/a"));
@@ -209,7 +209,7 @@ test("start: a snapshot with a flipped bit is not taken for the truth", async ()
   await assert.rejects(bed.start(), /\/data\/version-2\/snapshot\.0/);
 });
 
-test("start: a bit flipped in the middle of the log is found; the server names the file and does not guess", async () => {
+test("start: a flipped bit in the middle of the log fails startup with the file name", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   for (let i = 0; i < 20; i++) await client.call(create(`/n${i}`, { data: "x".repeat(100) }));

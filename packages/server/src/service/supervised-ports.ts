@@ -1,7 +1,3 @@
-/**
- * The ports of a server, which hear what it throws. Whatever runs in a server was called by a timer or a connection, or
- * goes on after a promise of the disk; so what is thrown, from wherever, arrives here or where that promise is awaited.
- */
 import { Fifo } from "@vivarium/core/base";
 import {
   type Clock,
@@ -20,6 +16,10 @@ import type { ServerPorts } from "./server-ports.ts";
 
 type OnFault = (error: Error) => void;
 
+/**
+ * Wraps the clock and networks so that exceptions from their callbacks go to `onFault`. All server code runs from a
+ * timer, a connection or a disk promise, so every exception arrives either here or where that promise is awaited.
+ */
 export function supervisedPorts(ports: ServerPorts, onFault: OnFault): ServerPorts {
   return {
     ...ports,
@@ -29,7 +29,7 @@ export function supervisedPorts(ports: ServerPorts, onFault: OnFault): ServerPor
   };
 }
 
-/** `act`, which may throw and then does so to `onFault`. */
+/** Wraps `callback` so that its exceptions go to `onFault`. */
 export function supervised<T>(act: (value: T) => void, onFault: OnFault): (value: T) => void {
   return (value) => {
     try {
@@ -43,7 +43,7 @@ export function supervised<T>(act: (value: T) => void, onFault: OnFault): (value
 class SupervisedClock implements Clock {
   readonly #clock: Clock;
   readonly #onFault: OnFault;
-  /** Called in their order, all by one function: a turn that answers one request needs no other. */
+  /** Deferred callbacks in FIFO order. One shared wrapper calls them, which avoids a closure per callback. */
   readonly #deferred = new Fifo<() => void>();
   readonly #callNext: () => void;
 

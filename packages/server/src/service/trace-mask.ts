@@ -1,2 +1,2 @@
-/** Apache ZooKeeper's mask of what is traced: kept, so that who sets it can read it. Nothing here is traced by it. */
+/** Apache ZooKeeper's trace mask. It is stored so that clients can read back what they set, but has no effect. */
 export const trace: { mask: bigint } = { mask: 0x132n };

@@ -1,6 +1,6 @@
-/** The version of Apache ZooKeeper whose behaviour this server has; monitoring tools parse it out of `srvr`. */
+/** The Apache ZooKeeper version that this server is compatible with. Monitoring tools parse it from `srvr`. */
 const PROTOCOL_VERSION = "3.9.5";
-/** This software's own version, as in its package.json. */
+/** Vivarium's version, as in package.json. */
 export const VIVARIUM_VERSION = "0.1.0";
 const RELEASED = "2026-11-23 00:00 UTC";
 

@@ -1,14 +1,3 @@
-/**
- * One term of service: the replicated tree, the sessions and the requests of the clients that are connected here, as
- * standalone server, leader, follower or observer. What these differ in is the path of a write (`WritePath`) and who
- * watches over sessions (`SessionPolicy`); both are given by the role. @see ZooKeeperServer and its subclasses
- *
- *   ClientListener ─► SessionEstablisher ─► WritePath (decide here, or forward to the leader) ─► commit ─► tree
- *                  └► RequestDispatcher ──┴► reads, straight from the tree
- *
- * It knows no files, no peers and no processes.
- */
-
 import { broken, limitInBytes } from "@vivarium/core/base";
 import { encode, int, Reader } from "@vivarium/core/jute";
 import { type Id, OpCode, PathRequest, Perms, type Txn, type Zxid } from "@vivarium/core/protocol";
@@ -50,7 +39,7 @@ export interface ZooKeeperServerOptions {
   config: ServerConfig;
   tree: DataTree;
   auth: ServerAuth;
-  /** Null: nothing is audited. */
+  /** Null if auditing is disabled. */
   audit: AuditTrail | null;
   listener: ClientListener;
   stats: ServerStats;
@@ -60,17 +49,29 @@ export interface ZooKeeperServerOptions {
   traffic: TrafficWatch | undefined;
   logger: Logger;
   sessions: Sessions;
-  /** There is no quorum: only clients that are content to read are served. Default false. */
+  /** Whether the server has no quorum and serves only clients that accept read-only mode. Default false. */
   isReadOnly?: boolean;
   /**
-   * Up to here this server knows all there is, whatever its tree says: in an ensemble the beginning of the epoch, which
-   * is no transaction. Clients that have heard of it elsewhere are welcome. Default 0.
+   * A zxid up to which this server is known to be current, even if its tree reports a lower one. In an ensemble it is
+   * the start of the epoch, which is not a transaction. Clients that have seen it on another server are accepted.
+   * Default 0.
    */
   establishedZxid?: Zxid;
   /** In an ensemble: the most memory that the writes in flight from this server may take, in bytes. Default: no limit. */
   writeWindowBytes?: number;
 }
 
+/**
+ * Serves clients for one term as standalone server, leader, follower or observer. The roles differ only in how they
+ * handle writes (`WritePath`) and track sessions (`SessionPolicy`), and both are injected.
+ *
+ *   ClientListener ─► SessionEstablisher ─► WritePath (prepare here, or forward to the leader) ─► commit ─► tree
+ *                  └► RequestDispatcher ──┴► reads, directly from the tree
+ *
+ * This class does not deal with files, peers or processes.
+ *
+ * @see Apache's ZooKeeperServer and its subclasses
+ */
 export class ZooKeeperServer implements ClientService, WriteHost {
   readonly config: ServerConfig;
   readonly tree: DataTree;
@@ -129,7 +130,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.#establisher = this.#makeEstablisher(options.isReadOnly ?? false, options.auth.sessionPasswords);
   }
 
-  /** Gives the term its path of writes; before anything is served. */
+  /** Sets the write path. Must be called before any client is served. */
   set path(path: WritePath) {
     this.#path = this.sessions.local === null ? path : new LocalSessionPath(this, path);
   }
@@ -142,7 +143,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     return this.tree.lastProcessedZxid;
   }
 
-  /** The same, but before the first transaction of a new epoch its beginning. */
+  /** Like `lastProcessedZxid`, but the start of the epoch if the epoch has no transaction yet. */
   get lastZxid(): Zxid {
     return Math.max(this.tree.lastProcessedZxid, this.#establishedZxid);
   }
@@ -163,12 +164,12 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   // Sessions
 
-  /** Proposes the end of a session on the server's own account. */
+  /** Closes a session on the server's initiative. */
   closeSession(sessionId: bigint): void {
     this.sessionEnds.close(sessionId);
   }
 
-  /** Deletes an empty container or a TTL node whose time is over, unless that has changed meanwhile. */
+  /** Deletes an empty container or an expired TTL node, unless it has changed in the meantime. */
   deleteContainer(path: string): void {
     this.#submitOwn(0n, OpCode.deleteContainer, encode(PathRequest, { path }));
   }
@@ -199,7 +200,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   connect(connection: ClientConnection, nowMs: number): void {
     if (!this.#identification.recognise(connection)) return;
     this.#establisher.connect(connection, nowMs);
-    // What arrives before the session is there waits in the client's socket, not in our memory.
+    // Pause until the session is established, so that early requests wait in the socket rather than in server memory.
     if (connection.state === "establishing") connection.intake.reading.stop(Reason.handshake);
   }
 
@@ -228,9 +229,9 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     return true;
   }
 
-  // What the path of writes calls back
+  // Callbacks from the write path
 
-  /** A transaction was applied: sessions begin and end with it, before any reply. */
+  /** Starts or ends sessions for an applied transaction, before any reply is sent. */
   applied({ header, body }: Txn, connection: ClientConnection | null): void {
     this.stats.propagation.add(Math.max(0, this.listener.turn.wallMs - header.time));
     if (body.type === OpCode.createSession) {
@@ -243,7 +244,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     }
   }
 
-  /** The session of a client that waits for it is there. */
+  /** Completes the handshake of a client whose new session has been created. */
   sessionBegun(connection: ClientConnection): void {
     const { session } = connection;
     if (session === null) return;
@@ -252,18 +253,21 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.#established(connection, session);
   }
 
-  /** @param asking who has asked for it, and is still to get the answer */
+  /**
+   * Removes a closed session and closes its connection.
+   * @param requester the connection that requested the close; it stays open to receive the reply
+   */
   sessionEnded(id: bigint, asking: ClientConnection | null = null): void {
     this.sessions.remove(id);
     const current = this.#bySession.get(id);
-    if (current !== asking) current?.close("the session is over");
+    if (current !== asking) current?.close("the session has ended");
   }
 
   #established(connection: ClientConnection, session: Session): void {
     this.#establisher.established(connection, session);
     if (connection.state !== "open") return;
     const nowMs = this.clock.monotonicMs();
-    // Its client may have waited for long, and is silent from now on only.
+    // The client may have waited long for its session, so its timeout starts only now.
     connection.intake.arrivedMs = nowMs;
     this.listener.touch(connection, nowMs);
     this.dispatcher.resumed(connection, session);
@@ -272,14 +276,14 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     connection.intake.reading.goOn();
   }
 
-  /** The reply of a pending write is written: statistics, and the reads that waited for it. */
+  /** Records statistics for an answered write, and answers the reads that waited for it. */
   answered(connection: ClientConnection, request: PendingRequest, zxid: Zxid): void {
     this.dispatcher.throttle.release(connection, request);
     this.#count(connection, request, zxid);
     this.dispatcher.drainPending(connection);
   }
 
-  /** Ends a turn in which transactions were applied: replies leave, and reading goes on where it had stopped. */
+  /** Ends a turn in which transactions were applied: resumes paused connections and flushes replies. */
   endOfTurn(): void {
     const { budget } = this.listener;
     const nowMs = this.clock.monotonicMs();
@@ -290,8 +294,9 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   }
 
   /**
-   * Only whole requests count, and from when they came: a client that is stuck in the middle of one would keep its locks
-   * for ever. An answer in a session that is ending would tell its client that it lives; the connection ends with it.
+   * Resets the session and connection timeouts. Only complete requests count, at their arrival time; otherwise a client
+   * that trickles bytes could hold its locks forever. Returns false for a closing session, because a reply would
+   * suggest to its client that the session is alive.
    */
   #showsLife(connection: ClientConnection, atMs: number): boolean {
     const { session } = connection;
@@ -300,7 +305,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     return true;
   }
 
-  // Parts
+  // Construction of components
 
   #makeDispatcher({ traffic, writeWindowBytes }: ZooKeeperServerOptions): RequestDispatcher {
     const { tree, auth } = this;
@@ -337,7 +342,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       log: (level, message, fields) => this.log[level](message, fields),
       answered: (connection, request, zxid) => {
         this.#count(connection, request, zxid);
-        // The end of a session that only this server knew.
+        // A local session closes without a transaction.
         if (request.type === OpCode.closeSession) this.sessionEnded(connection.sessionId);
         this.#watchLimit.enforce(connection);
       },
@@ -401,7 +406,7 @@ function dataOf({ nodes }: DataTree, path: string): Uint8Array | null | undefine
 
 const NO_PATH: WritePath = {
   submit: () => {
-    broken("nothing is written before the server's role has begun");
+    broken("the write path is set before the first write");
   },
   sync: () => false,
 };

@@ -1,17 +1,18 @@
-/**
- * Deadlines rounded up to ticks, so that moving one costs nothing while it stays in its tick and thousands that fall
- * due together are found together. Holds sessions and connections alike.
- *
- * An entry falls due between its timeout and one tick more after it was last touched. @see ExpiryQueue
- */
-
 export interface Expiring {
-  /** The tick at which this entry falls due, in milliseconds of the owner's clock; set by the queue. */
+  /** The tick at which this entry expires, in milliseconds of the owner's clock; set by the queue. */
   dueMs: number;
-  /** The entry does not fall due before this time, whatever `touch` is told later; set by `keep`. */
+  /** The entry does not expire before this time, regardless of later calls to `touch`; set by `keep`. */
   keptUntilMs: number;
 }
 
+/**
+ * A queue of session or connection deadlines, bucketed by tick. Touching an entry is free while it stays in the same
+ * bucket, and entries that expire together are found together.
+ *
+ * An entry expires between its timeout and one tick later, counted from its last touch.
+ *
+ * @see Apache's ExpiryQueue
+ */
 export class ExpiryQueue<T extends Expiring> {
   readonly #tickMs: number;
   readonly #buckets = new Map<number, Set<T>>();
@@ -20,7 +21,7 @@ export class ExpiryQueue<T extends Expiring> {
     this.#tickMs = tickMs;
   }
 
-  /** Puts the entry's deadline at `timeoutMs` from now. */
+  /** Sets the entry's deadline to `timeoutMs` from now. */
   touch(entry: T, timeoutMs: number, nowMs: number): void {
     const dueMs = (Math.floor((nowMs + timeoutMs) / this.#tickMs) + 1) * this.#tickMs;
     if (dueMs === entry.dueMs) return;
@@ -31,7 +32,7 @@ export class ExpiryQueue<T extends Expiring> {
     else bucket.add(entry);
   }
 
-  /** Guarantees the entry at least `forMs` from now. This never brings its deadline forward. */
+  /** Keeps the entry from expiring for at least `forMs`. It never shortens the deadline. */
   keep(entry: T, forMs: number, nowMs: number): void {
     entry.keptUntilMs = Math.max(entry.keptUntilMs, nowMs + forMs);
   }
@@ -44,7 +45,7 @@ export class ExpiryQueue<T extends Expiring> {
     entry.dueMs = 0;
   }
 
-  /** Takes out up to `limit` entries that are due by `nowMs`, earliest tick first. */
+  /** Removes and returns up to `limit` entries that are due by `nowMs`, earliest first. */
   takeDue(nowMs: number, limit: number): T[] {
     const due: T[] = [];
     for (const dueMs of [...this.#buckets.keys()].filter((ms) => ms <= nowMs).sort((a, b) => a - b)) {
@@ -59,7 +60,7 @@ export class ExpiryQueue<T extends Expiring> {
   }
 
   /**
-   * The ticks that hold entries, in order: what the four-letter word `dump` shows.
+   * The non-empty buckets in order, for the four-letter word `dump`.
    * @param offsetMs added to each time, to convert it to another clock
    */
   *sets(offsetMs = 0): Generator<readonly [dueMs: number, entries: ReadonlySet<T>]> {

@@ -1,4 +1,5 @@
-// While the server does not read a connection, the client's pings wait in its socket. That is not the client's silence.
+// While the server has paused a connection, the client's pings wait in the socket. That must not count as client
+// silence.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,7 +16,7 @@ const limits: readonly (readonly [limit: Settings, dataBytes: number])[] = [
   [{ globalOutstandingBytes: 1 }, 17_000],
 ];
 
-/** A client with three writes, of which the server can take only the first ones until its disk has synced. */
+/** Creates a client with three writes, of which the server admits only the first ones until its disk has synced. */
 async function heldBack(limit: Settings, dataBytes: number) {
   const bed = await TestBed.start({ ...limit, ...SHORT_CONNECTION_TIMEOUT });
   const client = await bed.client({ timeOut: TIMEOUT_MS });

@@ -1,8 +1,3 @@
-/**
- * Whether a session may write, asked of a leader in whose ensemble there are local sessions: its own it knows, those of
- * other servers it does not, and takes their word for it. Only a global session may have ephemerals.
- * @see LeaderSessionTracker, checkSession and checkGlobalSession
- */
 import { ErrorCode } from "@vivarium/core/protocol";
 import type { OwnedWrite } from "../requests/write-path.ts";
 import type { SessionTracker } from "./session-tracker.ts";
@@ -10,13 +5,19 @@ import type { SessionTracker } from "./session-tracker.ts";
 export interface LeaderCheckOptions {
   readonly local: SessionTracker;
   readonly global: SessionTracker;
-  /** This server's, which all ids that it has given begin with. */
+  /** This server's ID, which is the top byte of every session ID that it issues. */
   readonly serverId: number;
 }
 
 const SERVER_BITS = 8;
 const TIME_BITS = 56n;
 
+/**
+ * Creates the check by which a leader decides whether a session may write when local sessions are enabled. The leader
+ * cannot know the local sessions of other servers, so it trusts those servers. Only a global session may create
+ * ephemerals.
+ * @see LeaderSessionTracker, checkSession and checkGlobalSession
+ */
 export function leaderCheck({ local, global, serverId }: LeaderCheckOptions) {
   const own = BigInt.asIntN(SERVER_BITS, BigInt(serverId));
   return ({ sessionId, owner }: OwnedWrite, isEphemeral: boolean): number => {

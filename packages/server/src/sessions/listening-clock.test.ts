@@ -4,8 +4,8 @@ import { ListeningClock } from "./listening-clock.ts";
 
 const cases = [
   { about: "regular heartbeats count in full", maxGapMs: 750, everyMs: 500, listenedMs: 5000 },
-  { about: "of each stall only the longest gap counts", maxGapMs: 750, everyMs: 3000, listenedMs: 7500 },
-  { about: "a timer's imprecision is no stall with tickTime=1", maxGapMs: 3 / 8, everyMs: 2, listenedMs: 20 },
+  { about: "only maxGapMs of each stall counts", maxGapMs: 750, everyMs: 3000, listenedMs: 7500 },
+  { about: "timer imprecision does not count as a stall with tickTime=1", maxGapMs: 3 / 8, everyMs: 2, listenedMs: 20 },
 ];
 
 for (const { about, maxGapMs, everyMs, listenedMs } of cases) {

@@ -1,13 +1,3 @@
-/**
- * Stands before a role's path of writes where there are local sessions. What only they ask for ends here, without a
- * transaction; what needs a session that everybody knows gets one first. @see QuorumZooKeeperServer, checkUpgradeSession
- *
- *   createSession, closeSession of a local session ─► done
- *   a create of an ephemeral node by one           ─► createSession, then the create ─► the role's path
- *   everything else                                ─► the role's path
- *
- * Without `localSessionsUpgradingEnabled` such a create goes on as it is, and whoever decides refuses it.
- */
 import { encode, int, Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
@@ -21,12 +11,24 @@ export interface LocalSessionHost {
   readonly dispatcher: Pick<WriteHost["dispatcher"], "answer">;
   readonly sessions: Sessions;
   readonly nowMs: number;
-  /** Its client may be told. */
+  /** Completes the handshake of the new session's client. */
   sessionBegun(connection: ClientConnection): void;
-  /** Its client, if it is still here, goes. */
+  /** Removes the session and closes its connection, if it has one. */
   sessionEnded(id: bigint): void;
 }
 
+/**
+ * Wraps a write path when local sessions are enabled. Local sessions are created and closed here, without a
+ * transaction. A local session that creates an ephemeral node is first upgraded to a global session.
+ *
+ *   createSession, closeSession of a local session ─► handled here
+ *   ephemeral create by a local session            ─► createSession, then the create ─► wrapped path
+ *   everything else                                ─► wrapped path
+ *
+ * Without `localSessionsUpgradingEnabled`, such a create is passed on unchanged and the leader refuses it.
+ *
+ * @see QuorumZooKeeperServer, checkUpgradeSession
+ */
 export class LocalSessionPath implements WritePath {
   readonly #host: LocalSessionHost;
   readonly #path: WritePath;
@@ -52,7 +54,7 @@ export class LocalSessionPath implements WritePath {
     const { dispatcher } = this.#host;
     if (session.closing) return dispatcher.answer(connection, request, ErrorCode.SESSIONEXPIRED);
     if (write.type === OpCode.closeSession) {
-      // Nothing more is done in it. If its client does not wait for the answer, it ends when its time is over.
+      // Refuse further requests. If the client disconnects before the reply, the session is removed when it times out.
       session.closing = true;
       return dispatcher.answer(connection, request, ErrorCode.OK);
     }

@@ -1,4 +1,4 @@
-// How sessions end: by their client's wish, or by its silence. Their ephemerals go with them, in one transaction.
+// Sessions end by closeSession or by expiry. Their ephemerals are deleted in the same transaction.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { TestBed } from "../service/testing/test-bed.ts";
 
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 
-test("closeSession is answered, then the connection ends; ephemerals are gone, what came after it is not done", async () => {
+test("closeSession is answered, deletes ephemerals and closes the connection; later requests are not executed", async () => {
   const bed = await TestBed.start();
   const [client, other] = [await bed.client(), await bed.client()];
   await client.call(create("/e", EPHEMERAL));
@@ -25,11 +25,11 @@ test("closeSession is answered, then the connection ends; ephemerals are gone, w
   assert.equal(await other.outcome(exists("/after")), "NONODE");
   assert.equal(bed.server.sessions.size, 1);
   const again = await bed.connect();
-  assert.equal((await again.hello(client.session))?.timeOut, 0, "a closed session does not come back");
+  assert.equal((await again.hello(client.session))?.timeOut, 0, "a closed session cannot be resumed");
   await bed.stop();
 });
 
-test("a silent session expires between its timeout and one tick more; its ephemerals go, its connection ends", async () => {
+test("a silent session expires within one tick after its timeout, which deletes its ephemerals and closes its connection", async () => {
   const bed = await TestBed.start({ tickTime: 1000 });
   const [silent, other] = [await bed.client({ timeOut: 4000 }), await bed.client({ timeOut: 20_000 })];
   await silent.call(create("/e", EPHEMERAL));
@@ -51,7 +51,7 @@ for (const { name, request } of [
   { name: "reads", request: getData("/") },
   { name: "writes, even failing ones", request: setData("/none", "x") },
 ]) {
-  test(`a session lives as long as its client shows life: ${name}`, async () => {
+  test(`a session stays alive while its client sends ${name}`, async () => {
     const bed = await TestBed.start({ tickTime: 1000 });
     const client = await bed.client({ timeOut: 3000 });
     for (let i = 0; i < 10; i++) {
@@ -66,7 +66,7 @@ for (const { name, request } of [
   });
 }
 
-test("the pieces of a request that never ends keep no session alive", async () => {
+test("fragments of an incomplete request do not keep a session alive", async () => {
   const bed = await TestBed.start({ tickTime: 1000 });
   const [stuck, other] = [await bed.client({ timeOut: 4000 }), await bed.client({ timeOut: 20_000 })];
   await stuck.call(create("/e", EPHEMERAL));
@@ -85,7 +85,7 @@ test("the pieces of a request that never ends keep no session alive", async () =
   await bed.stop();
 });
 
-test("a request that comes in pieces is a sign of life when it is whole", async () => {
+test("a fragmented request resets the session timeout once it is complete", async () => {
   const bed = await TestBed.start({ tickTime: 1000 });
   const client = await bed.client({ timeOut: 4000 });
   const frame = requestFrame(getData("/"), 1);
@@ -99,7 +99,7 @@ test("a request that comes in pieces is a sign of life when it is whole", async 
   await bed.stop();
 });
 
-test("a request that the server held back is a sign of life of when it came, not of when it is taken up", async () => {
+test("a throttled request resets the session timeout from its arrival, not from when it is processed", async () => {
   const bed = await TestBed.start({ tickTime: 1000, globalOutstandingLimit: 1 });
   const [client, other] = [await bed.client({ timeOut: 4000 }), await bed.client({ timeOut: 20_000 })];
   await client.call(create("/e", EPHEMERAL));
@@ -116,7 +116,7 @@ test("a request that the server held back is a sign of life of when it came, not
   await bed.stop();
 });
 
-test("a ConnectRequest that never ends holds its connection no longer than silence does", async () => {
+test("a connection that trickles an incomplete ConnectRequest times out like a silent one", async () => {
   const bed = await TestBed.start({ "nio.sessionlessCnxnTimeout": 5000 });
   const stuck = await bed.connect();
   stuck.sendBytes(Uint8Array.of(0, 0, 0, 44));
@@ -128,7 +128,7 @@ test("a ConnectRequest that never ends holds its connection no longer than silen
   await bed.stop();
 });
 
-test("a connection lost is not a session lost", async () => {
+test("a session outlives a lost connection until its timeout", async () => {
   const bed = await TestBed.start({ tickTime: 1000 });
   const client = await bed.client({ timeOut: 4000 });
   await client.call(create("/e", EPHEMERAL));
@@ -141,7 +141,7 @@ test("a connection lost is not a session lost", async () => {
   await bed.stop();
 });
 
-test("a session that is ending is not answered any more, for its client would believe that it lives", async () => {
+test("a closing session gets no replies, which would suggest that it is alive", async () => {
   const bed = await TestBed.start({ tickTime: 1000 });
   const client = await bed.client({ timeOut: 4000 });
   await bed.clock.run(3000);
@@ -159,7 +159,7 @@ test("a session that is ending is not answered any more, for its client would be
   await bed.stop();
 });
 
-test("thousands of sessions that expire together all end, a slice at a time", async () => {
+test("many sessions that expire together are all closed, in slices", async () => {
   const bed = await TestBed.start({ tickTime: 1000, maxClientCnxns: 0 });
   const clients = [];
   for (let i = 0; i < 1000; i++) {
@@ -179,7 +179,7 @@ test("thousands of sessions that expire together all end, a slice at a time", as
   await bed.stop();
 });
 
-test("a connection without a session is closed after nio.sessionlessCnxnTimeout, with the bytes it half sent", async () => {
+test("a connection without a session is closed after nio.sessionlessCnxnTimeout, even with a partial message", async () => {
   const bed = await TestBed.start({ "nio.sessionlessCnxnTimeout": 5000 });
   const mute = await bed.connect();
   const half = await bed.connect();
@@ -192,7 +192,7 @@ test("a connection without a session is closed after nio.sessionlessCnxnTimeout,
   await bed.stop();
 });
 
-test("a server that was away for long gives every session its full timeout", async () => {
+test("after a long downtime every session gets its full timeout", async () => {
   const bed = await TestBed.start({ tickTime: 1000 });
   const client = await bed.client({ timeOut: 4000 });
   await client.call(create("/e", EPHEMERAL));

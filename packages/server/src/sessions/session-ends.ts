@@ -1,8 +1,3 @@
-/**
- * The ends of sessions that a server proposes on its own account. Each names all ephemerals of its session, which can be 60 MB;
- * large ones wait while `globalOutstandingBytes` of them are under way, as heavy writes of clients do.
- */
-
 import { sessionHex } from "@vivarium/core/protocol";
 import type { Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
@@ -13,7 +8,7 @@ import type { DataTree } from "../tree/index.ts";
 import type { Session } from "./session.ts";
 import type { Sessions } from "./sessions.ts";
 
-/** Sessions closed in one turn at most when many expire together, and between looks at the clock. */
+/** The maximum number of sessions expired per turn, and the number between checks of the time budget. */
 const EXPIRE_LIMIT = 192;
 const EXPIRE_SLICE = 16;
 
@@ -28,11 +23,16 @@ export interface SessionEndsHost {
   readonly nowMs: number;
 }
 
+/**
+ * Proposes closeSession transactions for expired, orphaned and administratively closed sessions. Such a transaction
+ * lists all ephemerals of its session and can reach 60 MB. Large ones therefore wait while `globalOutstandingBytes` of
+ * them are in flight, like heavy client writes.
+ */
 export class SessionEnds {
   readonly #host: SessionEndsHost;
   readonly #propose: (sessionId: bigint) => void;
   readonly #waiting = new Set<bigint>();
-  /** The large ones, with their bytes. */
+  /** The large closeSession transactions in flight, with their sizes. */
   readonly #underWay = new Map<bigint, number>();
   #bytes = 0;
 
@@ -41,7 +41,7 @@ export class SessionEnds {
     this.#propose = propose;
   }
 
-  /** Ephemerals whose session does not exist have no one to delete them: their session ends now. */
+  /** Closes sessions that own ephemerals but no longer exist. Nothing else would delete those ephemerals. */
   closeOrphaned(): void {
     const { tree, logger } = this.#host;
     for (const owner of [...tree.owned.sessions()]) {
@@ -51,7 +51,7 @@ export class SessionEnds {
     }
   }
 
-  /** Expires what is due, as far as one turn has time; returns whether there is more. */
+  /** Expires due sessions until the turn's time budget is used. Returns whether more may be due. */
   expireDue(): boolean {
     const { listener, sessions, nowMs } = this.#host;
     listener.budget.beginShare(nowMs);
@@ -80,7 +80,7 @@ export class SessionEnds {
     this.#goOn();
   }
 
-  /** A session is over, whoever has asked for that. */
+  /** Called when any session has closed, to release its capacity. */
   ended(sessionId: bigint): void {
     this.#bytes -= this.#underWay.get(sessionId) ?? 0;
     this.#waiting.delete(sessionId);

@@ -1,14 +1,3 @@
-/**
- * The first packet of a connection: a new session, an old one resumed, or a refusal.
- *
- *   ConnectRequest ─► throttle ─► client not ahead of us ─► timeout clamped ─┬─► new: createSession through the pipeline
- *                                                                           └─► old: password, then still alive?
- *
- * Who knows the password of a session takes it away from the connection it was on; a stranger who only knows its id does
- * not, as in Apache ZooKeeper he does. The answer to a session that is gone is timeout 0, by which clients know that it expired.
- * Source: client protocol facts, section 2.
- */
-
 import { encode, Reader } from "@vivarium/core/jute";
 import { ConnectRequest, ConnectResponse, PASSWORD_BYTES, sessionHex, TRACES_BYTE } from "@vivarium/core/protocol";
 import type { SessionPasswords } from "../auth/index.ts";
@@ -21,33 +10,42 @@ import type { Sessions } from "./sessions.ts";
 
 export interface Establishing {
   readonly sessions: Pick<Sessions, "create" | "local">;
-  /** Whether there is no quorum, and only those are served who say that they will do with reads. */
+  /** Whether the server has no quorum and serves only clients that accept read-only mode. */
   readonly isReadOnly: boolean;
-  /** Whether clients that ask may tell their spans. */
+  /** Whether clients may negotiate sending trace context. */
   readonly takesTraces: boolean;
   readonly passwords: SessionPasswords;
   readonly flood: SessionFlood;
   readonly limits: { minSessionTimeoutMs: number; maxSessionTimeoutMs: number };
   lastProcessedZxid(): number;
   admit(kind: ConnectionKind, nowMs: number): boolean;
-  /** The open connection on which this session lives, if any. */
+  /** The session's open connection, if any. */
   connectionOf(sessionId: bigint): ClientConnection | undefined;
-  /** Makes the connection the session's own. */
+  /** Binds the session to the connection. */
   attach(connection: ClientConnection, session: Session): void;
-  /** Asks for a createSession transaction; `established` answers the client when the session has begun. */
+  /** Submits a createSession transaction. `established` answers the client once it is applied. */
   createSession(connection: ClientConnection, session: Session): void;
-  /** As `Sessions.resume`. */
+  /** See `Sessions.resume`. */
   resume(asked: Resumption, answer: (session: Resumed) => void): void;
-  /** An old session is attached: `established` tells the client, and its requests go on. */
+  /** Called after a resumed session is attached. Must call `established` and start processing requests. */
   resumed(connection: ClientConnection, session: Session): void;
   log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
 }
 
+/**
+ * Handles a ConnectRequest: creates a session, resumes one, or refuses the client.
+ *
+ *   ConnectRequest ─► throttle ─► zxid check ─► clamp timeout ─┬─► new session: createSession transaction
+ *                                                              └─► existing session: check password, then liveness
+ *
+ * Resuming with the correct password closes the session's previous connection. Unlike in Apache ZooKeeper, an attacker
+ * who knows only the session ID cannot cause that. An expired session is reported to the client as timeout 0.
+ */
 export class SessionEstablisher {
   readonly #host: Establishing;
-  /** Connections whose ConnectRequest came without the read-only byte, and whose answer therefore has none. */
+  /** Connections whose ConnectRequest had no read-only byte. Their response must not have one either. */
   readonly #oldClients = new WeakSet<ClientConnection>();
-  /** Those that may tell their spans, and whose answer says so. */
+  /** Connections that negotiated trace context. Their response confirms it. */
   readonly #tracing = new WeakSet<ClientConnection>();
 
   constructor(host: Establishing) {
@@ -70,7 +68,11 @@ export class SessionEstablisher {
       return this.#refuse(connection, "the connection throttle has no tokens left", request);
     }
     if (this.#host.isReadOnly && !mayBeReadOnly) {
-      return this.#refuse(connection, "this server has no quorum, and the client wants more than reads", request);
+      return this.#refuse(
+        connection,
+        "this server has no quorum, and the client does not accept read-only mode",
+        request,
+      );
     }
     const ours = this.#host.lastProcessedZxid();
     if (request.lastZxidSeen > ours) {
@@ -81,7 +83,7 @@ export class SessionEstablisher {
     }
     if (isNew && !this.#host.flood.admits(connection.socket.remoteAddress, nowMs)) {
       const reason =
-        "sessions take too much memory, and this address opens many: close them, or raise bufferMemoryLimit";
+        "sessions use too much memory and this address opens many: close unused sessions, or raise bufferMemoryLimit";
       return this.#refuse(connection, reason, request);
     }
     const { minSessionTimeoutMs, maxSessionTimeoutMs } = this.#host.limits;
@@ -117,14 +119,14 @@ export class SessionEstablisher {
     this.#host.resume({ id: sessionId, timeoutMs, nowMs }, (session) => {
       if (connection.state !== "establishing") return;
       if (session === "expired") return this.#expired(connection, sessionId);
-      if (session === "unknown") return connection.close("only a quorum knows whether its session lives");
+      if (session === "unknown") return connection.close("the session cannot be validated without a quorum");
       this.#host.attach(connection, session);
       this.#host.resumed(connection, session);
     });
   }
 
   #expired(connection: ClientConnection, sessionId: bigint): void {
-    this.#host.log("info", "a client asked for a session that is gone, or with a wrong password", {
+    this.#host.log("info", "a client tried to resume an expired session or sent a wrong password", {
       client: connection.peer,
       session: `0x${sessionHex(sessionId)}`,
     });
@@ -132,7 +134,7 @@ export class SessionEstablisher {
     connection.close("session expired");
   }
 
-  /** The session is there: tell the client. Its requests that have already arrived may be drained after this. */
+  /** Sends the ConnectResponse. Requests that have already arrived may be processed afterwards. */
   established(connection: ClientConnection, session: Session): void {
     if (connection.state !== "establishing") return;
     connection.state = "open";

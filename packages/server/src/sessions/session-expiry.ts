@@ -1,7 +1,3 @@
-/**
- * Looks at each tick for sessions that this server has to end because their clients are silent: all of them where it is in
- * charge, else those that it alone knows.
- */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ListeningTime } from "./listening-clock.ts";
 import type { SessionEnds } from "./session-ends.ts";
@@ -13,6 +9,11 @@ export interface SessionExpiryHost {
   readonly sessionEnds: SessionEnds;
 }
 
+/**
+ * The timer that expires timed-out sessions once per tick. A leader or standalone server expires global sessions, and
+ * every server expires its local sessions. `SessionTracker` keeps the deadlines, and `SessionCloser` proposes the
+ * transactions.
+ */
 export class SessionExpiry {
   readonly #host: SessionExpiryHost;
   readonly #beforeExpiry: () => void;

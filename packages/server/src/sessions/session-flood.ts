@@ -1,7 +1,7 @@
 import type { MemoryBudget } from "@vivarium/core/base";
 import { clientKeyOf } from "@vivarium/core/runtime";
 
-/** What a session takes in the tree, the tracker and the expiry queue. */
+/** The memory that a session uses in the tree, the tracker and the expiry queue. */
 const SESSION_BYTES = 512;
 /** Sessions are scarce while they take more than this share of the memory budget's limit. */
 const SCARCE_SHARE = 1 / 4;
@@ -10,7 +10,7 @@ const SESSIONS_PER_ADDRESS = 100;
 
 export interface SessionFloodOptions {
   readonly budget: Pick<MemoryBudget, "limitBytes">;
-  /** The longest that a session outlives its connection. */
+  /** The longest time that a session outlives its connection. */
   readonly periodMs: number;
   /** Sessions that this server knows, with or without a connection. */
   sessionCount(): number;

@@ -1,11 +1,11 @@
-/** The ids that this server gives to new sessions: its own number and the time of its start in front, then counted up. */
+/** Generates session IDs. The high bits hold the server ID and its start time, and the low bits are a counter. */
 export class SessionIds {
   #next: bigint;
   readonly #isTaken: (id: bigint) => boolean;
 
   /**
-   * @param options.first from `firstSessionId`
-   * @param options.isTaken whether a session has this id, perhaps one of an earlier start in the same millisecond
+   * @param options.first the result of `firstSessionId`
+   * @param options.isTaken whether an ID is in use, for example after a restart within the same millisecond
    */
   constructor({ first, isTaken }: { first: bigint; isTaken: (id: bigint) => boolean }) {
     this.#next = first;

@@ -1,4 +1,4 @@
-// Passwords of sessions that nobody can compute, and the way of an ensemble to them: who is let in by which one.
+// Secret-based session passwords, and which passwords each migration step issues and accepts.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -14,7 +14,7 @@ const steps = [
   { passwords: "secret", givesComputed: false, takesComputed: false },
 ];
 
-test("a secret makes passwords that another start knows again, and that nobody can compute", async (t) => {
+test("passwords derived from a secret survive a restart and differ from computed passwords", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-session-"));
   t.after(() => rm(directory, { recursive: true }));
   const file = join(directory, "secret");
@@ -30,8 +30,8 @@ test("a secret makes passwords that another start knows again, and that nobody c
     assert.equal(Buffer.compare(passwd ?? computed, computed) === 0, givesComputed, passwords);
     const resumed = async (session: object) => ((await (await bed.connect()).hello(session))?.sessionId ?? 0n) !== 0n;
     assert.equal(await resumed({ sessionId, passwd: computed }), takesComputed, passwords);
-    assert.equal(await resumed(secret), true, "it was given before");
-    assert.equal(await resumed({ sessionId, passwd: secret.passwd }), false, "it is another session's");
+    assert.equal(await resumed(secret), true, "a password issued before the restart is accepted");
+    assert.equal(await resumed({ sessionId, passwd: secret.passwd }), false, "another session's password is refused");
   }
   await bed.stop();
 });

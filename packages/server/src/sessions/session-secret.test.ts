@@ -48,7 +48,7 @@ test("a new server refuses computed passwords, and keeps its secret across a pow
   await bed.stop();
 });
 
-test("existing data keeps its sessions with a warning, and moves over without losing one", async () => {
+test("existing data keeps its sessions with a warning, and migrates to secret passwords without losing one", async () => {
   const bed = await TestBed.start(WITHOUT_SECRET);
   let session: HelloOptions | undefined = (await bed.client()).session;
   for (const [settings, isPredictable] of [
@@ -72,7 +72,7 @@ test("session.passwords=computed gives existing sessions passwords that Apache a
   await bed.stop();
 });
 
-test("sessions that a server without the secret has opened on the same files survive the return", async () => {
+test("sessions opened by a server without the secret stay valid when the secret is restored", async () => {
   const bed = await TestBed.start();
   await bed.client();
   await bed.stop();

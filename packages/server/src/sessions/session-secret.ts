@@ -126,8 +126,8 @@ export class SessionSecret {
 
   /**
    * Whether another program, such as Apache ZooKeeper, has opened a session since this standalone server last started.
-   * No epoch tells that, but the other program's IDs start from its own, later start time, while this server's IDs grow
-   * by at most one per transaction.
+   * Epochs do not reveal that. But the other program's IDs start from its own, later start time, while this server's
+   * IDs grow by at most one per transaction.
    */
   #hasForeignSession({ start }: StoredSessionSecret): boolean {
     if (start === undefined) return false;

@@ -13,7 +13,7 @@ for (const { name, timeoutMs, touchedMs, aliveAtMs, goneByMs } of [
   { name: "touched once", timeoutMs: 4000, touchedMs: [3500], aliveAtMs: 7500, goneByMs: 8500 },
   { name: "touched often", timeoutMs: 2000, touchedMs: [500, 1500, 2500, 3500], aliveAtMs: 5500, goneByMs: 6500 },
 ]) {
-  test(`a session expires between its timeout and one tick more after its last sign of life: ${name}`, () => {
+  test(`a session expires within one tick after its timeout, counted from its last touch: ${name}`, () => {
     const tracker = make();
     const session = tracker.create(timeoutMs, 0);
     for (const ms of touchedMs) tracker.touch(session, timeoutMs, ms);
@@ -23,7 +23,7 @@ for (const { name, timeoutMs, touchedMs, aliveAtMs, goneByMs } of [
   });
 }
 
-test("a closing session stays known, cannot be touched back to life, and answers SESSIONEXPIRED", () => {
+test("a closing session stays known, cannot be revived by a touch, and returns SESSIONEXPIRED", () => {
   const tracker = make();
   const session = tracker.create(4000, 0);
   tracker.setClosing(session.id);
@@ -34,7 +34,7 @@ test("a closing session stays known, cannot be touched back to life, and answers
   assert.equal(tracker.size, 0);
 });
 
-test("the first owner that asks has the session; another is told that it moved", () => {
+test("the first owner that is checked gets the session, and any other gets SESSIONMOVED", () => {
   const tracker = make();
   const { id } = tracker.create(4000, 0);
   const [first, second] = [{}, {}];
@@ -45,7 +45,7 @@ test("the first owner that asks has the session; another is told that it moved",
   assert.equal(tracker.check(0x9999n, first), ErrorCode.SESSIONEXPIRED);
 });
 
-test("a session that is claimed changes hands, unless it is ending", () => {
+test("claiming a session changes its owner, unless it is closing", () => {
   const tracker = make();
   const { id } = tracker.create(4000, 0);
   const learner = {};
@@ -59,7 +59,7 @@ test("a session that is claimed changes hands, unless it is ending", () => {
   tracker.resume({ ...asked, id: 0x9999n }, (session) => assert.equal(session, "expired"));
 });
 
-test("many sessions that are due together come out in slices", () => {
+test("many sessions that are due together are returned in slices", () => {
   const tracker = make();
   for (let i = 0; i < 25; i++) tracker.create(1000, 0);
   const sizes = [tracker.expire(3000, 10), tracker.expire(3000, 10), tracker.expire(3000, 10)].map((s) => s.length);

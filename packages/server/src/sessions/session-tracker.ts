@@ -1,14 +1,3 @@
-/**
- * The sessions of this server and when they expire. A synchronous machine: the clock's time comes in with each call.
- *
- *   create ─► live ─touch─► live ─(no touch for its timeout)─► closing ─closeSession applied─► gone
- *
- * A closing session stays known until its closeSession transaction is applied: requests still on the way get
- * SESSIONEXPIRED. A session has one owner, the server that its client is connected to; requests by another are SESSIONMOVED.
- * Only the leader, or a standalone server, expires sessions; each server those that it alone knows. @see SessionTrackerImpl
- *
- * Callers pass monotonic time. Deadlines are kept in listening time (`ListeningClock`), which leaves out this server's stalls.
- */
 import { ClientVigils, type DetectorChoice } from "@vivarium/core/failure-detector";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { ExpiryQueue } from "./expiry-queue.ts";
@@ -17,22 +6,38 @@ import type { Session } from "./session.ts";
 import type { SessionIds } from "./session-ids.ts";
 import type { Resumed, Resumption, SessionPolicy } from "./session-policy.ts";
 
-/** Who speaks for the sessions of this server's own clients, as each learner does for those of its. */
+/** The owner of sessions whose clients are connected to this server. Each learner is the owner for its clients. */
 export const OWN_CLIENTS: object = Object.freeze({});
 
 export interface SessionTrackerOptions {
   /** Width of an expiry bucket: `tickTime`. */
   tickTimeMs: number;
   ids: SessionIds;
-  /** The time during which this server could hear clients. Default: all of it. */
+  /** The clock for deadlines. Default: monotonic time, without excluding stalls. */
   listening?: ListeningTime;
-  /** Whether these are sessions that no other server knows. Default false. */
+  /** Whether this tracker holds local sessions. Default false. */
   isLocal?: boolean;
-  /** Gives a session whose client is known to pause more than its timeout, up to `maxSessionTimeoutMs`; never less. */
+  /**
+   * Extends the timeout of a client that is known to pause, up to `maxSessionTimeoutMs`. It never shortens a timeout.
+   */
   sessionDetector?: DetectorChoice | undefined;
   maxSessionTimeoutMs?: number;
 }
 
+/**
+ * Tracks sessions and their expiry deadlines. It is a synchronous state machine: each call passes in the time.
+ *
+ *   create ─► live ─touch─► live ─(no touch for its timeout)─► closing ─closeSession applied─► removed
+ *
+ * A closing session stays known until its closeSession transaction is applied, and its requests in flight get
+ * SESSIONEXPIRED. A session's owner is the server that its client is connected to; requests through another server get
+ * SESSIONMOVED. Only a leader or standalone server expires global sessions. Every server expires its local sessions.
+ *
+ * Callers pass monotonic time. Deadlines are kept in listening time (`ListeningClock`), which excludes this server's
+ * stalls.
+ *
+ * @see SessionTrackerImpl
+ */
 export class SessionTracker implements SessionPolicy {
   readonly #sessions = new Map<bigint, Session>();
   readonly #expiry: ExpiryQueue<Session>;
@@ -60,7 +65,7 @@ export class SessionTracker implements SessionPolicy {
     return this.#sessions.get(id);
   }
 
-  /** Starts the clocks of sessions that are known from disk: each gets its full timeout. */
+  /** Tracks sessions recovered from disk. Each gets its full timeout. */
   adopt(timeouts: ReadonlyMap<bigint, number>, nowMs: number): void {
     for (const [id, timeoutMs] of timeouts) this.track(id, timeoutMs, nowMs);
   }
@@ -73,7 +78,7 @@ export class SessionTracker implements SessionPolicy {
     answer(this.claim({ id, timeoutMs, nowMs, owner: OWN_CLIENTS }) ?? "expired");
   }
 
-  /** From now on this owner speaks for the session. Null when it is gone. */
+  /** Transfers the session to `owner`. Returns null if it is closing or unknown. */
   claim({ id, timeoutMs, nowMs, owner }: Resumption & { readonly owner: object | null }): Session | null {
     const session = this.#sessions.get(id);
     if (session === undefined || !this.touch(session, timeoutMs, nowMs)) return null;
@@ -97,14 +102,14 @@ export class SessionTracker implements SessionPolicy {
     this.touch(session, session.timeoutMs, nowMs);
   }
 
-  /** Nobody could be heard for a while: all get their whole timeout again. */
+  /** Gives every session its full timeout again after a period without service, and removes closing sessions. */
   renew(nowMs: number): void {
     for (const session of this.#sessions.values()) {
       if (!this.touch(session, session.timeoutMs, nowMs)) this.remove(session.id);
     }
   }
 
-  /** The session has shown life. False when it is closing and so beyond help. */
+  /** Records client activity. Returns false if the session is closing. */
   touch(session: Session, timeoutMs: number, nowMs: number): boolean {
     if (session.closing) return false;
     session.timeoutMs = timeoutMs;
@@ -119,7 +124,7 @@ export class SessionTracker implements SessionPolicy {
     this.#expiry.keep(session, forMs, this.#listening.at(nowMs));
   }
 
-  /** OK, or why a request of this session by this owner cannot be carried out. */
+  /** Returns OK if the session may send requests through this owner, otherwise the error code. */
   check(id: bigint, owner: object | null): number {
     const session = this.#sessions.get(id);
     if (session === undefined || session.closing) return ErrorCode.SESSIONEXPIRED;
@@ -142,7 +147,7 @@ export class SessionTracker implements SessionPolicy {
     this.#sessions.delete(id);
   }
 
-  /** Up to `limit` sessions whose time is over; they are closing from now on. */
+  /** Marks up to `limit` timed-out sessions as closing, and returns them. */
   expire(nowMs: number, limit: number): Session[] {
     const due = this.#expiry.takeDue(this.#listening.at(nowMs), limit);
     for (const session of due) session.closing = true;

@@ -1,4 +1,4 @@
-/** What a server knows of a session, whoever ends it. */
+/** A server's record of a session. */
 import type { Expiring } from "./expiry-queue.ts";
 
 export interface Session extends Expiring {
@@ -7,11 +7,11 @@ export interface Session extends Expiring {
   timeoutMs: number;
   /** The silence after which it expires: its timeout, or more if `failureDetector.sessions` allows that. */
   maxSilenceMs: number;
-  /** Only this server knows it. */
+  /** Whether it is a local session, known only to this server. */
   isLocal: boolean;
   closing: boolean;
-  /** Who speaks for the session; null until its first request. */
+  /** The server that the client is connected to; null until its first request. */
   owner: object | null;
-  /** A connection broke with writes of the session under way here. */
+  /** Whether a connection to this server was lost while the session had writes in flight. */
   hasWritesUnderWay: boolean;
 }

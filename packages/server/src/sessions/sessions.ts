@@ -1,11 +1,12 @@
 /**
- * The sessions of one server: those that the whole ensemble knows, as the server's role sees them, and, where
- * `localSessionsEnabled` is on, those that this server alone knows.
+ * The sessions of one server: global sessions, which the whole ensemble knows, and with `localSessionsEnabled` local
+ * sessions, which only this server knows.
  *
- *   create ─► local ─(its client wants an ephemeral node: upgrade)─► global
- *               └─ closed, or silent for its timeout ─► gone, and nobody else ever heard of it
+ *   create ─► local ─(upgrade, to create an ephemeral node)─► global
+ *               └─ closed or expired ─► removed, without a transaction
  *
- * A session is in one of the two, never in both. Local ones live as long as this process, whatever role it has meanwhile.
+ * A session is either local or global, never both. Local sessions survive role changes but not a restart.
+ *
  * @see UpgradeableSessionTracker
  */
 import { invariant } from "@vivarium/core/base";
@@ -14,10 +15,10 @@ import type { Resumed, Resumption, SessionPolicy } from "./session-policy.ts";
 import type { SessionTracker } from "./session-tracker.ts";
 
 export class Sessions {
-  /** Null where there are no local sessions. */
+  /** Null if local sessions are disabled. */
   readonly local: SessionTracker | null;
   readonly global: SessionPolicy;
-  /** Whether a local session becomes a global one when its client needs that. */
+  /** Whether a local session is upgraded to a global one when it creates an ephemeral node. */
   readonly canUpgrade: boolean;
 
   constructor(options: { local: SessionTracker | null; global: SessionPolicy; canUpgrade: boolean }) {
@@ -66,7 +67,9 @@ export class Sessions {
     this.global.remove(id);
   }
 
-  /** From now on the session is a global one. The transaction that tells the others must be on its way before its next write. */
+  /**
+   * Makes a local session global. The caller must submit its createSession transaction before the session's next write.
+   */
   upgrade(session: Session, nowMs: number): void {
     this.#locals.remove(session.id);
     session.isLocal = false;
@@ -74,7 +77,7 @@ export class Sessions {
   }
 
   get #locals(): SessionTracker {
-    invariant(this.local !== null, "a session is local where there are local sessions");
+    invariant(this.local !== null, "a local session exists only if local sessions are enabled");
     return this.local;
   }
 }

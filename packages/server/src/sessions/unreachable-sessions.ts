@@ -1,6 +1,7 @@
 /**
- * The sessions of the whole ensemble, seen from a server without a quorum: nobody can say whether one still lives, so its
- * client is to ask another server. What this server has never heard of is taken for expired. @see ReadOnlyZooKeeperServer
+ * The global sessions as seen by a server without a quorum. It cannot validate a known session, so that client must try
+ * another server. A session that this server has never seen is treated as expired.
+ * @see ReadOnlyZooKeeperServer
  */
 import { broken } from "@vivarium/core/base";
 import type { Session } from "./session.ts";
@@ -10,7 +11,7 @@ export class UnreachableSessions implements SessionPolicy {
   readonly size = 0;
   readonly #isKnown: (id: bigint) => boolean;
 
-  /** @param isKnown whether the ensemble has had this session, when this server last heard of it */
+  /** @param isKnown whether the session existed when this server last had a quorum */
   constructor(isKnown: (id: bigint) => boolean) {
     this.#isKnown = isKnown;
   }

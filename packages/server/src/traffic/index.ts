@@ -1,4 +1,4 @@
-/** What looks at single requests: rates, the busiest paths and clients, bytes by namespace, spans. */
+/** Per-request features: rate limits, the busiest paths and clients, per-namespace metrics and tracing. */
 export type { RequestSpan } from "./spans.ts";
 export type { Top, TopRow } from "./top-sample.ts";
 export { Traffic } from "./traffic.ts";

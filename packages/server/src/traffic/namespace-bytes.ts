@@ -1,9 +1,3 @@
-/**
- * The metrics read_per_namespace and write_per_namespace: the bytes of each read that this server answers and of each change that
- * it applies, by the first part of the path. They are reckoned as Apache ZooKeeper does. @see DataTree.updateReadStat
- *
- * Every request passes here, and mostly it is for the namespace of the one before: then no string is made.
- */
 import { Reader, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, MultiResponse, OpCode, type TxnBody } from "@vivarium/core/protocol";
 import { Distribution, type Read, type ServerStats } from "../service/index.ts";
@@ -16,7 +10,10 @@ const OTHERS = "_others";
 
 type Sums = Map<string, Distribution>;
 
-/** The namespace that was counted last, with its slash in front; `sums` are others after the word `srst`. */
+/**
+ * The most recently used namespace. `root` includes the leading slash. `sums` detects a reset by `srst`, which replaces
+ * the map.
+ */
 interface Last {
   readonly sums: Sums | null;
   readonly root: string;
@@ -25,6 +22,14 @@ interface Last {
 
 const NONE: Last = { sums: null, root: "", sum: null };
 
+/**
+ * Collects the metrics read_per_namespace and write_per_namespace: the bytes of each read and applied write, by
+ * top-level path. Sizes are computed as in Apache ZooKeeper.
+ *
+ * This runs for every request. The last namespace is cached, so consecutive requests to it allocate no string.
+ *
+ * @see DataTree.updateReadStat
+ */
 export class NamespaceBytes {
   readonly #stats: ServerStats;
   readonly #maxNamespaces: number;
@@ -112,7 +117,10 @@ export class NamespaceBytes {
   }
 }
 
-/** Data or names, and a Stat whether one was asked for or not; 0 for what is not counted. */
+/**
+ * The size of the data or child names plus a Stat, even if none was requested; 0 for request types that are not
+ * counted.
+ */
 function bytesOfReply(type: number, out: Writer, bodyAt: number): number {
   const bodyBytes = out.length - bodyAt;
   if (type === OpCode.getData) return bodyBytes - SIZE_BYTES;
@@ -121,7 +129,9 @@ function bytesOfReply(type: number, out: Writer, bodyAt: number): number {
   return bodyBytes - SIZE_BYTES * (1 + out.view.getInt32(bodyAt)) + (type === OpCode.getChildren ? STAT_BYTES : 0);
 }
 
-/** Whether the path in these bytes is `root` or below it. Never where that is not ASCII: then it is looked up. */
+/**
+ * Whether the encoded path is `root` or below it. Always false for a non-ASCII root, which falls back to a map lookup.
+ */
 function liesIn(root: string, bytes: Uint8Array, start: number, size: number): boolean {
   if (size < root.length || (size > root.length && bytes[start + root.length] !== SLASH)) return false;
   for (let at = 1; at < root.length; at++) {

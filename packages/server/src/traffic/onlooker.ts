@@ -1,4 +1,4 @@
-/** What is known of a request that is looked at: where it goes, who has sent it, how it ended. */
+/** The result of a request, as reported to hooks. */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { type Id, MultiRequest, OpCode, type Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection, PendingRequest } from "../service/index.ts";
@@ -9,8 +9,12 @@ export interface Outcome {
   readonly replyBytes: number;
 }
 
+/** Observes individual requests, for sampling or tracing. */
 export interface Onlooker {
-  /** Request and reader are lent for this call. @returns who is told how it ended; undefined for most */
+  /**
+   * Called before a request is executed. `request` and `reader` are borrowed and valid only during this call.
+   * @returns a callback for the outcome, or undefined to ignore the request
+   */
   asked(
     connection: ClientConnection,
     request: PendingRequest,
@@ -39,7 +43,10 @@ const beginsWithPath = new Set<number>([
   OpCode.getAllChildrenNumber,
 ]);
 
-/** One for each part of a request; the root where it names none. `reader` stands at its record, and is left there. */
+/**
+ * The path of each operation in a request, or "/" if it has none. `reader` must be at the start of the body and is left
+ * there.
+ */
 export function pathsOf(type: number, reader: Reader): string[] {
   const { offset } = reader;
   try {
@@ -47,7 +54,7 @@ export function pathsOf(type: number, reader: Reader): string[] {
     const parts = type === OpCode.multi || type === OpCode.multiRead ? MultiRequest.read(reader) : [];
     return parts.length === 0 ? ["/"] : parts.map(({ path }) => path ?? "/");
   } catch (error) {
-    // Whoever carries the request out finds that too.
+    // The code that executes the request reports the malformed body.
     if (!(error instanceof ProtocolError)) throw error;
     return ["/"];
   } finally {
@@ -55,19 +62,22 @@ export function pathsOf(type: number, reader: Reader): string[] {
   }
 }
 
-/** The first that a client has proven, or else its address. */
+/** The client's first authenticated identity, or else its IP address. */
 export function identityOf({ authInfo }: ClientConnection): Id {
   return authInfo[1] ?? (authInfo[0] as Id);
 }
 
-/** `scheme:name`, without the hash of a password. */
+/** Formats an identity as `scheme:name`, without the password hash. */
 export function nameOf({ scheme, id }: Id): string {
   return `${scheme}:${scheme === "digest" ? id?.split(":", 1)[0] : id}`;
 }
 
 const MAX_KEPT_LETTERS = 256;
 
-/** A client's text, to be kept: a copy, for a part of a string holds on to all of it, which may be a megabyte. */
+/**
+ * Truncates and copies client-supplied text for storage. A V8 slice would keep the original string, up to a megabyte,
+ * in memory.
+ */
 export function shortened(text: string): string {
   return Buffer.from(text.slice(0, MAX_KEPT_LETTERS)).toString();
 }

@@ -1,13 +1,3 @@
-/**
- * Holds clients to the rules rateLimit.X. Who is too fast is slowed down, which every client understands; only what would have
- * to wait for too long is refused.
- *
- *   request ─┬─► its accounts have room soon enough ─► carried out; its connection is not read until they have
- *            └─► otherwise ─► THROTTLEDOP, free of charge
- *
- * Invariant: no rate costs a session. Pings wait behind requests, and so nothing is held for more than a part of its timeout.
- */
-
 import type { Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode } from "@vivarium/core/protocol";
 import { type Clock, type Logger, LogThrottle } from "@vivarium/core/runtime";
@@ -16,11 +6,21 @@ import { type ClientConnection, type PendingRequest, Reason, type TrafficHost } 
 import { identityOf, nameOf, pathsOf } from "./onlooker.ts";
 import { Rate } from "./rate.ts";
 
-/** What a client needs to keep its session and its watches, or to end them. */
+/** Exempt requests: those that a client needs to keep or close its session and to restore its watches. */
 const spared = new Set<number>([OpCode.ping, OpCode.closeSession, OpCode.setWatches, OpCode.setWatches2]);
-/** Clients ping after a third of their timeout, and give a server up after two. */
+/** Clients ping after a third of their timeout, and disconnect after two thirds without a response. */
 const SHARE_OF_TIMEOUT = 1 / 4;
 
+/**
+ * Enforces the rateLimit.X rules. A client that is too fast is slowed down, which works with every client library. A
+ * request is refused only if it would have to wait too long.
+ *
+ *   request ─┬─► within its rates soon enough ─► executed; the connection is paused until it is within them
+ *            └─► otherwise ─► THROTTLEDOP, not charged
+ *
+ * Invariant: a rate limit never expires a session. Pings wait behind requests, so a pause lasts at most a fraction of
+ * the session timeout.
+ */
 export class RateLimits {
   readonly #host: TrafficHost;
   readonly #rates: readonly Rate[];
@@ -70,7 +70,7 @@ export class RateLimits {
   #refuse(connection: ClientConnection, request: PendingRequest, rate: Rate): void {
     request.refusal = ErrorCode.THROTTLEDOP;
     countFor(rate, this.#host.stats.rateRefusals);
-    this.#log.warn("refused a request above its rate", {
+    this.#log.warn("refused a request that exceeds a rate limit", {
       rule: `rateLimit.${rate.rule.name}`,
       client: connection.describe(),
       identity: nameOf(identityOf(connection)),
@@ -82,7 +82,8 @@ export class RateLimits {
     reading.stop(Reason.rate);
     const goOn = () => {
       if (connection.state !== "open") return;
-      // The socket is read again only after what has arrived has had its turn: that knows how long it has waited.
+      // Keep the socket paused until buffered requests are processed, because new input would overwrite their arrival
+      // time.
       reading.stop(Reason.turn);
       reading.lift(Reason.rate);
       this.#host.postpone(connection);

@@ -1,20 +1,21 @@
-/**
- * One rule rateLimit.X, and what each identity has used of it. An account is one number: the time by which all that was let
- * through would have been, at the rule's rate (the generic cell rate algorithm). A second's worth may come at once.
- */
 import type { RateRule } from "../config/index.ts";
 import { type ClientConnection, isWrite } from "../service/index.ts";
 import { identityOf, nameOf } from "./onlooker.ts";
 
 const BURST_MS = 1000;
 
+/**
+ * One rateLimit.X rule and its usage per account, using the generic cell rate algorithm (GCRA). Each account stores one
+ * number: the time at which its admitted requests would have finished at the rule's rate. Bursts of one second's worth
+ * are allowed.
+ */
 export class Rate {
   readonly rule: RateRule;
   readonly #costMs: number;
   readonly #prefix: string;
-  /** Only of those who have asked in the last moments. */
+  /** The GCRA theoretical arrival time of each recently active account. */
   readonly #paidByMs = new Map<string, number>();
-  /** By a connection's identities, which are another list whenever it proves one more. */
+  /** Caches the account by `authInfo` array. A connection gets a new array whenever it adds an identity. */
   readonly #accounts = new WeakMap<object, { account: string | undefined }>();
   #sweptMs = 0;
 
@@ -24,7 +25,7 @@ export class Rate {
     this.#prefix = rule.below === "/" ? "" : `${rule.below}/`;
   }
 
-  /** Who pays for such a request; undefined where the rule is not about it. */
+  /** The account to charge for a request; undefined if the rule does not apply. */
   accountOf(connection: ClientConnection, type: number): string | undefined {
     if (this.rule.of === (isWrite(type) ? "reads" : "writes")) return undefined;
     let known = this.#accounts.get(connection.authInfo);
@@ -35,14 +36,14 @@ export class Rate {
     return known.account;
   }
 
-  /** How many of these lie in its subtree. */
+  /** Counts the paths that are in the rule's subtree. */
   count(paths: readonly string[]): number {
     let count = 0;
     for (const path of paths) if (path.startsWith(this.#prefix) || path === this.rule.below) count++;
     return count;
   }
 
-  /** Until the account has room for another request. */
+  /** The time until the account may send another request. */
   waitMs(account: string, nowMs: number): number {
     return Math.max(0, (this.#paidByMs.get(account) ?? nowMs) - nowMs + this.#costMs - BURST_MS);
   }
@@ -62,6 +63,6 @@ function accountFor(who: RateRule["who"], connection: ClientConnection): string 
     who === "*"
       ? identityOf(connection)
       : connection.authInfo.find((id) => who === `${id.scheme}:*` || who === nameOf(id));
-  // With the hash: anybody may call himself digest:bob, and must not use up what is Bob's.
+  // Include the password hash: any client can claim to be digest:bob, and must not use up Bob's rate.
   return found && `${found.scheme}:${found.id}`;
 }

@@ -1,20 +1,19 @@
-/** Which requests get a span, and what it says: those that their clients trace, and a share of the others. The room `admin` sends them. */
 import type { Reader } from "@vivarium/core/jute";
 import { OpCode, opName, sessionHex } from "@vivarium/core/protocol";
 import type { Clock, Random } from "@vivarium/core/runtime";
 import type { ClientConnection, PendingRequest } from "../service/index.ts";
 import { type Onlooker, type Outcome, pathsOf, shortened } from "./onlooker.ts";
 
-/** A request that is answered just now. */
+/** The span of a request that has just been answered. */
 export interface RequestSpan extends Outcome {
-  /** As its client has said it, right or wrong; undefined where it has not. */
+  /** The client's traceparent, not validated; undefined if it sent none. */
   readonly traceParent: string | undefined;
   readonly op: string;
-  /** Of a multi, the first. */
+  /** For a multi, the path of the first operation. */
   readonly path: string;
   readonly session: string;
   readonly clientAddress: string;
-  /** Since its arrival. */
+  /** The time since the request arrived. */
   readonly tookMs: number;
 }
 
@@ -27,6 +26,10 @@ interface SpansOptions {
 
 const LOTS = 2 ** 30;
 
+/**
+ * Creates tracing spans for requests with client-supplied trace context, and for a random sample of the others. The
+ * `admin` module exports them.
+ */
 export class Spans implements Onlooker {
   readonly #options: SpansOptions;
   readonly #announced = new WeakMap<ClientConnection, { xid: number; traceParent: string }>();

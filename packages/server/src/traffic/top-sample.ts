@@ -1,25 +1,20 @@
-/**
- * Which subtrees and which clients keep a server busy, from a sample of its requests. At first each is looked at, then every second
- * one on the average, every fourth and so on, and counts for as many: so a quiet server is told exactly, and a busy one pays for
- * some thousand requests however many there are. The gaps are drawn by lot, for clients ask in rhythms.
- */
 import type { Reader } from "@vivarium/core/jute";
 import { OpCode, sessionHex } from "@vivarium/core/protocol";
 import type { Random } from "@vivarium/core/runtime";
 import { type ClientConnection, isWrite, type PendingRequest } from "../service/index.ts";
 import { identityOf, nameOf, type Onlooker, type Outcome, pathsOf, shortened } from "./onlooker.ts";
 
-/** Estimates for the whole time of the sample. Each part of a multi counts. */
+/** Estimated totals for the sampling period. Each operation of a multi counts. */
 export interface TopRow {
-  /** A path with all below it; or a client's address, session and identity. */
+  /** The path of a subtree, or a client's address, session and identity. */
   readonly name: string;
   reads: number;
   writes: number;
-  /** Of requests and replies. */
+  /** Bytes of requests and replies. */
   bytes: number;
 }
 
-/** The heaviest first. */
+/** The busiest paths and clients, in descending order. */
 export interface Top {
   readonly paths: TopRow[];
   readonly clients: TopRow[];
@@ -30,16 +25,21 @@ export interface TopOptions {
   readonly depth: number;
   readonly rows: number;
   readonly by: "requests" | "reads" | "writes" | "bytes";
-  /** The share of requests with which it begins, above 0. Default: all. */
+  /** The initial fraction of requests to sample, above 0. Default: 1. */
   readonly sampleRate?: number;
 }
 
-/** After so many the gaps double. */
+/** The average gap doubles after this many samples. */
 const SAMPLES_PER_STRIDE = 2000;
 const MAX_STRIDE = 2 ** 30;
-/** Of each kind; beyond, the lighter half is forgotten. */
+/** The maximum rows for paths and for clients. At the limit, the less busy half is discarded. */
 const MAX_ROWS = 4000;
 
+/**
+ * Finds the busiest subtrees and clients by adaptive sampling. It starts with every request, then takes every second on
+ * average, every fourth, and so on, and weights each sample accordingly. A quiet server is measured exactly, and a busy
+ * one inspects only a few thousand requests. The gaps are random, because clients send requests in periodic patterns.
+ */
 export class TopSample implements Onlooker {
   readonly #options: TopOptions;
   readonly #random: Random;
@@ -47,7 +47,7 @@ export class TopSample implements Onlooker {
   readonly #clients = new Map<string, TopRow>();
   #stride: number;
   #samples = 0;
-  /** Requests since the last that was looked at, and at which the next is. */
+  /** The requests since the last sample, and the count at which the next sample is taken. */
   #passed = 0;
   #gap = 1;
 

@@ -1,4 +1,4 @@
-// A whole server on virtual time, and clients that hide nothing.
+// Tests the traffic features on a complete server with a virtual clock and raw protocol clients.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode, ErrorCode, OpCode } from "@vivarium/core/protocol";
@@ -53,7 +53,8 @@ const times = (count: number, request: Request) => new Array<Request>(count).fil
 const served = ({ replies }: RawClient) => replies.filter(({ err }) => err !== ErrorCode.THROTTLEDOP).length;
 const creating = (...paths: string[]) => multi(...paths.map((path) => ({ type: OpCode.create, ...createBody(path) })));
 
-// How many of 20 are served: of one who only calls himself Bob, of Bob, of Bob elsewhere, of a stranger at Bob's address.
+// Each row lists how many of 20 requests are served for: a client that impersonates Bob, Bob, Bob at another address,
+// and an unauthenticated client at Bob's address.
 for (const [rule, request, wanted] of [
   ["10", exists("/a"), [10, 0, 0, 0]],
   ["10", ping, [20, 20, 20, 20]],
@@ -81,12 +82,12 @@ for (const [rule, request, wanted] of [
   });
 }
 
-test("a rule that cannot be read says how it is written", () => {
+test("an invalid rule is rejected with the expected syntax", () => {
   for (const rule of ["", "0", "fast", "5 below app", "5 below /app/", "5 for bob", "5 deletes"])
     assert.throws(() => configOf(`rateLimit.r=${rule}`), /Write how many a second/, rule);
 });
 
-test("who asks one thing after the other is slowed down to his rate, and never refused", async () => {
+test("a client that sends one request at a time is slowed down to its rate and never refused", async () => {
   const { client, clock, stats } = await start("rateLimit.r=10");
   const one = await client();
   let answers = 0;
@@ -99,7 +100,7 @@ test("who asks one thing after the other is slowed down to his rate, and never r
   assert.deepEqual([answers, stats.rateRefusals.size, stats.rateWaits.get("r")], [110, 0, 101]);
 });
 
-test("who asks for far too much is answered in order and keeps his session, and others do not wait", async () => {
+test("a client far above its rate is answered in order and keeps its session, and other clients do not wait", async () => {
   const { client, clock, stats } = await start("rateLimit.r=10 writes");
   const greedy = await client();
   for (let second = 0; second < 10; second++) {
@@ -120,7 +121,7 @@ test("who asks for far too much is answered in order and keeps his session, and 
   assert.deepEqual([greedy.isClosed, stats.sessionsExpired], [false, 0]);
 });
 
-test("bytes are counted by namespace, up to so many of them, and anew after a reset", async () => {
+test("bytes are counted for up to metrics.maxNamespaces namespaces, and counting restarts after a reset", async () => {
   const { client, stats } = await start("metrics.perNamespace=true\nmetrics.maxNamespaces=2");
   const one = await client();
   const sums = (all: Map<string, Distribution>) =>
@@ -146,7 +147,7 @@ test("bytes are counted by namespace, up to so many of them, and anew after a re
   assert.deepEqual(sums(stats.writeBytes), ["c 2 4"]);
 });
 
-test("a sample finds the heavy subtrees among thousands of light ones, within a tenth", async () => {
+test("sampling finds the busy subtrees among thousands of quiet ones, within 10%", async () => {
   const { client, clock, traffic } = await start();
   const bob = await client("bob:pw");
   const end = traffic.sample({ depth: 2, rows: 2, by: "requests" });
@@ -167,7 +168,7 @@ test("a sample finds the heavy subtrees among thousands of light ones, within a 
   assert.equal(traffic.onlookers, 0);
 });
 
-test("pathStats.enabled tells in the log what was asked for since the last report", async () => {
+test("pathStats.enabled logs the paths requested since the last report", async () => {
   const { client, clock, records } = await start("pathStats.enabled=true\npathStats.sampleRate=1");
   for (const path of ["/a", "/b"]) {
     await (await client()).call(exists(path));

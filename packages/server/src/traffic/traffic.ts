@@ -1,10 +1,3 @@
-/**
- * All that looks at the single requests of one server, through all its terms of service.
- *
- *   asked ─► RateLimits ─► each Onlooker (samples for a top, spans) ─► … ─► answered ─► those who wanted to know
- *   read, applied ─► NamespaceBytes
- */
-
 import type { Reader } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Clock, Logger, Random, Timer } from "@vivarium/core/runtime";
@@ -31,10 +24,16 @@ interface TrafficOptions {
   readonly logger: Logger;
 }
 
+/**
+ * Runs the per-request features of one server, across all its terms.
+ *
+ *   onRequest ─► RateLimits ─► each RequestHook (sampling, tracing) ─► … ─► onResponse ─► the hooks' callbacks
+ *   read, applied ─► NamespaceBytes
+ */
 export class Traffic implements TrafficWatch {
   readonly #options: TrafficOptions;
   #onlookers: readonly Onlooker[] = [];
-  /** Weak, because a request whose connection breaks is never answered. */
+  /** Outcome callbacks by request. A WeakMap, because a request on a lost connection is never answered. */
   readonly #awaited = new WeakMap<PendingRequest, ((outcome: Outcome) => void)[]>();
   #stats: ServerStats | undefined;
   #rates: RateLimits | undefined;
@@ -46,7 +45,7 @@ export class Traffic implements TrafficWatch {
     this.#options = options;
   }
 
-  /** The ports of a server that this looks at. */
+  /** Returns a server environment with this monitor installed. */
   watching(ports: ServerPorts): ServerPorts {
     const onApplied: ServerPorts["onApplied"] = (txn, tree) => {
       this.#namespaces?.applied(txn.body);
@@ -55,14 +54,17 @@ export class Traffic implements TrafficWatch {
     return { ...ports, traffic: this, onApplied };
   }
 
-  /** Before the server serves. */
+  /** Enables tracing. Call it before the server starts serving. */
   sendSpans(send: (span: RequestSpan) => void): void {
     const { config, clock, random } = this.#options;
     this.#spans = new Spans({ sampleRate: config.otlpSampleRate, clock, random, send });
     this.#onlookers = [...this.#onlookers, this.#spans];
   }
 
-  /** Begins a sample. @returns what ends it */
+  /**
+   * Starts sampling requests.
+   * @returns a function that stops sampling and returns the result
+   */
   sample(options: TopOptions): () => Top {
     const sample = new TopSample(options, this.#options.random);
     this.#onlookers = [...this.#onlookers, sample];
@@ -72,12 +74,12 @@ export class Traffic implements TrafficWatch {
     };
   }
 
-  /** How many look at requests just now. */
+  /** The number of active request hooks. */
   get onlookers(): number {
     return this.#onlookers.length;
   }
 
-  /** The server has stopped. */
+  /** Stops the periodic report. */
   close(): void {
     this.#nextReport?.cancel();
   }
@@ -95,7 +97,7 @@ export class Traffic implements TrafficWatch {
     this.#nextReport = clock.setTimer(delayMs, report, { background: true });
   }
 
-  // TrafficWatch
+  // TrafficMonitor
 
   get takesTraces(): boolean {
     return this.#spans !== undefined;
@@ -133,7 +135,7 @@ export class Traffic implements TrafficWatch {
   #tell(request: PendingRequest, err: number, zxid: Zxid): void {
     const waiting = this.#awaited.get(request);
     if (waiting === undefined) return;
-    // The object of a read serves the next one too.
+    // The dispatcher reuses the request object for the next read.
     this.#awaited.delete(request);
     for (const told of waiting) told({ err, zxid, replyBytes: this.#stats?.lastResponseBytes ?? 0 });
   }

@@ -1,8 +1,3 @@
-/**
- * A whole server on virtual time: its disk and network are in memory, its clock moves when the test says so, and its
- * log lines are kept. Nothing here waits for real time, and one test's run is like the next.
- */
-
 import {
   type CollectedLogs,
   collectLogs,
@@ -27,15 +22,19 @@ export type Settings = Readonly<Record<string, string | number | boolean>>;
 interface MoreOptions {
   /** The text of the JAAS file. */
   readonly jaas?: string;
-  /** Whether its start waits for files of the real disk. */
+  /** Whether startup waits for real I/O, such as reading files from the real disk. */
   readonly readsFiles?: boolean;
 }
 
+/**
+ * A complete standalone server for deterministic tests. Its disk and network are in memory, the test advances its
+ * virtual clock, and its log records are collected.
+ */
 export class TestBed {
   readonly clock = new VirtualClock();
   readonly disk = new MemoryDisk({ clock: this.clock, random: new SeededRandom(1) });
   network = new MemoryNetwork({ clock: this.clock });
-  /** What the server believes to hold, and to be allowed to. */
+  /** The fake memory gauge. Tests set the usage and the limits. */
   readonly memory = {
     totalBytes: 1e9,
     heapBytes: 1e9,
@@ -103,17 +102,17 @@ export class TestBed {
     this.#running = null;
   }
 
-  /** The server throws when it has looked at its clock so many times. */
+  /** Makes the server throw after it has read its clock this many times. */
   plantFault(looks: number): void {
     this.#life.looksToFault = looks;
   }
 
-  /** From now on whatever the server does between two looks at its clock takes so long. */
+  /** Simulates a slow CPU: from now on each clock read advances the time by this many milliseconds. */
   slowDown(lookMs: number): void {
     this.#life.lookMs = lookMs;
   }
 
-  /** SIGKILL: nothing is flushed, closed or said. */
+  /** Simulates SIGKILL: nothing is flushed, closed or logged. */
   kill(): void {
     this.#life.isOver = true;
     this.network.reset(SERVER_ADDRESS);
@@ -122,7 +121,7 @@ export class TestBed {
     this.#running = null;
   }
 
-  /** As `kill`, and what was not synced may be lost. */
+  /** Like `kill`, but data that was not fsynced may be lost. */
   powerFailure(): void {
     this.kill();
     this.disk.crash();
@@ -133,10 +132,13 @@ export class TestBed {
     await this.start();
   }
 
-  /** Lets everything happen that is due now. */
+  /** Runs everything that is due, without advancing the clock. */
   settle = (): Promise<void> => this.clock.run(0);
 
-  /** Lets the server work until that is done which takes real time: a file is read, a signature checked. */
+  /**
+   * Runs the server until `result` settles. Use it for work that takes real time, such as file reads or signature
+   * checks.
+   */
   async until<T>(result: Promise<T>): Promise<T> {
     let isDone = false;
     const done = () => (isDone = true);
@@ -148,7 +150,7 @@ export class TestBed {
     return result;
   }
 
-  /** A connection that has said nothing yet. */
+  /** Opens a connection without sending anything. */
   async connect(address = CLIENT_ADDRESS): Promise<RawClient> {
     const connection = this.network.host(address).connect({ host: SERVER_ADDRESS, port: PORT });
     const client = new RawClient(connection, this.settle);
@@ -156,7 +158,7 @@ export class TestBed {
     return client;
   }
 
-  /** A connection with a session. */
+  /** Opens a connection and establishes a session. */
   async client(options: HelloOptions & { address?: string } = {}): Promise<RawClient> {
     const { address, ...hello } = options;
     const client = await this.connect(address);
@@ -165,7 +167,7 @@ export class TestBed {
     return client;
   }
 
-  /** The whole answer to a four-letter word. */
+  /** Sends a four-letter word and returns the complete response. */
   async word(word: string, address?: string): Promise<string> {
     const client = await this.connect(address);
     client.sendBytes(word);
