@@ -16,7 +16,6 @@ import type { ServerStats } from "../metrics/server-stats.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { Watcher } from "../tree/index.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
-import { isLoopback, originOf } from "./client-origin.ts";
 import { LateQueue } from "./late-queue.ts";
 import { ListenerHeartbeat } from "./listener-heartbeat.ts";
 import { Newcomers } from "./newcomers.ts";
@@ -456,4 +455,17 @@ function endWith(connection: ClientConnection): void {
   if (connection.state === "answering" || connection.intake.reading.waitsForRoom) return;
   connection.outlet.flush();
   connection.socket.end();
+}
+
+function isLoopback(address: string): boolean {
+  return address === "::1" || address.startsWith("127.");
+}
+
+/**
+ * The key under which a connection counts towards maxClientCnxns. As in Apache ZooKeeper, each port counts separately.
+ */
+function originOf({ remoteAddress: address, remotePort, isInside }: Connection, isSecure: boolean): string {
+  // The in-process gateway must not use up the connection limit of other programs on the same machine.
+  if (isInside === true) return `in-process ${remotePort}`;
+  return isSecure ? `TLS ${address}` : address;
 }

@@ -8,7 +8,6 @@
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import { requiredSchemes } from "../service/required-authentication.ts";
-import { trace } from "../service/trace-mask.ts";
 import { dump } from "./dump.ts";
 import { environment } from "./environment.ts";
 import { monitor } from "./monitor.ts";
@@ -17,6 +16,9 @@ import { watchesByPath, watchesBySession, watchSummary } from "./watches.ts";
 import type { WordContext } from "./word-context.ts";
 
 export type { WordContext } from "./word-context.ts";
+
+/** Apache ZooKeeper's trace mask. It is stored so that clients can read back what they set, but has no effect. */
+export const trace: { mask: bigint } = { mask: 0x132n };
 
 const NOT_SERVING = "This ZooKeeper instance is not currently serving requests\n";
 /** The bytes that telnet sends on Ctrl-C. The connection is closed without a response or a log line. */

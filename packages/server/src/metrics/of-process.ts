@@ -1,9 +1,10 @@
 /** Process metrics. With `metricsProvider.exportJvmInfo`, the Prometheus endpoint adds Node.js runtime metrics. */
 
+import { readdirSync } from "node:fs";
+import process from "node:process";
 import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/core/base";
 import { maxOpenFiles } from "@vivarium/core/runtime";
 import { counter, distribution, type FigureRow, gauge } from "./figure.ts";
-import { openFiles, residentBytes } from "./process-figures.ts";
 
 export const processFigures: readonly FigureRow[] = [
   gauge("uptime", "ms", "Time since this server last started serving clients.", ({ server }) => {
@@ -61,4 +62,18 @@ export const processFigures: readonly FigureRow[] = [
 
 function finite(bytes: number): number | undefined {
   return Number.isFinite(bytes) ? bytes : undefined;
+}
+
+/** The number of open file descriptors; -1 if the operating system does not report it. */
+function openFiles(): number {
+  try {
+    return readdirSync("/proc/self/fd").length;
+  } catch {
+    // This platform has no /proc.
+    return -1;
+  }
+}
+
+function residentBytes(): number {
+  return process.memoryUsage.rss();
 }
