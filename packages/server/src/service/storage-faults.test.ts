@@ -162,7 +162,7 @@ for (const { name, operation, path, code, message } of [
     operation: "makeDirectory",
     path: /./,
     code: "EACCES",
-    message: /\/data\/version-2: making/,
+    message: /\/data\/version-2: creating/,
   },
   { name: "a read-only file system", operation: "makeDirectory", path: /./, code: "EROFS", message: /read-only/ },
   {
