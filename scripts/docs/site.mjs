@@ -14,7 +14,9 @@ const here = join(root, "scripts", "docs");
 const rooms = ["client", "recipes", "testkit"];
 const entryPoints = rooms.flatMap((room) => {
   const { exports } = JSON.parse(read(`packages/${room}/package.json`));
-  return Object.values(exports).map(({ types }) => join(root, "packages", room, types));
+  return Object.entries(exports)
+    .filter(([subpath]) => subpath !== "./internal")
+    .map(([, { types }]) => join(root, "packages", room, types));
 });
 
 const options = {

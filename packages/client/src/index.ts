@@ -49,16 +49,7 @@ export type { EnsurePathOptions } from "./helpers.ts";
 export type { PasswordLogin, SaslOptions, TicketLogin } from "./login.ts";
 export type { CreateResult, GetAclResult, GetChildrenResult, GetDataResult } from "./operations.ts";
 export type { ClientLogger, ClientOptions } from "./options.ts";
-export { Patience, patiently, type WaitOptions, type Wanted } from "./patience.ts";
-export {
-  FOREVER,
-  isOver,
-  isReplaced,
-  persist,
-  persistIfThere,
-  persistUnless,
-  untilConnected,
-} from "./persist.ts";
+export type { WaitOptions } from "./patience.ts";
 export type { Data } from "./request.ts";
 export type { SrvResolver } from "./server-list.ts";
 export type { SessionEvent, SessionInfo, SessionState } from "./session-event.ts";

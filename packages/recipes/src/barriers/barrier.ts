@@ -2,17 +2,8 @@
  * Holds everybody back until somebody removes it. A node: while it is there, one waits. On one path with Curator's
  * DistributedBarrier and kazoo's Barrier.
  */
-import {
-  type ACL,
-  FOREVER,
-  NodeExistsError,
-  patiently,
-  persist,
-  persistIfThere,
-  persistUnless,
-  type WaitOptions,
-  type ZooKeeper,
-} from "@vivarium/client";
+import { type ACL, NodeExistsError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, patiently, persist, persistIfThere, persistUnless } from "@vivarium/client/internal";
 import { until } from "../core/until.ts";
 
 export class Barrier {

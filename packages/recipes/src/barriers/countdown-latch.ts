@@ -1,5 +1,6 @@
 /** Holds everybody back until something was done so many times. Its node has what is left to be done, in digits. */
-import { FOREVER, patiently, persist, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { FOREVER, patiently, persist } from "@vivarium/client/internal";
 import { RecipeError } from "../core/errors.ts";
 import { until } from "../core/until.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";

@@ -13,18 +13,8 @@
  *
  * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_doubleBarriers
  */
-import {
-  BadVersionError,
-  FOREVER,
-  NoNodeError,
-  type Patience,
-  patiently,
-  persist,
-  persistUnless,
-  untilConnected,
-  type WaitOptions,
-  type ZooKeeper,
-} from "@vivarium/client";
+import { BadVersionError, NoNodeError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, type Patience, patiently, persist, persistUnless, untilConnected } from "@vivarium/client/internal";
 import type { ContestOptions } from "../core/contest.ts";
 import { EvictedError } from "../core/errors.ts";
 import { Handle } from "../core/handle.ts";

@@ -1,5 +1,6 @@
 /** What all caches have in common: when they are there, how old they are, how one hears of news, and their end. */
-import { Patience, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { Patience } from "@vivarium/client/internal";
 import type { NodeChange } from "./changes/differences.ts";
 import { type CacheOptions, Mirror } from "./mirror.ts";
 import { Selection } from "./selection.ts";

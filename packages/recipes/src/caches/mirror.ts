@@ -9,16 +9,8 @@
  * again into another table, and the two are compared by czxid and mzxid: so a node that was deleted and made again is seen as
  * such, which its version would not show (as in Curator's CuratorCache).
  */
-import {
-  type DataCodec,
-  FOREVER,
-  isReplaced,
-  type LostEvent,
-  NoAuthError,
-  persist,
-  type WatchEvent,
-  type ZooKeeper,
-} from "@vivarium/client";
+import { type DataCodec, type LostEvent, NoAuthError, type WatchEvent, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, isReplaced, persist } from "@vivarium/client/internal";
 import type { NodeChange } from "./changes/differences.ts";
 import { differences } from "./changes/differences.ts";
 import { ByteColumn, type Column, ValueColumn } from "./columns.ts";

@@ -3,13 +3,12 @@ import {
   CodecError,
   ConnectionLossError,
   type DataCodec,
-  FOREVER,
   NoAuthError,
   NoNodeError,
-  persist,
   type Stat,
   type ZooKeeper,
 } from "@vivarium/client";
+import { FOREVER, persist } from "@vivarium/client/internal";
 import type { Reading } from "./timeline.ts";
 
 export interface ReaderOptions<T> {

@@ -11,15 +11,8 @@
  * Both are seen together, as they were at one zxid: when a rollout becomes the value of all, nobody falls back in between.
  */
 import { hostname } from "node:os";
-import {
-  CodecError,
-  type Data,
-  type DataCodec,
-  FOREVER,
-  persist,
-  type WaitOptions,
-  type ZooKeeper,
-} from "@vivarium/client";
+import { CodecError, type Data, type DataCodec, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, persist } from "@vivarium/client/internal";
 import { ValueCache } from "../caches/index.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import { isAmong } from "../core/hash.ts";

@@ -2,13 +2,12 @@
 import {
   CreateMode,
   type Data,
-  FOREVER,
   NodeExistsError,
   NoNodeError,
-  persist,
   UnimplementedError,
   type ZooKeeper,
 } from "@vivarium/client";
+import { FOREVER, persist } from "@vivarium/client/internal";
 
 /** Somebody else may delete the parent again and again; we do not race them forever. */
 export const MAX_PARENTS_MADE = 10;

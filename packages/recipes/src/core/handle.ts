@@ -6,15 +6,8 @@
  *   held ─► released
  *     └──► lost: `signal` fires    the connection or the session is gone, or somebody deleted the node
  */
-import {
-  type CallOptions,
-  FOREVER,
-  NoNodeError,
-  persist,
-  type SessionEvent,
-  type Transaction,
-  type ZooKeeper,
-} from "@vivarium/client";
+import { type CallOptions, NoNodeError, type SessionEvent, type Transaction, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, persist } from "@vivarium/client/internal";
 import { type LossReason, NotHeldError } from "./errors.ts";
 import { guarded } from "./guarded.ts";
 import type { Line, Place } from "./line.ts";

@@ -1,7 +1,8 @@
 /** Who holds or waits: what each one wrote into its node, and what the server knows of it. */
 import { hostname } from "node:os";
 import process from "node:process";
-import { FOREVER, type GetDataResult, persistIfThere } from "@vivarium/client";
+import type { GetDataResult } from "@vivarium/client";
+import { FOREVER, persistIfThere } from "@vivarium/client/internal";
 import type { Line } from "./line.ts";
 import { distance, type Member } from "./node-names.ts";
 

@@ -12,13 +12,12 @@
 import {
   BadVersionError,
   CreateMode,
-  FOREVER,
   NodeExistsError,
   NoNodeError,
-  persist,
   RequestError,
   type ZooKeeper,
 } from "@vivarium/client";
+import { FOREVER, persist } from "@vivarium/client/internal";
 import { type Build, commitBehind } from "./hidden-front.ts";
 import { perClient } from "./per-client.ts";
 

@@ -16,14 +16,11 @@ import {
   CreateMode,
   type CreateResult,
   type Data,
-  FOREVER,
-  isReplaced,
   NoNodeError,
-  persist,
-  persistIfThere,
   SessionExpiredError,
   type ZooKeeper,
 } from "@vivarium/client";
+import { FOREVER, isReplaced, persist, persistIfThere } from "@vivarium/client/internal";
 import { MAX_PARENTS_MADE, makeContainer } from "./container.ts";
 import { ForeignNodeError } from "./errors.ts";
 import { type Member, NodeNames } from "./node-names.ts";

@@ -3,7 +3,8 @@
  * deletes the node, which the holder's guard then notices.
  * @see Curator's Revoker, whose word it is
  */
-import { FOREVER, persistIfThere, type ZooKeeper } from "@vivarium/client";
+import type { ZooKeeper } from "@vivarium/client";
+import { FOREVER, persistIfThere } from "@vivarium/client/internal";
 
 const WORD = "__REVOKE__";
 

@@ -2,14 +2,8 @@
  * The time by the servers' clock, which is the leader's: so that it does not matter whose own clock is wrong. It is read off a
  * write, and counted on by the client's monotonic clock; it is right to about one round trip.
  */
-import {
-  ConnectionLossError,
-  FOREVER,
-  isReplaced,
-  NoNodeError,
-  untilConnected,
-  type ZooKeeper,
-} from "@vivarium/client";
+import { ConnectionLossError, NoNodeError, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, isReplaced, untilConnected } from "@vivarium/client/internal";
 import { perClient } from "./per-client.ts";
 
 const CLOCK_PATH = "/vivarium/clock";

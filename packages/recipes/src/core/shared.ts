@@ -2,7 +2,7 @@
  * Work that is done once for all who want its result at the same time. Whoever loses patience leaves the others alone; when
  * nobody is left the work is told to stop.
  */
-import type { Patience } from "@vivarium/client";
+import type { Patience } from "@vivarium/client/internal";
 
 interface UnderWay<T> {
   readonly result: Promise<T>;

@@ -2,7 +2,7 @@
  * Writes of many callers as one: what is asked for while a write is under way goes into the next one together. So those who
  * share the object are no rivals to each other, and a thousand calls at once cost a few requests.
  */
-import type { Patience } from "@vivarium/client";
+import type { Patience } from "@vivarium/client/internal";
 
 interface Waiting<Ask, Result> {
   readonly ask: Ask;

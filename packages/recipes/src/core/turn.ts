@@ -8,7 +8,8 @@
  * Mostly that is the nearest one ahead who blocks us, so that one leaving wakes one waiting. A turn counts only on a node
  * of the session that the client has now; a node that went with an older session is replaced by one at the end of the line.
  */
-import { type Data, type Patience, patiently, untilConnected, type WaitOptions } from "@vivarium/client";
+import type { Data, WaitOptions } from "@vivarium/client";
+import { type Patience, patiently, untilConnected } from "@vivarium/client/internal";
 import { EvictedError } from "./errors.ts";
 import { Handle, type HandleOptions } from "./handle.ts";
 import type { Joined, Line } from "./line.ts";

@@ -2,19 +2,8 @@
  * Waiting for something to be so, wherever it has to be read: what is read is watched, and read again after each change.
  * The watches survive connections; a session that was replaced is a change too.
  */
-import {
-  FOREVER,
-  type GetDataResult,
-  isReplaced,
-  Patience,
-  persist,
-  persistIfThere,
-  type Stat,
-  type Timer,
-  type Wanted,
-  type WatchListener,
-  type ZooKeeper,
-} from "@vivarium/client";
+import type { GetDataResult, Stat, Timer, WatchListener, ZooKeeper } from "@vivarium/client";
+import { FOREVER, isReplaced, Patience, persist, persistIfThere, type Wanted } from "@vivarium/client/internal";
 
 /** Reads with a watch. */
 export class Look {

@@ -12,15 +12,12 @@ import {
   BadVersionError,
   type Data,
   type DataCodec,
-  FOREVER,
   NoNodeError,
-  patiently,
-  persist,
-  persistIfThere,
   type Stat,
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
+import { FOREVER, patiently, persist, persistIfThere } from "@vivarium/client/internal";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import { withParent } from "../core/container.ts";
 import { journalOf } from "../core/journal.ts";

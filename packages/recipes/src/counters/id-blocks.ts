@@ -2,7 +2,8 @@
  * Numbers that nobody else gets, taken from a common counter a block at a time: most cost no request. Those of a block whose
  * owner ends are never given out. On one path with Curator's CachedAtomicLong.
  */
-import { patiently, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { patiently } from "@vivarium/client/internal";
 import { Shared } from "../core/shared.ts";
 import { AtomicLong, type CounterOptions } from "./atomic-long.ts";
 

@@ -6,7 +6,8 @@
  * All by the servers' clock, so that one wrong clock does not hold up everybody.
  * @see https://en.wikipedia.org/wiki/Generic_cell_rate_algorithm
  */
-import { ErrorCode, patiently, RequestTimeoutError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { ErrorCode, RequestTimeoutError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { patiently } from "@vivarium/client/internal";
 import { serverClockOf } from "../core/server-clock.ts";
 import { AtomicValue } from "./atomic-value.ts";
 import { decimal } from "./numbers.ts";

@@ -9,7 +9,8 @@
  *
  *   <path>/api/<id>      ephemeral, in Curator's JSON
  */
-import { childPath, persistIfThere, type StandardSchema, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { childPath, type StandardSchema, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { persistIfThere } from "@vivarium/client/internal";
 import { PersistentNode } from "../groups/persistent-node.ts";
 import { type KeptNode, LastingNode } from "./lasting-node.ts";
 import { Service, type ServiceOptions } from "./service.ts";

@@ -1,13 +1,6 @@
 /** The node of a service that is no process of ours, or not always there: it stays until somebody takes it out. */
-import {
-  type Data,
-  FOREVER,
-  patiently,
-  persist,
-  persistIfThere,
-  type WaitOptions,
-  type ZooKeeper,
-} from "@vivarium/client";
+import type { Data, WaitOptions, ZooKeeper } from "@vivarium/client";
+import { FOREVER, patiently, persist, persistIfThere } from "@vivarium/client/internal";
 import { withParent } from "../core/container.ts";
 import type { PersistentNode } from "../groups/persistent-node.ts";
 

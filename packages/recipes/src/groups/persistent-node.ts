@@ -15,18 +15,13 @@ import {
   BadVersionError,
   CreateMode,
   type Data,
-  FOREVER,
-  isOver,
-  isReplaced,
   NodeExistsError,
   NoNodeError,
-  Patience,
-  persist,
-  persistUnless,
   type Stat,
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
+import { FOREVER, isOver, isReplaced, Patience, persist, persistUnless } from "@vivarium/client/internal";
 import { makeContainer } from "../core/container.ts";
 import { isStuck } from "../core/errors.ts";
 import { Look } from "../core/until.ts";

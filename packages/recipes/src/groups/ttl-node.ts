@@ -6,17 +6,8 @@
  *
  * As Curator's PersistentTtlNode. Servers need `extendedTypesEnabled`, and look for nodes to delete once a minute.
  */
-import {
-  CreateMode,
-  type Data,
-  FOREVER,
-  isReplaced,
-  NoNodeError,
-  persist,
-  persistIfThere,
-  UnimplementedError,
-  type ZooKeeper,
-} from "@vivarium/client";
+import { CreateMode, type Data, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, isReplaced, persist, persistIfThere } from "@vivarium/client/internal";
 import { makeContainer } from "../core/container.ts";
 import { RecipeError } from "../core/errors.ts";
 

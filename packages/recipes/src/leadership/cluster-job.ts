@@ -5,7 +5,8 @@
  * All by the servers' clock. A tick is taken before its job runs: if that process crashes, the job runs again at the next tick, not
  * twice at this one. Ticks while nobody was there are not made up for.
  */
-import { AbortError, isReplaced, type Patience, patiently, type ZooKeeper } from "@vivarium/client";
+import { AbortError, type ZooKeeper } from "@vivarium/client";
+import { isReplaced, type Patience, patiently } from "@vivarium/client/internal";
 import { serverClockOf } from "../core/server-clock.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
 

@@ -7,7 +7,8 @@
  *
  * On one path with Curator's LeaderLatch.
  */
-import { Patience, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { Patience } from "@vivarium/client/internal";
 import { isStuck } from "../core/errors.ts";
 import type { Handle } from "../core/handle.ts";
 import { fired } from "../core/stop.ts";

@@ -8,7 +8,8 @@
  *
  * Excludes Curator's InterProcessReadWriteLock, and with `format: "kazoo"` kazoo's ReadLock and WriteLock.
  */
-import { CreateMode, FOREVER, NodeExistsError, NoNodeError, persist, type ZooKeeper } from "@vivarium/client";
+import { CreateMode, NodeExistsError, NoNodeError, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, persist } from "@vivarium/client/internal";
 import { Contest, type ContestOptions } from "../core/contest.ts";
 import { NotHeldError } from "../core/errors.ts";
 import type { Handle } from "../core/handle.ts";

@@ -9,7 +9,8 @@
  * The limit is written into /pool/leases when that is made. Who comes with another one is refused: otherwise each would count
  * by its own. Excludes Curator's InterProcessSemaphoreV2.
  */
-import { FOREVER, persistIfThere, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { FOREVER, persistIfThere } from "@vivarium/client/internal";
 import { Contest, type ContestOptions } from "../core/contest.ts";
 import { RecipeError } from "../core/errors.ts";
 import type { Handle } from "../core/handle.ts";

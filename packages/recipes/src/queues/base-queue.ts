@@ -1,5 +1,6 @@
 /** What all queues share: taking, processing, and the limit of what is in them. */
-import { CodecError, FOREVER, Patience, patiently, persist, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { CodecError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, Patience, patiently, persist } from "@vivarium/client/internal";
 import { Shared } from "../core/shared.ts";
 import { Together } from "../core/together.ts";
 import { type Look, until } from "../core/until.ts";

@@ -8,17 +8,8 @@
  * What must hold: an entry is put once, also when the answer is lost; an entry goes only with its lock, in one transaction
  * (see Item). A lock goes with its owner's session: then the entry is there for the next one.
  */
-import {
-  type ACL,
-  CreateMode,
-  type Data,
-  type DataCodec,
-  FOREVER,
-  isReplaced,
-  NodeExistsError,
-  persistIfThere,
-  type ZooKeeper,
-} from "@vivarium/client";
+import { type ACL, CreateMode, type Data, type DataCodec, NodeExistsError, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, isReplaced, persistIfThere } from "@vivarium/client/internal";
 import { encodeFor } from "../core/codec.ts";
 import { withParent } from "../core/container.ts";
 import { ForeignNodeError } from "../core/errors.ts";

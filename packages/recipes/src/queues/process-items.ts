@@ -1,5 +1,6 @@
 /** A consumer's loop: several items at a time, nothing lost, and no item that fails over and over can keep it busy. */
-import { AbortError, CodecError, isReplaced, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { AbortError, CodecError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { isReplaced } from "@vivarium/client/internal";
 import { NotHeldError } from "../core/errors.ts";
 import { pause, stopWith } from "../core/stop.ts";
 import type { Item } from "./item.ts";

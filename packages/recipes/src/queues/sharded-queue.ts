@@ -9,16 +9,8 @@
  * Shards have fixed names, so it does not matter who makes the next one; and one is deleted only with all that belongs to it,
  * which servers refuse while there are entries.
  */
-import {
-  FOREVER,
-  NoNodeError,
-  NotEmptyError,
-  patiently,
-  persist,
-  persistIfThere,
-  type WaitOptions,
-  type ZooKeeper,
-} from "@vivarium/client";
+import { NoNodeError, NotEmptyError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, patiently, persist, persistIfThere } from "@vivarium/client/internal";
 import { Shared } from "../core/shared.ts";
 import { type Look, until } from "../core/until.ts";
 import type { QueueOptions } from "./base-queue.ts";

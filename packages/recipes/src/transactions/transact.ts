@@ -16,19 +16,16 @@
 import {
   BadVersionError,
   type Data,
-  FOREVER,
   type GetDataResult,
   type MultiCreateOptions,
   NodeExistsError,
   NoNodeError,
-  type Patience,
-  patiently,
-  persist,
   type Stat,
   type Transaction,
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
+import { FOREVER, type Patience, patiently, persist } from "@vivarium/client/internal";
 import { RecipeError } from "../core/errors.ts";
 import { journalOf } from "../core/journal.ts";
 

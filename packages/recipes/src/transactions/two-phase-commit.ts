@@ -16,17 +16,13 @@
 import {
   AbortError,
   CodecError,
-  FOREVER,
   json,
   NodeExistsError,
-  patiently,
-  persist,
-  persistIfThere,
-  persistUnless,
   RequestTimeoutError,
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
+import { FOREVER, patiently, persist, persistIfThere, persistUnless } from "@vivarium/client/internal";
 import { RecipeError } from "../core/errors.ts";
 import { type Look, until } from "../core/until.ts";
 

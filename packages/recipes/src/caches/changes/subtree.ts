@@ -1,5 +1,6 @@
 /** Reads where every node of a subtree stands: one request a node, many at a time. It takes a while, so it is no single moment. */
-import { childPath, FOREVER, persistIfThere, type Stat, type ZooKeeper } from "@vivarium/client";
+import { childPath, type Stat, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, persistIfThere } from "@vivarium/client/internal";
 
 /** Requests under way at a time: as many as a client sends without an answer by default. */
 const AT_ONCE = 1000;
