@@ -1,5 +1,6 @@
-// `npm run bench`: ours and Apache ZooKeeper 3.9.6 in turns on this machine; or ours at two commits; or clients.
-// Needs Linux, a C compiler, Java and Maven; Apache's jars go to interop's cache. Raw numbers are kept under .cache/bench.
+// `npm run bench`: compares Vivarium with Apache ZooKeeper 3.9.6 or with another commit, or compares client libraries.
+// Requires Linux, a C compiler, Java and Maven. Apache's jars are cached with those of the interop tests. Raw results
+// are saved in .cache/bench.
 import process from "node:process";
 import { parseArgs } from "node:util";
 
@@ -20,22 +21,24 @@ const options = {
 
 const help = (parts) => `usage: npm run bench -- [options]
 
-Vivarium and Apache ZooKeeper 3.9.6 in turns on this machine; about 25 minutes on two cores.
+Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 25 minutes on two cores.
 
-  --quick            one turn of everything, smaller: about 5 minutes
-  --only PART,...    only these parts
-  --turns N          how many turns (the slow parts take half of them)
-  --seconds S        of each load
-  --znodes N         of the part "memory"
-  --compare COMMIT   ours of this checkout beside ours at another commit, instead of Apache's
-  --write-docs       puts tables, plots and raw numbers into docs/
-  --from FILE        measures nothing: shows, or writes into docs/, what a file of raw numbers holds
+  --quick            Run one smaller round of every suite (about 5 minutes)
+  --only SUITE,...   Run only these suites
+  --rounds N         Number of rounds (slow suites run half as many)
+  --seconds S        Duration of each load
+  --znodes N         Number of znodes in the "memory" suite
+  --compare COMMIT   Compare this checkout with another commit instead of Apache ZooKeeper
+  --write-docs       Write the tables, plots and raw results to docs/
+  --from FILE        Use the raw results in FILE instead of measuring
 
-Parts:
+Suites:
 ${parts.map(({ name, about }) => `  ${name.padEnd(12)} ${about}`).join("\n")}
 
-usage: npm run bench -- --clients [--turns 3] [--ops 20000] [--server vivarium|apache] [--write-docs]
-our client beside the two of npm, on one server. --write-docs: puts the table into docs/client.md.`;
+usage: npm run bench -- --clients [--rounds 3] [--ops 20000] [--server vivarium|apache] [--write-docs]
+
+Compares @vivarium/client with node-zookeeper-client and zookeeper on one server.
+--write-docs writes the table to docs/client.md.`;
 
 const { values } = parseArgs({ options });
 if (values.clients) {

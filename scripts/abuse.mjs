@@ -1,4 +1,5 @@
-// `npm run abuse -- --seconds 600 [--ensemble]`: every abuse at once against a server with a full tree and a memory limit.
+// `npm run abuse -- --seconds 600 [--ensemble]`: runs all resource-exhaustion attacks at once against a server with a
+// full data tree and a memory limit.
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";

@@ -1,6 +1,5 @@
-// Puts all that the `vivarium` command loads into a few files: a server starts sooner when it does not look for two hundred,
-// and who installs `vivarium` installs one package. In a checkout bin/vivarium.js runs what tsc has built where the bundle
-// is missing or older.
+// Bundles the `vivarium` command into a few files. This speeds up startup, and the published package needs no
+// dependencies. In a checkout, bin/vivarium.js falls back to tsc's output if the bundle is missing or out of date.
 import { copyFileSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,14 +8,14 @@ const root = join(fileURLToPath(import.meta.url), "..", "..");
 const packages = join(root, "packages");
 const outdir = join(packages, "cli", "bundle");
 
-/** Whole or not at all: what is half written would be newer than what tsc has built. */
+/** The bundle is built here and then renamed. A partial bundle in `outdir` would look up to date. */
 const unfinished = `${outdir}.${process.pid}`;
 
-/** The page that the gateway serves: tsc builds its code, and this all else. */
+/** The console's sources. tsc compiles its code, and this script handles its styles and static files. */
 const page = join(packages, "console", "src");
 const pageFiles = ["index.html", "icon.svg"];
 
-/** When tsc has last built anything, or the looks of the page have changed. */
+/** Returns the time of the latest tsc build or change to the console's styles and static files. */
 function builtMs() {
   const infos = readdirSync(packages).map((name) => join(packages, name, "dist", ".tsbuildinfo"));
   const styles = readdirSync(join(page, "style")).map((name) => join(page, "style", name));
@@ -34,7 +33,7 @@ export const forNode = {
   platform: "node",
   format: "esm",
   target: "node20",
-  // Libraries of the older kind ask for Node's own modules by `require`, which modules do not have.
+  // CommonJS dependencies load Node's built-in modules with `require`, which ES modules do not have.
   banner: {
     js: 'import { createRequire as requireIn } from "node:module"; const require = requireIn(import.meta.url);',
   },
@@ -46,7 +45,7 @@ async function bundle() {
   const { metafile } = await build({
     entryPoints: [
       join(packages, "cli", "dist", "main.js"),
-      // A thread, which looks for its file beside the one that starts it.
+      // A worker thread. It is loaded by path, from the folder of the file that starts it.
       join(packages, "cli", "dist", "load-generator", "prober-main.js"),
     ],
     entryNames: "[name]",
@@ -77,7 +76,7 @@ async function restoreConstants({ outputs }) {
   for (const [name, code] of withConstantBindings(chunks)) writeFileSync(join(unfinished, name), code);
 }
 
-/** What a browser loads, and the same compressed: the gateway need not do it for each. */
+/** Bundles the console for the browser, with precompressed copies for the gateway to serve. */
 async function bundlePage(build, folder) {
   await build({
     entryPoints: {

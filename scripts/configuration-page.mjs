@@ -1,4 +1,4 @@
-// Writes docs/configuration.md from the table of settings, as built. A test fails while the page is not current.
+// Generates docs/configuration.md from the compiled settings table. A test fails if the page is out of date.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { configurationPage } from "../packages/server/dist/config/index.js";

@@ -1,5 +1,9 @@
-// `npm run crash -- --rounds 200`: SIGKILL at chosen moments under writers who remember what was acknowledged.
-// With `--backup`: while what they write is backed up. With `--ensemble`: of a random member of three. With `--ensemble --reconfig`: while the members change.
+// `npm run crash -- --rounds 200`: kills a server with SIGKILL under load and checks that no acknowledged write is
+// lost.
+//
+//   --backup               also takes and restores backups
+//   --ensemble             kills a random member of a three-server ensemble
+//   --ensemble --reconfig  kills servers during dynamic reconfiguration
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";
@@ -40,8 +44,8 @@ const counts = (counted) =>
     .join(", ");
 const common = ({ rounds, acknowledged, inDoubt, carriedOut }) => [
   `rounds                 ${rounds} ${took()}`,
-  `acknowledged writes    ${acknowledged}, all there`,
-  `in doubt at a kill     ${inDoubt}, of which carried out ${carriedOut}, each wholly`,
+  `acknowledged writes    ${acknowledged}, none lost`,
+  `in doubt at a kill     ${inDoubt}, of which ${carriedOut} were applied, each atomically`,
 ];
 const summary = ({ kills, unfinishedSnapshots, recoveryMs, ...report }) => [
   ...common(report),
@@ -54,32 +58,32 @@ const spread = (ms) =>
   `${middle(ms).toFixed(0)} ms median, ${percentile(ms, 0.9).toFixed(0)} ms at the 90th percentile, ${Math.max(0, ...ms).toFixed(0)} ms longest`;
 const ensembleSummary = ({ gapsMs, rejoinMs, ...report }) => [
   ...common(report),
-  `in the end             ${report.znodes} znodes, the same on all members and in the files of each alone`,
+  `final tree             ${report.znodes} znodes, identical on all members and in each member's files`,
   `leader killed          ${gapsMs.leader.length} times; no writes for ${spread(gapsMs.leader)}`,
   `follower killed        ${gapsMs.follower.length} times; no writes for ${spread(gapsMs.follower)}`,
   `start to first session ${spread(rejoinMs)}`,
 ];
 const reconfigSummary = ({ changes, outcomes, kills, gapsMs, ...report }) => [
   ...common(report),
-  `in the end             ${report.znodes} znodes, the same on all servers and in the files of each alone`,
-  `writes at full speed   ${report.floodWrites} acknowledged around the changes, all there`,
-  `changes asked for      ${counts(changes)}`,
-  `what came of them      ${counts(outcomes)}`,
-  `killed                 ${kills.one} times one server, ${kills.all} times all; no writes for ${spread(gapsMs)}`,
+  `final tree             ${report.znodes} znodes, identical on all servers and in each server's files`,
+  `writes at full speed   ${report.floodWrites} acknowledged during the changes, none lost`,
+  `changes requested      ${counts(changes)}`,
+  `outcomes               ${counts(outcomes)}`,
+  `kills                  ${kills.one} of one server, ${kills.all} of all servers; no writes for ${spread(gapsMs)}`,
 ];
 
 const backupSummary = ({ restored, earlier, interrupted, ...report }) => [
   ...common(report),
-  `restored               ${restored.archive} times what the server had archived, ${restored.command} times a copy of its directory`,
-  `                       ${earlier} of them to a moment before their end; each exactly what there was`,
-  `interrupted            ${interrupted} times something was half written`,
+  `restored               ${restored.archive} archives, ${restored.command} backups taken by vivarium backup`,
+  `                       ${earlier} of them to an earlier point in time; all matched the history`,
+  `interrupted            ${interrupted} backups were partially written at a kill`,
 ];
 
 const TRIALS = {
   backup: { of: "one server and its backups", trial: backupCrashTrial, summary: backupSummary },
   one: { of: "one server", trial: crashTrial, summary },
   ensemble: { of: "three servers", trial: ensembleCrashTrial, summary: ensembleSummary },
-  reconfig: { of: "five servers, whose membership changes", trial: reconfigCrashTrial, summary: reconfigSummary },
+  reconfig: { of: "five servers with membership changes", trial: reconfigCrashTrial, summary: reconfigSummary },
 };
 const chosen = TRIALS[values.backup ? "backup" : values.reconfig ? "reconfig" : values.ensemble ? "ensemble" : "one"];
 console.log(`crash: ${rounds} rounds, seed ${seed}, ${chosen.of}`);

@@ -1,5 +1,5 @@
-// Writes examples/monitoring/grafana.json, a dashboard for Vivarium and Apache ZooKeeper servers alike, from this table of its
-// panels. A test compares the metrics that it asks for with those that a server gives.
+// Generates examples/monitoring/grafana.json, a dashboard for both Vivarium and Apache ZooKeeper. A test checks that a
+// server exports every metric that the dashboard queries.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "./setup.mjs";
@@ -8,17 +8,17 @@ const all = '{job="$job",instance=~"$instance"}';
 const quantile = (part) => `{job="$job",instance=~"$instance",quantile="${part}"}`;
 const rate = (metric) => `rate(${metric}${all}[$__rate_interval])`;
 
-/** Rows, each with its panels: title, Grafana's unit, and what is drawn by its name in the legend. */
+/** The dashboard rows. Each panel has a title, a Grafana unit, its queries by legend label, and an optional type. */
 const rows = {
-  "Is it well?": [
+  "Health": [
     ["Leader", "none", { "{{instance}}": `leader_uptime${all} > 0` }, "stat"],
-    ["Voters in step with the leader", "none", { "{{instance}}": `synced_followers${all} + 1` }, "stat"],
+    ["Synced voting members", "none", { "{{instance}}": `synced_followers${all} + 1` }, "stat"],
     ["Elections", "none", { "{{instance}}": `increase(looking_count${all}[1h])` }],
-    ["Trees that differ", "none", { "{{instance}}": `increase(digest_mismatches_count${all}[1h])` }],
+    ["Digest mismatches", "none", { "{{instance}}": `increase(digest_mismatches_count${all}[1h])` }],
   ],
   Requests: [
     [
-      "Packets a second",
+      "Packets per second",
       "pps",
       { "received {{instance}}": rate("packets_received"), "sent {{instance}}": rate("packets_sent") },
     ],
@@ -40,26 +40,26 @@ const rows = {
   Clients: [
     ["Connections", "none", { "{{instance}}": `num_alive_connections${all}` }],
     ["Sessions", "none", { "{{instance}}": `global_sessions${all}` }],
-    ["Expired sessions a second", "none", { "{{instance}}": rate("stale_sessions_expired") }],
-    ["Refused connections a second", "none", { "{{instance}}": rate("connection_rejected") }],
+    ["Expired sessions per second", "none", { "{{instance}}": rate("stale_sessions_expired") }],
+    ["Rejected connections per second", "none", { "{{instance}}": rate("connection_rejected") }],
   ],
   Data: [
     ["Nodes", "none", { "{{instance}}": `znode_count${all}`, "ephemeral {{instance}}": `ephemerals_count${all}` }],
     ["Size", "bytes", { "{{instance}}": `approximate_data_size${all}` }],
     ["Watches", "none", { "{{instance}}": `watch_count${all}` }],
-    ["Snapshots take", "ms", { "{{instance}}": `snapshottime${quantile("0.5")}` }],
+    ["Snapshot duration", "ms", { "{{instance}}": `snapshottime${quantile("0.5")}` }],
   ],
-  "Log and agreement": [
+  "Log and replication": [
     ["Fsync", "ms", { "{{instance}}": `fsynctime${quantile("0.5")}` }],
-    ["Transactions in one fsync", "none", { "{{instance}}": `sync_processor_batch_size${quantile("0.5")}` }],
+    ["Transactions per fsync", "none", { "{{instance}}": `sync_processor_batch_size${quantile("0.5")}` }],
     ["Quorum", "ms", { "99 % {{instance}}": `quorum_ack_latency${quantile("0.99")}` }],
-    ["From leader to learner", "ms", { "99 % {{instance}}": `propagation_latency${quantile("0.99")}` }],
+    ["Propagation latency", "ms", { "99 % {{instance}}": `propagation_latency${quantile("0.99")}` }],
   ],
   Process: [
-    ["Files and sockets", "none", { "{{instance}}": `open_file_descriptor_count${all}` }],
+    ["Open file descriptors", "none", { "{{instance}}": `open_file_descriptor_count${all}` }],
     ["Processor", "percentunit", { "{{instance}}": rate("process_cpu_seconds_total") }],
     ["Memory", "bytes", { "{{instance}}": `process_resident_memory_bytes${all}` }],
-    ["Delay of the event loop", "s", { "99 % {{instance}}": `nodejs_eventloop_lag_p99_seconds${all}` }],
+    ["Event-loop delay", "s", { "99 % {{instance}}": `nodejs_eventloop_lag_p99_seconds${all}` }],
   ],
 };
 

@@ -1,5 +1,5 @@
-// `npm run detectors`: measures every failure detector on simulated networks, and writes the tables and plots of
-// docs/failure-detection.md. All is drawn from one seed, so that every machine finds the same numbers.
+// `npm run detectors`: measures every failure detector on simulated networks, and generates the tables and plots in
+// docs/failure-detection.md. A fixed seed makes the results the same on every machine.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { root, setup } from "./setup.mjs";
 const { values } = parseArgs({ options: { check: { type: "boolean" }, help: { type: "boolean" } } });
 if (values.help) {
   console.log(
-    "usage: npm run detectors -- [--check]\nWrites docs/failure-detection.md; with --check, fails if its numbers differ.",
+    "usage: npm run detectors -- [--check]\nUpdates docs/failure-detection.md. With --check, fails if the page is out of date.",
   );
   process.exit(0);
 }
@@ -21,10 +21,10 @@ const { makeDetector, Vigil } = await import("../packages/core/dist/failure-dete
 const { NETWORKS, trace } = await import("../packages/core/dist/failure-detector/testing/networks.js");
 const { qualityOf } = await import("../packages/core/dist/failure-detector/testing/quality.js");
 
-/** A day of pings between two servers with tickTime=2000. */
+/** One day of heartbeats between two servers with tickTime=2000. */
 const TRACE = { intervalMs: 1000, count: 86_400, seed: 702 };
 const MARGINS_MS = [0, 25, 50, 100, 200, 400, 700, 1000, 1400, 2000];
-/** One heartbeat in a thousand. */
+/** The false-positive rate at which detectors are compared: one per 1,000 heartbeats. */
 const EQUAL_MISTAKES_PER_HOUR = 3.6;
 const SYNC_LIMIT_MS = 10_000;
 const DETECTORS = [
@@ -37,7 +37,7 @@ const DETECTORS = [
 
 const measure = (choice, heartbeats) => qualityOf(makeDetector(choice, TRACE.intervalMs), heartbeats);
 
-/** With the smallest margin, to 4 ms, that makes no more than the equal number of mistakes. */
+/** Finds the smallest margin, in steps of 4 ms, that stays within the target false-positive rate. */
 function tuned(choice, heartbeats, judge = measure) {
   let marginMs = 4092;
   for (let stepMs = 2048; stepMs >= 4; stepMs /= 2) {
@@ -47,13 +47,13 @@ function tuned(choice, heartbeats, judge = measure) {
   return { marginMs, ...judge({ ...choice, marginMs }, heartbeats) };
 }
 
-/** As a follower has it whose setting names only the kind. */
+/** Measures a detector with its default parameters. */
 function asSet({ kind }, heartbeats) {
   const vigil = new Vigil({ kind }, TRACE.intervalMs);
   return qualityOf({ heartbeat: (atMs) => vigil.heard(atMs), deadline: () => vigil.deadlineMs }, heartbeats);
 }
 
-/** As on a connection: a mistake ends it, and the next one begins with a detector that knows nothing. */
+/** Measures a detector as used on a connection: a false positive closes it, and the next one starts a new detector. */
 function onConnections(choice, heartbeats) {
   let vigil = new Vigil(choice, TRACE.intervalMs);
   let deadlineMs = Number.POSITIVE_INFINITY;
@@ -118,8 +118,8 @@ const pairTable = [
 const bursts = pairs.find(({ name }) => name === "Bursts");
 const { short, careful } = FAILOVER_MARGINS_MS;
 const rateOf = (kind, marginMs) => onConnections({ kind, marginMs }, bursts.heartbeats).mistakesPerHour;
-assert.equal(careful, bursts.fixed.marginMs, "the bench must give the fixed timeout its tuned margin");
-assert.ok(rateOf("phi", short) <= rateOf("fixed", careful), "the bench's phi must not err more than its rival");
+assert.equal(careful, bursts.fixed.marginMs, "FAILOVER_MARGINS_MS.careful must equal the tuned margin of the fixed timeout");
+assert.ok(rateOf("phi", short) <= rateOf("fixed", careful), "with FAILOVER_MARGINS_MS, phi must not have more false positives than the fixed timeout");
 const errs = (kind, marginMs) => `\`${kind} marginMs=${marginMs}\` ${rateOf(kind, marginMs).toFixed(2)}`;
 const ofConnections = `${pairTable}
 
@@ -132,6 +132,6 @@ const withSections = replaceBetweenMarks(before, sections.join("\n\n"), "detecto
 const after = replaceBetweenMarks(withSections, ofConnections, "connections");
 if (!values.check) writeFileSync(page, after);
 else if (after !== before) {
-  console.error("docs/failure-detection.md has other numbers than these. Run npm run detectors.");
+  console.error("docs/failure-detection.md is out of date. Run npm run detectors.");
   process.exitCode = 1;
 }

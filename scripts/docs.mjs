@@ -1,13 +1,15 @@
-// `npm run docs`: makes the site of the pages and the docstrings, and follows each of its links.
+// `npm run docs`: builds the documentation site from the Markdown pages and doc comments, and checks its links.
 import { join } from "node:path";
 import process from "node:process";
 import { pathToFileURL } from "node:url";
 import { brokenLinks } from "./docs/links.mjs";
 import { install, root, run, setup } from "./setup.mjs";
 
-const usage = `usage: npm run docs [-- --commands [page ...]]
-Builds the site into site/, and checks its links. It needs no server: open site/index.html.
-  --commands  instead, runs the commands that the pages show: of all, or of those whose path contains a word`;
+const usage = `usage: npm run docs [-- --commands [FILTER ...]]
+
+Builds the documentation site in site/ and checks its links. Open site/index.html to read it.
+
+  --commands  Instead of building, run the commands shown on all pages, or on pages whose path contains a FILTER`;
 
 const [flag, ...pages] = process.argv.slice(2);
 if (flag !== undefined && flag !== "--commands") {
@@ -25,5 +27,5 @@ if (flag === "--commands") {
   const problems = [...(await buildSite(site)), ...brokenLinks(site)];
   for (const problem of problems) console.error(`  ${problem}`);
   if (problems.length > 0) process.exit(1);
-  console.log(`No link is broken. Open ${pathToFileURL(join(site, "index.html"))}`);
+  console.log(`No broken links. Open ${pathToFileURL(join(site, "index.html"))}`);
 }

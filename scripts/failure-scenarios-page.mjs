@@ -1,5 +1,6 @@
-// Finds for each scenario of docs/failure-scenarios.md the first seed in which it happens undisturbed, and writes its lines into the
-// page. A change of server or simulator can give a seed another course: `npm run docs -- --commands` then fails, and this mends it.
+// Updates the traces in docs/failure-scenarios.md. For each scenario, it finds the first simulation seed in which the
+// scenario occurs without interference from other faults. Run it when a change to the server or simulator alters a
+// trace and `npm run docs -- --commands` fails.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { read } from "./docs/pages.mjs";
@@ -9,8 +10,9 @@ const PAGE = "docs/failure-scenarios.md";
 const MAX_SEED = 300;
 
 /**
- * By heading: the only fault of its world, and the lines that tell it, the fault first. LEADER is who leads when it strikes, and IT whom it strikes.
- * Until the last of them, no other fault may strike that ends a process or cuts a link.
+ * The scenarios by heading. `fault` is the only kind of fault injected. `steps` are patterns for the trace lines to
+ * show, starting with the fault. LEADER stands for the leader at the time of the fault, and IT for the affected node.
+ * No other crash, pause or network partition may occur before the last step.
  */
 const scenarios = {
   "A follower dies": {
@@ -66,7 +68,7 @@ const scenarios = {
     steps: ["s\\d +fault +its disk is full", "IT +log +error", "IT +server +ends", "IT .* serving clients"],
   },
   "The quorum is lost": {
-    // Phases need no fault, and this one disturbs least.
+    // This scenario comes from a simulation phase and needs no fault, so use the least disruptive one.
     fault: "wallJump",
     steps: [
       "- +phase +all servers die but",
@@ -86,7 +88,9 @@ const DISTURBS = / fault +(is |stands still)/;
 const fits = (line, step, { leader, it }) =>
   new RegExp(`^\\S+ ${step.replaceAll("LEADER", leader).replaceAll("IT", it)}`).test(line);
 
-/** The lines of the story that begins with the first of these, if it does. */
+/**
+ * Returns the trace lines that match `steps`, starting at the first line, or undefined if there is no complete match.
+ */
 function storyFrom([first, ...lines], steps, leader) {
   const who = { leader, it: first.split(/ +/)[1] };
   const told = [first];
@@ -102,14 +106,14 @@ function storyIn(lines, steps) {
   let leader = "nobody";
   for (const [index, line] of lines.entries()) {
     if (fits(line, steps[0], { leader })) return storyFrom(lines.slice(index), steps, leader);
-    // An earlier fault may be the true cause of what follows. Phases begin when all is healed.
+    // An earlier fault could be the real cause of later events. Phases start only after all faults are healed.
     if (DISTURBS.test(line) && !steps[0].includes("phase")) break;
     leader = / (s\d) .* serving clients role=leader/.exec(line)?.[1] ?? leader;
   }
   return undefined;
 }
 
-/** Without the figures at its end, which say nothing here. */
+/** Removes trailing log fields that are irrelevant to the scenario. */
 const brief = (line) => line.replace(/ (host|znodes|error|problem)=.*/, " …");
 
 setup();
@@ -124,7 +128,7 @@ async function transcriptOf(heading, { fault, steps }) {
     const command = `$ npm run sim -- --seed ${seed} --servers 3 --worlds short --fault ${fault} --trace`;
     return [command, ...story.map(brief), `seed=${seed} hash=… ok: …`].join("\n…\n");
   }
-  throw new Error(`No seed up to ${MAX_SEED} shows "${heading}": have the words of the trace changed?`);
+  throw new Error(`No seed up to ${MAX_SEED} shows "${heading}". Check whether the trace messages have changed.`);
 }
 
 let page = read(PAGE);

@@ -1,4 +1,5 @@
-// `npm run fuzz -- --frames 1000000 --seed 1`: malformed frames, handshakes, logins and HTTP requests while well-behaved clients work.
+// `npm run fuzz -- --frames 1000000 --seed 1`: sends malformed frames, TLS handshakes, SASL logins and HTTP requests to
+// a server while well-behaved clients use it.
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";
@@ -27,7 +28,7 @@ const frames = Number(values.frames);
 const subjects = values.only?.split(",");
 const unknown = subjects?.find((subject) => !SUBJECTS.includes(subject));
 if (unknown !== undefined) {
-  console.error(`fuzz: --only ${unknown}: write one or more of ${SUBJECTS.join(",")}`);
+  console.error(`fuzz: invalid --only value ${unknown}; expected one or more of ${SUBJECTS.join(",")}`);
   process.exit(1);
 }
 const startMs = performance.now();
@@ -45,7 +46,7 @@ try {
     onProgress: (report) => {
       if (report.frames - shown < frames / 10) return;
       shown = report.frames;
-      console.log(`  ${report.frames} sent, ${report.answered} good requests answered, ${mb(report.residentBytesMax)}`);
+      console.log(`  ${report.frames} sent, ${report.answered} valid requests served, ${mb(report.residentBytesMax)}`);
     },
   });
   console.log(`sent               ${report.frames} in ${((performance.now() - startMs) / 1000).toFixed(0)} s`);

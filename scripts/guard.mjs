@@ -1,4 +1,4 @@
-// `npm run guard`: what one request costs, counted, beside its budget; fails when a hot path has become worse.
+// `npm run budgets`: measures the cost of each request type and fails if it exceeds its performance budget.
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";
@@ -17,10 +17,13 @@ const { asCode, besideBudgets, budgets, compare, figures, HEAP_MEASURED_ON_NODE,
 );
 
 if (values.help) {
-  console.log(`usage: npm run guard -- [--only WORD] [--budget]
-What a request costs, counted: the same numbers in each run, however busy the machine is.
-  --only WORD  only the workloads whose name contains it; may be given several times
-  --budget     prints the rows of benchmarks/src/budgets/budgets.ts as they would have to be now
+  console.log(`usage: npm run budgets -- [--only TEXT] [--print]
+
+Counts the allocations, copies and I/O calls per request, and compares them with their budgets.
+The counts do not depend on the load on the machine.
+
+  --only TEXT  Run only workloads whose name contains TEXT (repeatable)
+  --print      Print the measured values as rows for benchmarks/src/budgets/budgets.ts
 
 ${figures.map(({ name, about, per }) => `  ${name.padEnd(13)} ${about}, per ${per === 1 ? "request" : `${per} requests (${name}/k)`}`).join("\n")}`);
   process.exit(0);
@@ -52,10 +55,10 @@ for (const workload of names) {
 }
 console.log(besideBudgets(measured, budgets));
 console.log(
-  `\n${names.length} workloads in ${((performance.now() - startMs) / 1000).toFixed(0)} s; where two numbers differ, the budget is in brackets`,
+  `\n${names.length} workloads in ${((performance.now() - startMs) / 1000).toFixed(0)} s; budgets that differ from the measurement are in parentheses`,
 );
-if (!judgesHeap) console.log(`the heap is not judged: its budgets are for Node.js ${HEAP_MEASURED_ON_NODE}`);
+if (!judgesHeap) console.log(`heap budgets were not checked: they apply to Node.js ${HEAP_MEASURED_ON_NODE}`);
 for (const { text } of better) console.log(`better  ${text}`);
 for (const { text } of worse) console.error(`WORSE   ${text}`);
-if (worse.length > 0) console.error(`guard: ${worse.length} figures are over budget`);
+if (worse.length > 0) console.error(`budgets: ${worse.length} metrics are over budget`);
 process.exit(worse.length > 0 ? 1 : 0);

@@ -1,4 +1,4 @@
-// Writes docs/metrics.md from the table of figures, as built. A test fails while the page is not current.
+// Generates docs/metrics.md from the compiled metric definitions. A test fails if the page is out of date.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { metricsPage } from "../packages/server/dist/metrics/metrics-page.js";

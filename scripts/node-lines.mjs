@@ -1,6 +1,5 @@
-// The lines of Node.js that Vivarium supports, each with one version, and where their programs are: npm has them as packages.
-//
-// `npm run nodes [-- word ...]` runs the tests on each of them; `--lines 22,26` chooses. It takes as often `npm test` as there are.
+// `npm run node-versions [-- FILTER ...]`: runs `npm test` on each supported Node.js version. `--versions 22,26`
+// selects some of them. Each is pinned to one release, whose binary is installed from npm.
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
@@ -12,10 +11,10 @@ import { root, run } from "./setup.mjs";
 const versions = { 20.19: "20.19.6", 22: "22.24.0", 24: "24.21.0", 26: "26.10.0" };
 export const nodeLines = Object.keys(versions).sort();
 
-/** The program of a line; fetched, when it is asked for the first time. */
+/** Returns the path of the Node.js binary for a supported version, and installs it on first use. */
 export function nodeOf(line) {
   const version = versions[line];
-  if (version === undefined) throw new Error(`There is no line ${line}: they are ${nodeLines.join(", ")}.`);
+  if (version === undefined) throw new Error(`Unknown Node.js version ${line}. Supported versions: ${nodeLines.join(", ")}.`);
   const folder = join(root, ".cache", "node", version);
   const platform = `node-${process.platform}-${process.arch}`;
   const program = join(folder, "node_modules", platform, "bin", "node");
@@ -36,14 +35,14 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   });
   if (values.help) {
     console.log(
-      `usage: npm run nodes -- [--lines ${nodeLines.join(",")}] [word ...]\nRuns npm test on each line of Node.js.`,
+      `usage: npm run node-versions -- [--versions ${nodeLines.join(",")}] [FILTER ...]\nRuns npm test on each supported Node.js version.`,
     );
     process.exit(0);
   }
   const results = values.lines.split(",").map((line) => {
     const node = nodeOf(line);
     console.log(`\n=== Node.js ${versions[line]}`);
-    // Also what the tests start through the shell gets this one.
+    // Put this binary first in PATH, so that commands started by the tests use it too.
     const env = { ...process.env, PATH: `${dirname(node)}${delimiter}${process.env.PATH}` };
     const { status } = spawnSync(node, [join(root, "scripts", "test.mjs"), ...positionals], { env, stdio: "inherit" });
     return { line, status };

@@ -1,8 +1,8 @@
-// `npm run packages`: packs what is published, looks at the tarballs, installs them into an empty folder, and uses them there
-// as a newcomer would: the command by npx, the first use of the README from TypeScript and from JavaScript.
+// `npm run packages`: packs the published packages, lints the tarballs, and installs them into an empty project. It
+// then runs the `vivarium` command and the README's first example there.
 //
-//   quick   this Node.js, our own TypeScript, every way in which a program may resolve modules; CI runs it
-//   --all   also each line of Node.js and each TypeScript in `compilers`, fetched when they are missing
+// By default it uses the current Node.js and the repository's TypeScript, with every module resolution mode. `--all`
+// adds every supported Node.js version and each TypeScript version in `compilers`.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,19 +17,19 @@ import { buildSingleFile } from "./single-file.mjs";
 
 if (process.argv.includes("--help")) {
   console.log(
-    "usage: npm run packages [-- --all]\n  --all  on each line of Node.js and with older compilers; takes minutes",
+    "usage: npm run packages [-- --all]\n  --all  Also test every supported Node.js version and older TypeScript versions (takes minutes)",
   );
   process.exit(0);
 }
 const all = process.argv.includes("--all");
 const tarballs = join(root, ".cache", "tarballs");
-/** Outside of the checkout, where nothing is found by accident. */
+/** The test project is outside the checkout, so that it cannot resolve the repository's node_modules. */
 const project = mkdtempSync(join(tmpdir(), "vivarium-packages-"));
 process.on("exit", () => rmSync(project, { recursive: true, force: true }));
-/** The oldest that works with `skipLibCheck`, the oldest that works without, the oldest that lets CommonJS import, and since. */
+/** The oldest versions that work with `skipLibCheck`, without it, and with CommonJS imports, followed by later ones. */
 const compilers = all ? ["5.0.4", "5.7.3", "5.8.3", "5.9.3", "6.0.3"] : [];
 
-/** Runs npm in a folder. @returns {string} what it prints */
+/** Runs npm in a folder and returns its standard output. */
 function npm(folder, ...words) {
   const { status, stdout, stderr, error } = spawnSync("npm", words, { cwd: folder, encoding: "utf8" });
   if (status === 0) return stdout;
@@ -45,7 +45,7 @@ function pack() {
   return readdirSync(tarballs).map((name) => join(tarballs, name));
 }
 
-/** The compiler of a version; ours without one. */
+/** Returns the folder of a TypeScript version, installing it if necessary. Default: the repository's version. */
 function compilerOf(version) {
   if (version === undefined) return join(root, "node_modules", "typescript");
   const folder = join(root, ".cache", "typescript", version);
@@ -95,7 +95,7 @@ npm(
 );
 for (const version of [undefined, ...compilers]) {
   const compiler = compilerOf(version);
-  // What older compilers make of it is the same program.
+  // Older compilers emit the same program, so running it on one Node.js version is enough.
   const on = version === undefined ? nodes : [process.execPath];
   const { version: name } = JSON.parse(readFileSync(join(compiler, "package.json"), "utf8"));
   results.push(

@@ -1,4 +1,4 @@
-// For `node --import`: memory that is given back is overwritten in this process (docs/memory.md).
+// For `node --import`: overwrites freed buffers, so that use-after-free bugs fail the tests. See docs/memory.md.
 import { poisonFreedMemory } from "@vivarium/core/base";
 
 poisonFreedMemory(true);

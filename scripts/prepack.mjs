@@ -1,14 +1,14 @@
-// Before `npm pack` and `npm publish` of a package: builds, and puts the license and the pages that its readers need into it.
+// Runs before `npm pack` and `npm publish`. Builds the package and copies the license and its documentation into it.
 //
-// A page keeps its place (docs/client.md, examples/first-use.mjs), so that its links go on working; one that leads out of
-// the package is led to the package that has the page, and one to what is not published becomes text.
+// Pages keep their paths (docs/client.md, examples/first-use.mjs), so relative links still work. A link to another
+// package's page becomes a URL, and a link to an unpublished file becomes plain text.
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { root, setup } from "./setup.mjs";
 
-/** Which package has which files of docs/ and examples/. */
+/** The files in docs/ and examples/ that each package includes. */
 const owners = {
   "@vivarium/client": /^(docs\/(client|guide|errors)\.md|examples\/(?!testing-|bindings|tutorial))/,
   "@vivarium/testkit": /^(docs\/testkit|examples\/testing-)/,
@@ -18,10 +18,10 @@ const owners = {
 };
 const ownerOf = (path) => Object.keys(owners).find((name) => owners[name].test(path));
 
-/** Where a file of a published package can be read on the web; this needs no address of a repository. */
+/** Returns the URL of a file in a published package. It does not depend on where the repository is hosted. */
 const onTheWeb = (name, path) => `https://unpkg.com/${name}/${path}`;
 
-/** A page as one package has it. */
+/** Returns a page with its links rewritten for the named package. */
 function pageIn(name, path) {
   const links = /\[([^\]]*)\]\((?!https?:|#)([^)#\s]+)(#[^)\s]+)?(?: "[^"]*")?\)/g;
   return readFileSync(join(root, path), "utf8").replace(links, (link, text, to, hash = "") => {
@@ -32,7 +32,7 @@ function pageIn(name, path) {
   });
 }
 
-/** @returns {string[]} all files of a folder of the checkout, but for what is installed there */
+/** @returns {string[]} All files in a repository folder, excluding node_modules. */
 function filesUnder(folder) {
   const entries = readdirSync(join(root, folder), { recursive: true, withFileTypes: true });
   return entries
@@ -58,7 +58,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const { name, repository } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
   if (process.env.npm_command === "publish" && new URL(repository.url).hostname.endsWith(".example")) {
     console.error(
-      "The repository has no address yet: set repository.url in package.json and in packages/*/package.json.",
+      "The repository URL is a placeholder. Set repository.url in package.json and in packages/*/package.json.",
     );
     process.exit(1);
   }

@@ -1,5 +1,5 @@
-// Brings a checkout to the state in which its compiled code can run: packages installed, TypeScript built.
-// `npm start` and `npm test` call it first, so that each of them works on a fresh clone.
+// Installs the dependencies and builds the project. `npm start` and `npm test` call it first, so they work on a fresh
+// clone.
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -19,16 +19,18 @@ if (major < 20 || (major === 20 && minor < 19)) {
   process.exit(1);
 }
 
-/** Runs a command in the checkout's root and ends this process with its exit code if it fails. */
+/** Runs a command in the repository root. If it fails, exits this process with the same code. */
 export function run(command, args, options = {}) {
   const result = spawnSync(command, args, { cwd: root, stdio: "inherit", ...options });
   if (result.error) throw result.error;
   if (result.status !== 0) process.exit(result.status ?? 1);
 }
 
-/** Installs what a folder's lock file says: anew on a fresh clone, in place where something older is installed. */
+/**
+ * Installs the dependencies in a folder's lock file: with `npm ci` on a fresh clone, otherwise by updating in place.
+ */
 export function install(folder = root) {
-  /** npm's own record of what it has installed. */
+  /** npm's record of the installed packages. */
   const installedLock = join(folder, "node_modules", ".package-lock.json");
   const wantedMs = statSync(join(folder, "package-lock.json")).mtimeMs;
   if (existsSync(installedLock) && statSync(installedLock).mtimeMs >= wantedMs) return;
@@ -39,7 +41,7 @@ export function install(folder = root) {
   utimesSync(installedLock, now, now);
 }
 
-/** Removes what was built from sources that are gone: it would be tested, and published, for ever. */
+/** Removes build output whose source file was deleted. It would otherwise still be tested and published. */
 function sweep() {
   for (const project of typeScriptProjects) {
     const [dist, src] = ["dist", "src"].map((folder) => join(root, project, folder));

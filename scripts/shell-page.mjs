@@ -1,4 +1,4 @@
-// Writes docs/shell-commands.md from the shell's commands, as built. A test fails while the page is not current.
+// Generates docs/shell-commands.md from the compiled shell commands. A test fails if the page is out of date.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { commands, commandsPage } from "../packages/cli/dist/shell/index.js";

@@ -1,4 +1,5 @@
-// `npm run sim -- --seed N [--count M] [--servers 1,3,5] [--trace]`: whole worlds of servers and clients under one seed.
+// `npm run sim -- --seed N [--count M] [--servers 1,3,5] [--trace]`: runs deterministic simulations of servers and
+// clients.
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";
@@ -49,7 +50,7 @@ const { DETECTORS, describeTally, FAULTS, isWorkload, MEMBERS, runBatch, runSeed
 );
 
 const PROGRESS_MS = 10_000;
-/** How many violations are told in full, as soon as they are found. */
+/** The number of failures that are printed in full as soon as they are found. */
 const STORIES = 3;
 const seed = Number(values.seed);
 const count = Number(values.count);
@@ -67,12 +68,12 @@ if (
 }
 const { fault } = values;
 if (fault !== undefined && (count !== 1 || !FAULTS.includes(fault))) {
-  console.error(`--fault is for one seed, and takes one of ${FAULTS.join(", ")}.`);
+  console.error(`--fault requires a single seed and one of: ${FAULTS.join(", ")}.`);
   process.exit(2);
 }
 const startMs = performance.now();
 
-/** One seed, in this process. */
+/** Runs one seed in this process. */
 async function one() {
   const print = values.trace ? (line) => console.log(line) : undefined;
   const report = await runSeed({ seed, servers: servers[0], worlds, workload, members, detectors, fault, print });

@@ -1,5 +1,5 @@
-// `npm run single-file [-- FILE]`: the server and its tools as one file that needs nothing but Node.js.
-// What is files of its own stays out: the console's page, and the thread of `vivarium bench`.
+// `npm run single-file [-- FILE]`: bundles the server and its tools into one file that only needs Node.js. The console
+// and `vivarium bench` are excluded, because they load additional files.
 import { readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -14,7 +14,7 @@ import { fileURLToPath } from "node:url";
 import { runProcess } from "./dist/run-process.js";
 await runProcess({ version: "${version}", program: fileURLToPath(import.meta.url) });`;
 
-/** What stands in the place of the modules that look for such files. */
+/** Stubs for the modules that load additional files. */
 const standIns = {
   "console-files": `export const CONSOLE_RIGHTS = ["off", "read", "write"]; export const consoleWith = () => undefined;`,
   "bench-command": `export function benchCommand({ terminal }) {
@@ -23,7 +23,7 @@ const standIns = {
   }`,
 };
 
-/** Of what tsc has built. */
+/** Bundles the output of tsc, which must already be built. */
 export async function buildSingleFile(outfile) {
   const { build } = await import("esbuild");
   const plugins = Object.entries(standIns).map(([name, text]) => ({

@@ -1,6 +1,6 @@
-// `npm start`: installs, builds, and runs a standalone server on 127.0.0.1:2181 with its data under ./data,
-// its admin server on 127.0.0.1:8080, and its console on 127.0.0.1:9998.
-// Words after `npm start --` go to `vivarium server`.
+// `npm start`: installs, builds, and runs a standalone server on 127.0.0.1:2181 with its data in ./data. The admin
+// server listens on 127.0.0.1:8080 and the console on 127.0.0.1:9998. Arguments after `npm start --` are passed to
+// `vivarium server`.
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
@@ -8,7 +8,7 @@ import { root, setup } from "./setup.mjs";
 
 setup();
 
-// Who only tries it can look at it in a browser too; a zoo.cfg says for itself what it wants.
+// Enable the admin server and console for a quick start, unless the user provides a zoo.cfg.
 const words = process.argv.slice(2);
 const isTrial = !words.some((word) => word.endsWith(".cfg"));
 const settings = [

@@ -1,5 +1,6 @@
-// `npm test [-- word ...]`: installs, builds, and runs every test that needs only Node.js.
-// A word picks the test files whose path contains it: `npm test -- jute`, `npm test -- tree/dist/quota`.
+// `npm test [-- FILTER ...]`: installs, builds, and runs every test that needs only Node.js. A filter selects the test
+// files whose path contains it: `npm test -- jute`, `npm test -- dist/tree/quota`.
+// `npm run coverage` and `npm run test:watch` run this script with `--coverage` and `--watch`.
 import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -16,7 +17,7 @@ if (words.includes("--help")) {
 
 setup();
 
-/** The built tests of one package. */
+/** Returns the compiled test files of one project. */
 function testsOf(name) {
   const dist = join(root, name, "dist");
   return readdirSync(dist, { recursive: true, encoding: "utf8" })
@@ -24,7 +25,7 @@ function testsOf(name) {
     .map((path) => relative(root, join(dist, path)));
 }
 
-// Of what compares us with Apache, the comparer and the reader of files need only Node.js.
+// These two interop tests do not need Java.
 const files = typeScriptProjects
   .flatMap(testsOf)
   .concat(
@@ -40,13 +41,13 @@ if (files.length === 0) {
   process.exit(1);
 }
 
-// Who reads memory that is free again must find nonsense. (docs/memory.md)
+// Poison freed buffers so that use-after-free fails the tests. See docs/memory.md.
 const poison = pathToFileURL(join(root, "scripts", "poison-memory.mjs")).href;
 
-// Tests trust their own authorities alone. Reading those of a machine costs each of hundreds of processes a tenth of a second.
+// The tests use only their own CAs. Loading extra CA certificates would add 0.1 s to each of hundreds of processes.
 delete process.env.NODE_EXTRA_CA_CERTS;
 
-// The same reporter everywhere: its closing lines (tests, pass, fail, duration) come last, after them only failures.
+// Use the spec reporter even without a terminal. It prints the totals and the failures last.
 const { status, error } = spawnSync(
   process.execPath,
   [

@@ -1,4 +1,5 @@
-// `node scripts/version.mjs 0.2.0`: gives all packages a version, also where they ask for each other and where a server tells it.
+// `node scripts/version.mjs 0.2.0`: sets the version of all packages, their dependencies on each other, the server's
+// reported version, and the Helm chart.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
@@ -28,4 +29,4 @@ replaceIn(
 replaceIn("packages/server/src/service/version.ts", /(?<=VIVARIUM_VERSION = ")[^"]+/);
 replaceIn("deploy/helm/Chart.yaml", /(?<=^version: ).+/m, /(?<=^appVersion: ")[^"]+/m);
 for (const path of ["deploy/helm/values.yaml", "docs/deploy.md"]) replaceIn(path, /(?<=vivarium:)\d[\w.-]+/g);
-console.log(`All packages are ${version}.`);
+console.log(`Set all packages to version ${version}.`);

@@ -1,5 +1,6 @@
-// `npm run bench -- --clients`: our client beside the two of npm, in turns, on one server: 1 KiB get and set, one after the
-// other and 500 at a time. Medians over the turns of calls per second, CPU time of the client and bytes allocated per call.
+// `npm run bench -- --clients`: compares @vivarium/client with the npm packages node-zookeeper-client and zookeeper on
+// one server. Runs 1 KiB gets and sets, sequentially and 500 at a time. Reports the median throughput, client CPU time
+// and bytes allocated per call.
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
@@ -17,7 +18,7 @@ const servers = { vivarium: startVivarium, apache: startApache };
 const run = promisify(execFile);
 const median = (numbers) => numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)];
 
-/** Young generation so large that the allocation rows see no collection. */
+/** The young generation is large enough that no garbage collection runs while allocations are measured. */
 const flags = ["--expose-gc", "--min-semi-space-size=256", "--max-semi-space-size=256"];
 
 async function measure(name, hostPort, ops) {
@@ -26,22 +27,22 @@ async function measure(name, hostPort, ops) {
   return JSON.parse(stdout.trim().split("\n").at(-1));
 }
 
-/** All turns of every client: its rows, by name. */
+/** Runs all rounds. Returns the results of each round, by client name. */
 async function measureAll(server, { turns, ops }) {
   const results = Object.fromEntries(names.map((name) => [name, []]));
-  // The first run only warms the server up; then every client comes first in turn.
+  // The first run only warms up the server. The order of the clients then rotates in each round.
   await measure("vivarium", server.hostPort, ops);
   for (let turn = 0; turn < turns; turn++) {
     for (let at = 0; at < names.length; at++) {
       const name = names[(turn + at) % names.length];
       results[name].push(await measure(name, server.hostPort, ops));
-      console.log(`  turn ${turn + 1} ${name}`);
+      console.log(`  round ${turn + 1} ${name}`);
     }
   }
   return results;
 }
 
-/** The medians of one row, per client. */
+/** Returns each client's medians for one table row. */
 function mediansOf(results, at) {
   const of = (name, key) => median(results[name].map((rows) => rows[at][key]).filter((number) => number !== null));
   return names.map((name) => ({
@@ -54,7 +55,7 @@ function mediansOf(results, at) {
 const cell = ({ perSecond, cpuUs, bytes }) =>
   `${Math.round(perSecond)} op/s, ${cpuUs.toFixed(1)} µs, ${bytes === undefined ? "?" : Math.round(bytes)} B`;
 
-/** Figures of one row in which another client is ahead of ours. */
+/** Lists the metrics of one row in which another client beats @vivarium/client. */
 function behind(row, [mine, ...others]) {
   return names.slice(1).flatMap((name, at) => {
     const { perSecond, cpuUs, bytes } = others[at];
@@ -68,9 +69,11 @@ function behind(row, [mine, ...others]) {
 }
 
 /**
+ * Runs the client benchmark and prints its table.
+ *
  * @param {object} plan
- * @param {number} plan.turns
- * @param {number} plan.ops calls of a pipelined row; sequential ones are fewer
+ * @param {number} plan.rounds
+ * @param {number} plan.ops Number of calls in a pipelined test. Sequential tests make fewer.
  * @param {"vivarium" | "apache"} plan.serverName
  * @param {boolean} plan.writesDocs
  */
@@ -78,7 +81,7 @@ export async function benchClients({ turns, ops, serverName, writesDocs }) {
   setup();
   await clients.find(({ name }) => name === "zookeeper").prepare();
   const dataDir = mkdtempSync(join(tmpdir(), "vivarium-bench-clients-"));
-  // Clients are compared, not the disk, which would decide the sequential sets by its moods.
+  // Turn off fsync. Otherwise variation in disk latency would dominate the sequential sets.
   const server = await servers[serverName]({ dataDir, config: { forceSync: "no" } });
   let results;
   try {
@@ -91,10 +94,10 @@ export async function benchClients({ turns, ops, serverName, writesDocs }) {
   const lines = rows.map(({ row, medians }) => `| ${row} | ${medians.map(cell).join(" | ")} |`);
   const table = [`| 1 KiB | ${[ours, ...names.slice(1)].join(" | ")} |`, "|--|--|--|--|", ...lines].join("\n");
   const machine = `${cpus().length} × ${cpus()[0]?.model.trim()}, Node.js ${process.versions.node}`;
-  const about = `Medians of ${turns} turns against ${serverName === "vivarium" ? "Vivarium" : "Apache ZooKeeper 3.9.6"}; ${machine}.`;
+  const about = `Medians of ${turns} rounds against ${serverName === "vivarium" ? "Vivarium" : "Apache ZooKeeper 3.9.6"}; ${machine}.`;
   console.log(`\n${table}\n\n${about}`);
   const lost = rows.flatMap(({ row, medians }) => behind(row, medians));
-  console.log(lost.length === 0 ? "Ours is ahead in every figure." : lost.join("\n"));
+  console.log(lost.length === 0 ? "@vivarium/client is ahead in every metric." : lost.join("\n"));
   if (writesDocs) {
     const page = join(root, "docs", "client.md");
     const { replaceBetweenMarks } = await import("../dist/comparison/index.js");

@@ -1,4 +1,5 @@
-// One client in a process of its own: `node worker.mjs client host:port ops`. Prints its numbers as JSON.
+// Benchmarks one client library in a separate process and prints the results as JSON.
+// Usage: node worker.mjs CLIENT HOST:PORT OPS
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { PerformanceObserver, performance } from "node:perf_hooks";
@@ -55,7 +56,9 @@ new PerformanceObserver((list) => {
   collections += list.getEntries().length;
 }).observe({ entryTypes: ["gc"] });
 
-/** Bytes of heap and of buffers per operation, over a stretch in which nothing was collected. */
+/**
+ * Measures heap and buffer bytes allocated per operation. Retries until a run completes without a garbage collection.
+ */
 async function allocated(run, op) {
   const count = 500;
   for (let attempt = 0; attempt < 20; attempt++) {

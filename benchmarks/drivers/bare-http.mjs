@@ -1,5 +1,6 @@
-// What Node.js can do at best with HTTP: the same bytes from memory for every read, and each write passed on to all
-// readers of events. Words: port, number of bytes.
+// A minimal HTTP server that shows the upper bound for Node.js. Every GET returns the same bytes from memory, and every
+// PUT is broadcast to all event subscribers.
+// Usage: node bare-http.mjs PORT SIZE_BYTES
 import { createServer } from "node:http";
 import process from "node:process";
 

@@ -1,4 +1,5 @@
-// The part "console": what its first view weighs, when it can be used, and how a huge directory scrolls, in Chromium.
+// The "console" suite. Measures in Chromium the download size, the time to interactive, and the frame rate while
+// scrolling through a znode with many children.
 import { gzipSync } from "node:zlib";
 import { kilobytes, milliseconds } from "../../packages/cli/dist/load-generator/index.js";
 import { openBrowser } from "../../tests/interop/lib/browser.mjs";
@@ -8,12 +9,12 @@ import { withGateway } from "./http.mjs";
 
 const CHILDREN = 300_000;
 const VISITS = 3;
-/** A fast flick: some four new rows in each frame. */
+/** Fast scrolling: about four new rows per frame. */
 const PIXELS_PER_SECOND = 6000;
 const SCROLL_SECONDS = 3;
 const viewport = { width: 1280, height: 800 };
 
-/** Runs in the page: marks the first frame that has a child's row and the chosen node's details. */
+/** Runs in the browser. Marks the first frame that shows both a child row and the selected znode's details. */
 function markUsable() {
   const look = () => {
     if (document.querySelector('[aria-level="2"]') && document.querySelector('[aria-label="Details"]'))
@@ -29,19 +30,21 @@ async function visit(page, address) {
   return (await page.waitForFunction(() => performance.getEntriesByName("usable")[0]?.startTime)).jsonValue();
 }
 
-/** With an empty cache. What the page fetches by itself in the second after counts, too. */
+/** Measures the first page load with an empty cache. The size includes background requests in the following second. */
 async function firstView({ record }, browser, { base }) {
   const page = await browser.newPage({ viewport });
   const bodies = [];
   page.on("requestfinished", (request) => bodies.push(request.response().then((response) => response.body())));
-  record(milliseconds("console.usable", "the console's first view can be used", await visit(page, `${base}/console/`)));
+  record(milliseconds("console.usable", "console: time to interactive", await visit(page, `${base}/console/`)));
   await sleep(1000);
   const bytes = (await Promise.all(bodies)).reduce((sum, body) => sum + gzipSync(body).length, 0);
-  record(kilobytes("console.weight", "the console's first view, gzipped", bytes / 1000));
+  record(kilobytes("console.weight", "console: initial download, gzipped", bytes / 1000));
   await page.close();
 }
 
-/** Frames in which the page itself has drawn: a browser goes on scrolling an empty box while its page is stuck. */
+/**
+ * Counts only frames committed by the page's main thread, because the compositor keeps scrolling while that is blocked.
+ */
 function framesPerSecond({ traceEvents }) {
   const times = traceEvents.filter(({ name }) => name === "Commit").map(({ ts }) => ts);
   const scrolls = traceEvents.filter(({ name, args }) => name === "EventDispatch" && args.data.type === "scroll");
@@ -58,7 +61,7 @@ async function scrolling({ record }, browser, gateway) {
   record(
     milliseconds(
       "console.opened",
-      "the console shows a directory of 300,000",
+      "console: time to show a znode with 300,000 children",
       await page.evaluate(() => performance.now()),
     ),
   );
@@ -71,7 +74,7 @@ async function scrolling({ record }, browser, gateway) {
     const value = framesPerSecond(JSON.parse(await browser.stopTracing()));
     record({
       key: "console.frames",
-      title: "a directory of 300,000 scrolls, traced",
+      title: "console: scrolling 300,000 children, with tracing",
       unit: "frames/s",
       better: "more",
       value,
@@ -82,7 +85,7 @@ async function scrolling({ record }, browser, gateway) {
 
 export const console_ = {
   name: "console",
-  about: "the console in Chromium: weight and time of its first view, frames while 300,000 children scroll",
+  about: "the console in Chromium: download size, time to interactive, frame rate when scrolling 300,000 children",
   roles: ["ours"],
   turns: () => 1,
   async run(stage) {

@@ -1,4 +1,4 @@
-// Who takes part in the bench: ours, Apache's server, the bare Node.js server, and ours at another commit.
+// The benchmark targets: Vivarium (this checkout or another commit), Apache ZooKeeper, and the bare Node.js server.
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -17,11 +17,11 @@ import { ServerProcess } from "../../tests/interop/lib/server-process.mjs";
 import { startVivarium } from "../../tests/interop/lib/vivarium.mjs";
 import { zkShellProgram } from "../../tests/interop/shell/zk-shell.mjs";
 
-// Both run with the same zoo.cfg: no limit on clients of one address, for all of ours come from one.
+// All targets use the same zoo.cfg. The per-address connection limit is off because all load comes from one address.
 const config = { maxClientCnxns: 0, tickTime: 2000 };
 const jvm = ["-Xmx2g"];
 const VALUE_BYTES = 1024;
-/** Directories of runs that are not over. */
+/** Temporary directories that are still in use. They are removed on exit. */
 const directories = new Set();
 process.on("exit", () => directories.forEach(remove));
 
@@ -36,7 +36,7 @@ function remove(directory) {
   directories.delete(directory);
 }
 
-/** A server of ours, with the probe of its event loop. */
+/** Wraps a server process as a `RunningServer` that can report event-loop stalls. */
 function withStalls(server, reader) {
   return {
     pid: server.pid,
@@ -47,7 +47,7 @@ function withStalls(server, reader) {
   };
 }
 
-/** Words for benchmarks/drivers/recipes-worker.mjs and RecipeSpeed.java. */
+/** Returns the arguments for benchmarks/drivers/recipes-worker.mjs and RecipeSpeed.java. */
 const recipeArgs = (task, { port }, { seconds, crowd, batch }) =>
   [`127.0.0.1:${port}`, task, seconds, crowd, batch].map(String);
 
@@ -62,15 +62,15 @@ const ourRecipes =
 
 async function curatorsRecipes(...task) {
   await recipePartners.curator.prepare();
-  // Without flags that would make it slower or smaller than it is.
+  // Use the JVM's defaults, so that no flag slows Curator down or limits its heap.
   const options = { logLevel: "off", extraClasspath: [cached("java", "classes")], jvm: [] };
   return figuresOf(await must("java", await javaArgs("RecipeSpeed", recipeArgs(...task), options)));
 }
 
-/** Runs a program that prints much, for nobody. */
+/** Runs a program and discards its standard output. */
 async function unheard(command, args) {
   const [code] = await once(spawn(command, args, { stdio: ["ignore", "ignore", "inherit"] }), "exit");
-  if (code !== 0) throw new Error(`${command} ${args.join(" ")} ended with ${code}`);
+  if (code !== 0) throw new Error(`${command} ${args.join(" ")} exited with code ${code}`);
 }
 
 const ourLister = (checkout) => (file) =>
@@ -88,7 +88,7 @@ const ourShell = (checkout) => async (hosts) => {
   };
 };
 
-/** zkCli with the heap that zkCli.sh gives it. */
+/** Returns the command lines for zkCli and zk-shell. zkCli gets the same heap size as in zkCli.sh. */
 async function theirShells(hosts) {
   const zkCli = await javaArgs("org.apache.zookeeper.ZooKeeperMain", ["-server", hosts], { jvm: ["-Xmx256m"] });
   const zkShell = await zkShellProgram();
@@ -98,7 +98,7 @@ async function theirShells(hosts) {
   };
 }
 
-/** A contender whose servers `start` starts; `readerOf` gives each the reader of its stalls. */
+/** Creates a target whose servers are started by `start`. `readerOf` creates the stall reader for each server. */
 function contender({ name, role, start, kind, readerOf, runRecipe, listLog, backUp, shell, more = {} }) {
   const options = (reader) =>
     reader === undefined ? more : { ...more, env: reader.env, nodeFlags: [...reader.nodeFlags] };
@@ -141,7 +141,7 @@ function contender({ name, role, start, kind, readerOf, runRecipe, listLog, back
   };
 }
 
-/** Ours, from this checkout or another. */
+/** Vivarium, from this checkout or another one. */
 export const vivarium = ({ stallReader, name = "Vivarium", role = "ours", checkout = root }) =>
   contender({
     name,
@@ -159,7 +159,7 @@ export const vivarium = ({ stallReader, name = "Vivarium", role = "ours", checko
     shell: ourShell(checkout),
   });
 
-/** What clients are compared on. A disk would decide by its moods. */
+/** The server on which client-side code is compared. fsync is off so that disk latency does not affect the results. */
 export const common = {
   remove,
   async start(dataDir = makeDirectory()) {
@@ -180,7 +180,7 @@ export const apache = () =>
     shell: theirShells,
   });
 
-/** Framing and nothing behind it: see benchmarks/src/comparison/bare-server.ts. */
+/** The server that only implements the framing. See benchmarks/src/comparison/bare-server.ts. */
 export const bare = ({ stallReader }) => ({
   name: "bare Node.js",
   role: "bare",
@@ -194,7 +194,7 @@ export const bare = ({ stallReader }) => ({
     return withStalls(new ServerProcess({ name: "bare", port, dataDir, command: process.execPath, args, env }), reader);
   },
   async startEnsemble() {
-    throw new Error("the bare server is alone");
+    throw new Error("the bare server cannot form an ensemble");
   },
   async runRecipe() {
     throw new Error("the bare server has no recipes");
@@ -203,11 +203,15 @@ export const bare = ({ stallReader }) => ({
     throw new Error("the bare server has no shell");
   },
   async listLog() {
-    throw new Error("the bare server has no tools");
+    throw new Error("the bare server has no log tool");
   },
 });
 
-/** A built checkout of another commit, made once. @returns its directory and its short name */
+/**
+ * Checks out and builds another commit, unless that is already done.
+ *
+ * @returns The directory and the abbreviated commit hash.
+ */
 export function checkoutOf(commit) {
   const git = (...args) => execFileSync("git", args, { cwd: root, encoding: "utf8" }).trim();
   const hash = git("rev-parse", "--short=12", `${commit}^{commit}`);
@@ -222,7 +226,7 @@ export function checkoutOf(commit) {
   return { checkout, hash };
 }
 
-/** Takes the checkout away again. */
+/** Removes a checkout created by `checkoutOf`. */
 export function forgetCheckout(checkout) {
   execFileSync("git", ["worktree", "remove", "--force", checkout], { cwd: root });
 }

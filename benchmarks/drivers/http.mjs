@@ -1,4 +1,5 @@
-// The part "http": the gateway in a server's process. Reads, driven by wrk, and one change told to many, beside a bare server.
+// The "http" suite. Compares the embedded gateway with a bare Node.js HTTP server: read throughput under wrk, and the
+// time to broadcast one change to many subscribers.
 import { once } from "node:events";
 import { connect } from "node:net";
 import process from "node:process";
@@ -23,7 +24,7 @@ const answering = (base) =>
     ),
   );
 
-/** Runs `work` on a fresh server of ours whose gateway has its default settings. */
+/** Runs `work` against a new Vivarium server with default gateway settings. */
 export async function withGateway(contender, work) {
   const port = await freePort();
   const server = await contender.start(undefined, { "gateway.port": port });
@@ -39,7 +40,7 @@ export async function withGateway(contender, work) {
 
 async function readsInASecond(base) {
   const { stdout } = await must("wrk", ["-t1", `-c${CONNECTIONS}`, "-d1s", `${base}/v1/nodes/read`]);
-  if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(`not every read was answered:\n${stdout}`);
+  if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(`wrk reported failed reads:\n${stdout}`);
   return Number(/Requests\/sec:\s+([\d.]+)/.exec(stdout)[1]);
 }
 
@@ -56,7 +57,7 @@ async function withBare({ dataDir }, work) {
   }
 }
 
-/** Second by second in turns, after two that do not count. */
+/** Alternates between the two servers every second, after two warm-up seconds each. */
 async function reads({ scale, record }, gateway, bare) {
   await put(gateway, "/read", "x".repeat(SIZE_BYTES));
   for (let second = -2; second < scale.seconds; second++) {
@@ -67,7 +68,7 @@ async function reads({ scale, record }, gateway, bare) {
   }
 }
 
-/** From sending a write until the last reader has its data. */
+/** Measures the time from sending a write until the last subscriber has received its data. */
 async function events({ record }, gateway, { key, title }) {
   const readers = [];
   const news = new EventTarget();
@@ -104,7 +105,7 @@ async function events({ record }, gateway, { key, title }) {
 
 export const http = {
   name: "http",
-  about: "the gateway: GETs beside a bare Node.js HTTP server, and one change told to 5,000 readers",
+  about: "the gateway compared with a bare Node.js HTTP server: GETs, and broadcasting a change to 5,000 subscribers",
   roles: ["ours"],
   turns: ({ turns }) => turns,
   async run(stage) {
@@ -112,7 +113,7 @@ export const http = {
     await withGateway(stage.contender, (gateway) =>
       withBare(gateway, async (bare) => {
         await reads(stage, gateway, bare);
-        await events(stage, gateway, { key: "http.told", title: "from a write until 5,000 readers of events have it" });
+        await events(stage, gateway, { key: "http.told", title: "time for a write to reach 5,000 event subscribers" });
         await events(stage, bare, { key: "http.bare.told", title: "a bare server writes to 5,000 sockets" });
       }),
     );

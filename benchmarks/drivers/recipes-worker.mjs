@@ -1,5 +1,6 @@
-// Our recipes at one task of `npm run bench -- --only recipes`, in a process of their own, as tests/interop/java/src/RecipeSpeed.java does
-// it with Curator's: `node recipes-worker.mjs CHECKOUT HOST:PORT TASK SECONDS CROWD BATCH` prints its figures as JSON.
+// Runs one task of `npm run bench -- --only recipes` in a separate process and prints the results as JSON.
+// tests/interop/java/src/RecipeSpeed.java does the same with Curator.
+// Usage: node recipes-worker.mjs CHECKOUT HOST:PORT TASK SECONDS CONCURRENCY BATCH
 import { join } from "node:path";
 import process from "node:process";
 
@@ -18,10 +19,10 @@ async function lockAndUnlock() {
   return async () => (await mutex.acquire()).release();
 }
 
-/** A step of each, and how many operations that is. */
+/** Each task returns the number of operations in one step, and a function that runs one step. */
 const steps = {
   lock: async () => [1, await lockAndUnlock()],
-  /** Each waiter has a session of its own; a step is over when all have had the lock. */
+  /** Each waiter has a separate session. A step ends when every waiter has held the lock once. */
   async passedLock() {
     const waiters = await times(crowd, lockAndUnlock);
     return [crowd, () => Promise.all(waiters.map((waiter) => waiter()))];
@@ -54,7 +55,10 @@ const steps = {
   },
 };
 
-/** How many operations a second the median step is worth, one after the other: what else the machine does then counts less. */
+/**
+ * Runs steps sequentially and returns operations per second. Uses the median step time, which is less sensitive to
+ * other load on the machine.
+ */
 async function perSecond(forSeconds, [operations, step]) {
   const tookMs = [];
   const endMs = performance.now() + forSeconds * 1000;
@@ -67,7 +71,7 @@ async function perSecond(forSeconds, [operations, step]) {
   return (operations * 1000) / tookMs.sort((a, b) => a - b)[Math.floor(tookMs.length / 2)];
 }
 
-/** Memory outside of the heap is given back only a moment after its collection. */
+/** Returns the memory in use. Collects several times, because off-heap memory is freed shortly after a collection. */
 async function liveBytes() {
   for (let times = 0; times < 3; times++) {
     globalThis.gc();
@@ -77,7 +81,7 @@ async function liveBytes() {
   return heapUsed + arrayBuffers;
 }
 
-/** Until all nodes below the path are there, in a process that has done nothing before. */
+/** Measures the initial load of a TreeCache in a process that has not warmed up. */
 async function startCache(path) {
   const zk = await connect(address);
   const before = await liveBytes();

@@ -1,4 +1,4 @@
-// Servers side by side: plans the runs, shows how far they are, prints the tables, keeps the raw numbers, writes the docs.
+// The server benchmark: plans the runs, shows progress, prints the tables, saves the raw results and updates the docs.
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
@@ -24,22 +24,25 @@ import { console_ } from "./console.mjs";
 import { apache, bare, checkoutOf, common, forgetCheckout, vivarium } from "./contenders.mjs";
 import { http } from "./http.mjs";
 
-/** The last ones need programs of others, which interop installs. */
+/** All suites. The last two need third-party programs, which the interop helpers install. */
 export const parts = [...ownParts, http, console_];
 
-// So that Ctrl-C takes the servers and their directories along.
+// Exit through `process.exit`, so that the exit handlers stop the servers and remove their directories.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 
 const cache = join(root, ".cache", "bench");
 const docs = join(root, "docs");
 
-/** @param {{quick?: boolean, only?: string, turns?: string, seconds?: string, znodes?: string, compare?: string, from?: string, "write-docs"?: boolean}} values */
+/**
+ * @param {{quick?: boolean, only?: string, rounds?: string, seconds?: string, znodes?: string, compare?: string, from?:
+ *   string, "write-docs"?: boolean}} values
+ */
 export async function benchServers(values) {
   const results = values.from === undefined ? await measure(values) : JSON.parse(readFileSync(values.from, "utf8"));
   const isComparison = !results.names.theirs?.startsWith("Apache ");
   console.log(`\n${isComparison ? comparison(results) : sideBySide(results)}\n\n${remarks(results)}`);
   if (!values["write-docs"]) return;
-  if (isComparison) console.error("bench: --write-docs is for Vivarium beside Apache; nothing was written.");
+  if (isComparison) console.error("bench: --write-docs only applies to a comparison with Apache ZooKeeper; nothing was written.");
   else writeDocs(results);
 }
 
@@ -66,7 +69,7 @@ async function measure(values) {
     onProgress: (line) => display.progress(line),
     onFigure: ({ name }, turn, { title, unit, value }) =>
       display.print(
-        `  turn ${turn} ${name.padEnd(12)} ${title}: ${value < 10 ? value.toFixed(2) : Math.round(value)} ${unit}`,
+        `  round ${turn} ${name.padEnd(12)} ${title}: ${value < 10 ? value.toFixed(2) : Math.round(value)} ${unit}`,
       ),
     onFailure(where, error) {
       failures.push(where);
@@ -79,7 +82,7 @@ async function measure(values) {
   mkdirSync(cache, { recursive: true });
   const raw = join(cache, `${about.date.replace(/[:.]/g, "-")}.json`);
   writeFileSync(raw, resultsText(collector.results));
-  console.log(`\nRaw numbers: ${raw}`);
+  console.log(`\nRaw results: ${raw}`);
   return collector.results;
 }
 
@@ -97,14 +100,14 @@ function chosenParts(only) {
   const unknown = names.filter((name) => !parts.some((part) => part.name === name));
   if (unknown.length > 0) {
     console.error(
-      `bench: there is no part ${unknown.join(", ")}. The parts are: ${parts.map(({ name }) => name).join(", ")}.`,
+      `bench: unknown suite ${unknown.join(", ")}. Available suites: ${parts.map(({ name }) => name).join(", ")}.`,
     );
     process.exit(2);
   }
   return parts.filter(({ name }) => names.includes(name));
 }
 
-/** Lines that stay, and below them on a terminal one that changes; elsewhere that one is left out. */
+/** Prints log lines with a progress line below them. The progress line appears only on a terminal. */
 class Display {
   #line = "";
 
@@ -131,7 +134,7 @@ const commitHere = () =>
 
 const namesOf = ({ names }) => ({ ours: "Vivarium", theirs: names.theirs ?? "Apache 3.9.6" });
 
-/** The goals first, then everything else. */
+/** Formats the results that have a goal, followed by all others. */
 function sideBySide(results) {
   const goals = goalRows(results);
   const others = otherRows(results);
@@ -153,7 +156,7 @@ const comparison = (results) =>
 
 function aboutRun({ date, machine: where, commit, scale }) {
   const { turns, seconds, znodes } = scale;
-  return `${date.slice(0, 10)}, commit ${commit}; ${turns} turns, ${seconds} s per load, ${znodes.toLocaleString("en-US")} znodes; ${where}.`;
+  return `${date.slice(0, 10)}, commit ${commit}; ${turns} rounds, ${seconds} s per load, ${znodes.toLocaleString("en-US")} znodes; ${where}.`;
 }
 
 const remarks = ({ remarks: list }) => list.map((remark) => `- ${remark}`).join("\n");

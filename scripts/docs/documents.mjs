@@ -1,5 +1,6 @@
-// What the site holds beside the API: the pages, and all that they link to, so that no link needs the internet or a checkout.
-// Everything keeps its place: docs/tls.md becomes docs/tls.html, examples/presence.mjs becomes examples/presence.mjs.html.
+// Collects the site's content other than the API reference: the Markdown pages and every file that they link to, so
+// that the site works offline. Paths are preserved: docs/tls.md becomes docs/tls.html, and examples/presence.mjs
+// becomes examples/presence.mjs.html.
 import { execFileSync } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import { join, posix } from "node:path";
@@ -9,13 +10,13 @@ import { allPages, read, targetOf, titleOf, withLinks } from "./pages.mjs";
 const isPicture = (path) => /\.(png|svg|jpg|gif)$/.test(path);
 const languages = { ".mjs": "js", ".ts": "ts", ".yml": "yaml", ".yaml": "yaml" };
 
-/** Where a file of the checkout is on the site. */
+/** Returns the site URL of a repository file. */
 export function addressOf(path) {
   if (isPicture(path)) return path;
   return `${path.replace(/README\.md$/, "index").replace(/\.md$/, "")}.html`;
 }
 
-/** A page as it is, a folder as a list, any other file as its code. */
+/** Returns a page unchanged, a folder as a list of links, and any other file as a code block. */
 function markdownOf(path) {
   if (path.endsWith(".md")) return read(path);
   if (!statSync(join(root, path)).isDirectory())
@@ -25,18 +26,19 @@ function markdownOf(path) {
 }
 
 /**
- * @param {Map<string, string>} elsewhere addresses of files that the site shows in another way
- * @returns {{documents: {path: string, title: string, text: string}[], pictures: string[]}} with links that fit the site
+ * @param {Map<string, string>} overrides Site URLs for files that are not rendered as documents.
+ * @returns {{documents: {path: string, title: string, text: string}[], pictures: string[]}} Links are rewritten for the
+ *   site.
  */
 export function collectDocuments(elsewhere) {
   const paths = new Set(allPages());
   const documents = [];
-  // The set grows while it is walked.
+  // Linked files are added to the set during the iteration.
   for (const path of paths) {
     if (isPicture(path)) continue;
     const text = withLinks(markdownOf(path), (link) => {
       const target = targetOf(path, link);
-      // What is missing is told by the check of links, with the page that wants it.
+      // The link check reports missing files later, with the page that links to them.
       if (!elsewhere.has(target) && existsSync(join(root, target))) paths.add(target);
       return posix.relative(posix.dirname(path), elsewhere.get(target) ?? addressOf(target));
     });

@@ -1,4 +1,4 @@
-// The pages as they lie in the checkout: which there are, and what they are made of. Paths begin at its root.
+// Lists and parses the repository's Markdown pages. Paths are relative to the repository root.
 import { readdirSync, readFileSync } from "node:fs";
 import { join, posix, sep } from "node:path";
 import { root } from "../setup.mjs";
@@ -11,14 +11,17 @@ export function allPages() {
 }
 
 const FENCED = /^( *)(`{3,})(\w*)\n(.*?)^\1\2$/gms;
-/** Code comes first, so that what looks like a link in it is passed over. */
+/** Code is matched first, so that link-like text inside code is skipped. */
 const CODE_OR_LINK = new RegExp(`${FENCED.source}|\`[^\`\n]*\`|(?<=\\]\\()(?![a-z]+:)(?<link>[^)#\\s]+)`, "gms");
 
 export const titleOf = (text) => /^# (.*)/m.exec(text)?.[1];
 
 export const withoutBlocks = (text) => text.replace(FENCED, "");
 
-/** @returns {{language: string, code: string, before: string}[]} the fenced blocks, each with the line of text above it */
+/**
+ * @returns {{language: string, code: string, before: string}[]} The fenced blocks, each with the preceding line of
+ *   text.
+ */
 export function blocksOf(text) {
   return [...text.matchAll(FENCED)].map(({ 1: indent, 3: language, 4: code, index }) => ({
     language,
@@ -27,21 +30,21 @@ export function blocksOf(text) {
   }));
 }
 
-/** The path that a link of a page names. */
+/** Resolves a link on a page to a repository path. */
 export const targetOf = (page, link) => posix.join(posix.dirname(page), link).replace(/\/$/, "");
 
-/** The text, with what `change` makes of each link into the checkout. */
+/** Replaces each relative link in the text with the result of `change`. */
 export const withLinks = (text, change) =>
   text.replace(CODE_OR_LINK, (match, ...rest) => (rest.at(-1).link === undefined ? match : change(match)));
 
-/** @returns {{heading: string, text: string}[]} a page, cut before each heading of the second and third level */
+/** @returns {{heading: string, text: string}[]} The page split at each level 2 and level 3 heading. */
 export function sectionsOf(text) {
   return text
     .split(/^#{2,3} /m)
     .map((part, index) => ({ heading: index === 0 ? "" : part.split("\n")[0], text: part }));
 }
 
-/** @returns {{heading: string, entries: {text: string, path: string}[]}[]} what docs/README.md lists */
+/** @returns {{heading: string, entries: {text: string, path: string}[]}[]} The table of contents in docs/README.md. */
 export function contents() {
   const page = "docs/README.md";
   const entriesOf = (list) =>

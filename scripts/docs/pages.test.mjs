@@ -1,4 +1,4 @@
-// The pages keep their word, and what checks them can fail. The site itself is built and checked by `npm run docs`.
+// Tests the documentation's examples and the tools that check it. `npm run docs` builds and checks the site itself.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -28,7 +28,7 @@ for (const page of ["docs/guide.md", "docs/errors.md"]) {
 }
 
 for (const page of ["docs/tutorial.md", "docs/bindings.md"]) {
-  test(`the programs on ${page} are the files that it names`, () => {
+  test(`the programs on ${page} match the files that it links to`, () => {
     const programs = blocksOf(read(page)).filter(({ language }) => !["sh", "console", "text"].includes(language));
     assert.ok(programs.length > 3);
     for (const { code, before } of programs) assert.equal(code, read(targetOf(page, /\((.*)\):$/.exec(before)[1])));
@@ -45,19 +45,19 @@ test("docs/errors.md has a row for each code and each class", () => {
   assert.deepEqual(missing, []);
 });
 
-test("links to no file, to no heading, and what is loaded from the web are found", (t) => {
+test("the link check finds missing files, missing anchors and external resources", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "vivarium-site-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const links = ["a.html#here", "#here", "https://example.org/", "b.html", "#there"].map((to) => `<a href="${to}">`);
   writeFileSync(join(folder, "a.html"), `<h1 id="here">${links.join("")}<script src="https://example.org/a.js">`);
   assert.deepEqual(brokenLinks(folder), [
     "a.html: b.html is not on the site",
-    "a.html: #there names no heading",
-    "a.html: https://example.org/a.js would need the network",
+    "a.html: #there points to a missing anchor",
+    "a.html: https://example.org/a.js is an external resource",
   ]);
 });
 
-test("only links into the checkout are changed, and none in code", () => {
+test("only relative links outside code are rewritten", () => {
   const others = " [b](https://b) [c](#c) `d[0](e)`\n```js\nf[0](g)\n```\n";
   assert.equal(
     withLinks(`[\`a\`](a.md#x)${others}`, (link) => link.toUpperCase()),
@@ -76,12 +76,12 @@ test("commands are found in all three forms", () => {
   ]);
 });
 
-test("a command that fails, or prints something else, is found out", {
+test("a failing command or unexpected output is detected", {
   skip: process.platform === "win32",
 }, async (t) => {
   const terminal = (await newStage(t)).newTerminal();
   await terminal.type("seq 9 12", { output: patternOf("9\n…\n…2\n") });
-  await assert.rejects(terminal.type("false | cat"), /ended with 1/);
+  await assert.rejects(terminal.type("false | cat"), /Exited with code 1/);
   await assert.rejects(terminal.type("seq 2", { output: patternOf("1\n"), patienceMs: 100 }));
   await assert.rejects(terminal.type("sleep 0.2; false", { patienceMs: 0 }));
   await terminal.type("true");

@@ -1,5 +1,6 @@
-// The site, by TypeDoc: one generator for pages and API, whose result is read and searched without a server or a network.
-// It reads the declarations that the build has made, with a TypeScript of its own: ours (7) has no API that it could use.
+// Builds the documentation site with TypeDoc. The site includes the pages and the API reference, and can be read and
+// searched offline. TypeDoc reads the compiled declarations with a separate TypeScript version, because TypeScript 7
+// has no JavaScript API.
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { Application, Converter, OptionDefaults, TSConfigReader } from "typedoc";
@@ -10,7 +11,7 @@ import { Page, Router, Theme } from "./theme.mjs";
 
 const here = join(root, "scripts", "docs");
 
-/** The rooms that programs import. */
+/** The packages in the API reference. */
 const rooms = ["client", "recipes", "testkit"];
 const entryPoints = rooms.flatMap((room) => {
   const { exports } = JSON.parse(read(`packages/${room}/package.json`));
@@ -37,7 +38,7 @@ const options = {
   ],
   ignoredHighlightLanguages: ["mermaid"],
   markdownItOptions: { linkify: false },
-  // TypeDoc takes a block without a language for TypeScript.
+  // TypeDoc would highlight a block without a language as TypeScript.
   markdownItLoader: (parser) =>
     parser.core.ruler.push("plain", ({ tokens }) => {
       for (const token of tokens) if (token.type === "fence") token.info ||= "text";
@@ -54,21 +55,25 @@ const options = {
   logLevel: "Warn",
 };
 
-/** Writes the site into a folder, which is emptied first. @returns {Promise<string[]>} what went wrong */
+/**
+ * Builds the site in `folder`, which is emptied first.
+ *
+ * @returns {Promise<string[]>} The problems found.
+ */
 export async function buildSite(folder) {
   const app = await Application.bootstrap(options, [new TSConfigReader()]);
   app.renderer.defineTheme("vivarium", Theme);
   app.renderer.defineRouter("vivarium", Router);
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     for (const module of project.children) module.name = `@vivarium/${module.name.replace("/dist", "")}`;
-    // A record of the protocol is a type and a codec under one name; programs get only the type.
+    // A protocol record is both a type and a codec with the same name. Only the type is public.
     for (const each of Object.values(project.reflections))
       if (each.type?.name === "RecordCodec") project.removeReflection(each);
   });
   const project = await app.convert();
   if (project === undefined) return ["TypeDoc could not read the declarations: see above"];
 
-  // A link to a room's door leads to its reference.
+  // A link to a package's entry point leads to its API reference.
   const doors = rooms.map((room) => [`packages/${room}/src/index.ts`, `api/modules/_vivarium_${room}.html`]);
   const { documents, pictures } = collectDocuments(new Map(doors));
   for (const document of documents) {
@@ -82,5 +87,5 @@ export async function buildSite(folder) {
   for (const picture of pictures) cpSync(join(root, picture), join(folder, picture));
   cpSync(join(here, "assets", "charts.js"), join(folder, "assets", "charts.js"));
   cpSync(join(here, "node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js"), join(folder, "assets", "mermaid.js"));
-  return app.logger.hasErrors() || app.logger.hasWarnings() ? ["TypeDoc has complained: see above"] : [];
+  return app.logger.hasErrors() || app.logger.hasWarnings() ? ["TypeDoc reported warnings or errors: see above"] : [];
 }

@@ -1,13 +1,13 @@
-// Where our site differs from TypeDoc's own: pages keep their paths, docs/README.md is the navigation, a search finds
-// sections and not only pages, and charts are drawn.
+// Customizes TypeDoc's default theme: pages keep their paths, docs/README.md defines the navigation, the search indexes
+// sections, and Mermaid diagrams are rendered.
 import { DefaultTheme, DocumentReflection, IndexEvent, JSX, KindRouter, PageEvent, Slugger } from "typedoc";
 import { addressOf } from "./documents.mjs";
 import { allPages, contents, read, sectionsOf, titleOf } from "./pages.mjs";
 
-/** How much a section of a page counts in a search, beside a name of the API. */
+/** The search weight of a page section relative to an API name. */
 const PAGE_BOOST = 4;
 
-/** A page, or a section of one, at an address of our choice. */
+/** A page, or a section of a page, with an explicit URL. */
 export class Page extends DocumentReflection {
   constructor({ path, title, text, address = addressOf(path) }, parent) {
     super(title, parent, [{ kind: "text", text }], {});
@@ -35,7 +35,10 @@ export class Router extends KindRouter {
   }
 }
 
-/** The groups of docs/README.md. docs/recipes.md has docs/recipes/ below it; what is listed nowhere comes last. */
+/**
+ * Builds the navigation from docs/README.md. Pages in docs/recipes/ nest under docs/recipes.md. Unlisted pages come
+ * last.
+ */
 function navigationOfPages() {
   const groups = contents();
   const listed = ["README.md", "docs/README.md", ...groups.flatMap(({ entries }) => entries.map(({ path }) => path))];
@@ -66,7 +69,7 @@ export class Theme extends DefaultTheme {
       const script = (name) => JSX.createElement("script", { src: relativeURL(`assets/${name}`) });
       return JSX.createElement(JSX.Fragment, null, script("mermaid.js"), script("charts.js"));
     });
-    // Markdown wants a head for every table, also for one that has nothing to say there.
+    // Markdown requires a header row in every table. Remove the empty ones.
     renderer.on(PageEvent.END, (page) => {
       page.contents = page.contents.replace(/<thead>\s*<tr>(\s*<th><\/th>)+\s*<\/tr>\s*<\/thead>/g, "");
     });

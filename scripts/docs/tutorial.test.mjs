@@ -19,7 +19,7 @@ test("each command of the tutorial prints what the page shows", { skip: process.
   const [start, ...steps] = commandsOf(read("docs/tutorial.md"));
   assert.equal(start.command, "npm start");
   assert.ok(steps.length > 15);
-  // That would build first, while other tests run what is built.
+  // Start the server directly. `npm start` would rebuild while other tests are running the build output.
   await newTerminal().type(here("vivarium server --port 2181 &"), { output: patternOf(here(start.output)) });
 
   const terminal = newTerminal();

@@ -1,4 +1,4 @@
-// The command in an empty folder, as it was installed there: a server, an ensemble, and the bench against it.
+// Smoke tests for the installed `vivarium` command: a standalone server, an ensemble, and `vivarium bench`.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
@@ -16,19 +16,19 @@ class Command {
       stream.setEncoding("utf8").on("data", (text) => (this.output += text));
   }
 
-  /** The first match in what it prints. @throws when it ends without one, or a minute has passed */
+  /** Waits for output that matches the pattern. Throws if the process exits first or a minute passes. */
   async printed(pattern) {
     const late = AbortSignal.timeout(60_000);
     for (;;) {
       const match = pattern.exec(this.output);
       if (match !== null) return match;
       if (this.#child.exitCode !== null || late.aborted)
-        throw new Error(`it never printed ${pattern}:\n${this.output}`);
+        throw new Error(`the command did not print ${pattern}:\n${this.output}`);
       await Promise.race([this.#closed, once(this.#child.stdout, "data", { signal: late }).catch(() => {})]);
     }
   }
 
-  /** @returns {Promise<number | null>} its exit code */
+  /** @returns {Promise<number | null>} The exit code. */
   async end(signal) {
     if (signal !== undefined) this.#child.kill(signal);
     const [code] = await this.#closed;
@@ -36,11 +36,11 @@ class Command {
   }
 }
 
-/** From here on an ensemble counts up. Below what the system gives to those that ask for any port. */
+/** Returns a random base port for an ensemble, below the operating system's ephemeral port range. */
 const somePort = () => 20_000 + Math.floor(Math.random() * 9_000);
 
 async function tryOn(folder, node) {
-  // An ensemble that another Node.js has left there would insist on its ports.
+  // Remove data from an earlier run, because that ensemble's configuration has fixed ports.
   rmSync(join(folder, "data"), { recursive: true, force: true });
   const server = new Command(folder, node, ["server", "--port", "0", "--data-dir", "data/alone"]);
   await server.printed(/serves +127\.0\.0\.1:\d+\n/);
@@ -57,14 +57,22 @@ async function tryOn(folder, node) {
   return problems;
 }
 
-/** @returns {Promise<string[]>} what did not work in a folder in which `vivarium` is installed */
+/**
+ * Tests the `vivarium` command installed in `folder`.
+ *
+ * @returns {Promise<string[]>} The problems found.
+ */
 export async function tryCommand(folder, nodes) {
   const problems = [];
   for (const node of nodes) problems.push(...(await tryOn(folder, node).catch((error) => [error.message])));
   return problems;
 }
 
-/** @returns {Promise<string[]>} what did not work with vivarium.mjs in a folder; the server loads its libraries too */
+/**
+ * Tests vivarium.mjs in `folder`. The gateway and admin server are enabled, so that their dependencies are loaded too.
+ *
+ * @returns {Promise<string[]>} The problems found.
+ */
 export async function trySingleFile(folder, nodes) {
   const port = String(somePort());
   const place = ["--port", port, "--data-dir", "data/single"];

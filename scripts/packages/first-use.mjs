@@ -1,5 +1,5 @@
-// The first use of the README in a project of its own, in every way in which a program may find its modules: compiled, and
-// then run, against a server of the testkit.
+// Compiles the README's first example in a separate project with each module resolution mode, and runs it against a
+// testkit server.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { build } from "esbuild";
 import { root } from "../setup.mjs";
 
 const atLeast = (version, least) => Number.parseFloat(version) >= least;
-/** What `tsc --init` has written since 5.0, and nothing that makes it easier. */
+/** Strict options like those from `tsc --init` in TypeScript 5.0 and later. */
 const strict = { strict: true, target: "es2022", types: ["node"], outDir: "out" };
 
 /** @type {{name: string, type: "module" | "commonjs", options: object, from?: number, bundled?: boolean}[]} */
@@ -18,12 +18,15 @@ const modes = [
   { name: "commonjs", type: "commonjs", options: { module: "nodenext" }, from: 5.8 },
 ];
 
-/** The example as it stands, but for the server that it connects to; CommonJS has no await outside of functions. */
+/**
+ * Returns the example, changed to connect to a test server. For CommonJS, which has no top-level await, it is wrapped
+ * in a function.
+ */
 function program(type) {
   const example = readFileSync(join(root, "examples", "first-use.mjs"), "utf8");
   const lines = example.replace('process.argv[2] ?? "127.0.0.1:2181"', "server.connectString").split("\n");
   const isImport = (line) => line.startsWith("import ");
-  // So that the declarations of these are compiled too, and their code is loaded.
+  // These exports make the test also compile the recipes' declarations and load their code.
   const others = ['export { Mutex } from "@vivarium/recipes";', 'export { TreeCache } from "@vivarium/recipes";'];
   const imports = [...lines.filter(isImport), 'import { TestServer } from "@vivarium/testkit";', ...others];
   const body = [
@@ -41,13 +44,13 @@ const expected = /it says "hello", version 0\ndataChanged \/app\/greeting\n$/;
 function runOn(node, file) {
   const { stdout, stderr, status } = spawnSync(node, [file], { encoding: "utf8", timeout: 60_000 });
   if (status === 0 && stderr === "" && expected.test(stdout)) return [];
-  return [`${node} ${file} ended with ${status} and printed ${JSON.stringify(stdout + stderr)}`];
+  return [`${node} ${file} exited with code ${status} and printed ${JSON.stringify(stdout + stderr)}`];
 }
 
 /**
- * @param {{project: string, compiler: string, version: string, nodes: string[]}} options where the packages are installed,
- *   a TypeScript package and its version, and the programs of Node.js
- * @returns {Promise<string[]>} what did not compile or run
+ * @param {{project: string, compiler: string, version: string, nodes: string[]}} options The project with the installed
+ *   packages, the folder and version of TypeScript, and the Node.js binaries.
+ * @returns {Promise<string[]>} The compile and runtime errors.
  */
 export async function tryFirstUse({ project, compiler, version, nodes }) {
   const problems = [];
@@ -57,7 +60,7 @@ export async function tryFirstUse({ project, compiler, version, nodes }) {
     mkdirSync(folder);
     writeFileSync(join(folder, "package.json"), JSON.stringify({ type }));
     writeFileSync(join(folder, "first-use.ts"), program(type));
-    // Before 5.7 the libraries of TypeScript lacked types that ours and those of Node.js have.
+    // Before 5.7, TypeScript's standard library lacks types that Vivarium's and Node's declarations use.
     const compilerOptions = { ...strict, ...options, skipLibCheck: !atLeast(version, 5.7) };
     writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions, files: ["first-use.ts"] }));
     const tsc = spawnSync(process.execPath, [join(compiler, "bin", "tsc"), "-p", folder], { encoding: "utf8" });

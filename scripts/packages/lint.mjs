@@ -1,31 +1,31 @@
-// What a tarball must be: publint and Are The Types Wrong find nothing, it holds what runs and the pages, and links lead
-// to files that are published.
+// Lints a package tarball: publint and Are The Types Wrong must pass, it must contain only runtime files and
+// documentation, and its links must point to published files.
 import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 
-/** What may be at the top of a package. */
+/** The allowed top-level entries of a package. */
 const wanted = new Set(["package.json", "README.md", "LICENSE", "bin", "bundle", "dist", "docs", "examples"]);
 const unwanted = /\.test\.(js|d\.ts)|tsbuildinfo|^dist\/testing\/|\.d\.ts\.map$|node_modules/;
 
-/** @returns {Promise<string[]>} what is wrong with a package's types, as a program would find them */
+/** @returns {Promise<string[]>} The problems that a consumer would have with the package's types. */
 async function typeProblems(pack) {
   const { types, problems = [] } = await checkPackage(pack);
-  // A command has none.
+  // The CLI package has no types.
   if (types === false) return [];
   return (
     problems
-      // From Node.js 20.19 on, require() loads ES modules: a CommonJS program may have one.
+      // Since Node.js 20.19, require() can load ES modules.
       .filter(({ kind }) => kind !== "CJSResolvesToESM")
-      // Node.js 10 knew no "exports".
+      // The "node10" resolution mode does not support "exports".
       .filter(({ resolutionKind }) => resolutionKind !== "node10")
       .map((problem) => `types: ${JSON.stringify(problem)}`)
   );
 }
 
-/** @returns {string[]} links of the package's pages to files that nobody has published */
+/** @returns {string[]} The links in the package's pages that point to unpublished files. */
 function deadLinks(pack, published) {
   const pages = pack.listFiles().filter((file) => file.endsWith(".md"));
   return pages.flatMap((page) => {
@@ -35,10 +35,10 @@ function deadLinks(pack, published) {
         const web = /^https:\/\/unpkg\.com\/(vivarium|@vivarium\/\w+)\/(.*)$/.exec(link);
         if (web !== null) return !published.has(`${web[1]}/${web[2]}`);
         if (/^https?:/.test(link)) return false;
-        // npm shows a README without the files around it.
+        // Relative links in a README do not work on the npm website.
         return basename(page) === "README.md" || !pack.fileExists(join(dirname(page), link));
       })
-      .map((link) => `${basename(dirname(page))}/${basename(page)}: nobody finds ${link} from there`);
+      .map((link) => `${basename(dirname(page))}/${basename(page)}: broken link to ${link}`);
   });
 }
 
@@ -46,7 +46,7 @@ const open = (file) => createPackageFromTarballData(readFileSync(file));
 const pathsOf = (pack) => pack.listFiles().map((file) => file.replace(`/node_modules/${pack.packageName}/`, ""));
 let published;
 
-/** @returns {Promise<string[]>} what is wrong with one of the tarballs */
+/** @returns {Promise<string[]>} The problems in one tarball. */
 export async function lintTarball(file, files) {
   published ??= new Set(files.map(open).flatMap((pack) => pathsOf(pack).map((path) => `${pack.packageName}/${path}`)));
   const pack = open(file);
@@ -56,7 +56,7 @@ export async function lintTarball(file, files) {
   return [
     ...messages.map((message) => `publint: ${formatMessage(message, pkg, { color: false })}`),
     ...(await typeProblems(pack)),
-    ...strange.map((path) => `${path} is of no use there`),
+    ...strange.map((path) => `${path} should not be published`),
     ...deadLinks(pack, published),
   ].map((problem) => `${pack.packageName}: ${problem}`);
 }

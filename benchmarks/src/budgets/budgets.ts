@@ -1,10 +1,11 @@
 /**
- * What a request may cost: rows are workloads, columns figures, in the units of `figures.ts`. Everything here was
- * measured; `npm run guard -- --budget` prints the rows anew. A higher number needs its reason in the commit message.
+ * The performance budgets: the maximum cost of a request. Rows are workloads, and columns are the metrics defined in
+ * `metrics.ts`. All values were measured; `npm run budgets -- --print` prints the current ones. Explain any increase in
+ * the commit message.
  */
 import { type Figures, figures } from "./figures.ts";
 
-/** How much JavaScript's own objects take depends on V8: these were measured with Node.js of this major version. */
+/** The Node.js major version with which the heap budgets were measured. Object sizes depend on the V8 version. */
 export const HEAP_MEASURED_ON_NODE = 20;
 
 // biome-ignore format: a table

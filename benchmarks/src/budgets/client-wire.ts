@@ -1,13 +1,13 @@
-/**
- * The server's end of a client's connection, without a client: the guard feeds it bytes and counts the packets that come
- * back, so that all that is measured is the server. Everything is taken at once, as by a socket that is never full.
- */
 import type { Clock, Connection } from "@vivarium/core/runtime";
 import type { Counts } from "./counts.ts";
 
 const ERR_OFFSET = 16;
 const nothing = (): void => {};
 
+/**
+ * A fake client connection, as seen by the server. The benchmark feeds it request bytes and counts the packets that the
+ * server writes, so that only the server is measured. It never applies backpressure.
+ */
 export class ClientWire implements Connection {
   readonly remoteAddress = "127.0.0.1";
   readonly remotePort: number;
@@ -19,9 +19,9 @@ export class ClientWire implements Connection {
   onDrain: () => void = nothing;
   onEnd: () => void = nothing;
   onClose: (error: Error | null) => void = nothing;
-  /** Replies and watch events that have come, the answer to the ConnectRequest first. */
+  /** Number of packets received: the ConnectResponse, replies and watch events. */
   packets = 0;
-  /** Why what is measured would mean nothing, if something went wrong. */
+  /** The error that invalidates the measurement, if one occurred. */
   problem: string | null = null;
   readonly #clock: Clock;
   readonly #counts: Counts;
@@ -39,16 +39,16 @@ export class ClientWire implements Connection {
     this.#counts.socketBytes += bytes.length;
     let at = 0;
     while (at + 4 <= bytes.length) {
-      // A reply says how it went; the answer to the ConnectRequest, which comes first, has no such field.
-      if (this.packets > 0 && int(bytes, at + ERR_OFFSET) !== 0) this.problem = "the server refused a request";
+      // Check the reply's error code. The first packet is the ConnectResponse, which has none.
+      if (this.packets > 0 && int(bytes, at + ERR_OFFSET) !== 0) this.problem = "the server rejected a request";
       at += 4 + int(bytes, at);
       this.packets++;
     }
-    if (at !== bytes.length) this.problem = "a packet was sent in more than one write, which the guard cannot follow";
+    if (at !== bytes.length) this.problem = "a packet was split across several writes, which the fake connection does not support";
     return true;
   }
 
-  /** What the client has sent, at once or when the server reads again. */
+  /** Delivers bytes from the client, or queues them while the server has paused reading. */
   feed(chunk: Uint8Array): void {
     if (this.#paused) this.#waiting.push(chunk);
     else this.onData(chunk);

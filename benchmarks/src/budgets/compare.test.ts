@@ -21,7 +21,7 @@ const allocators = [
   { where: "subarray", bytes: 200 },
 ];
 
-/** What comes out when one figure is measured as `value`. */
+/** Compares a measurement in which only one metric differs from the budget. */
 function verdictOn(figure: FigureName, value: number, { judgesHeap = true, allowed = budget } = {}) {
   const measured = { figures: { ...allowed, [figure]: value }, allocators };
   const { worse, better } = compare({ workload: "setData", measured, budget: allowed, judgesHeap });
@@ -49,17 +49,17 @@ for (const [figure, value, expected] of table) {
   });
 }
 
-test("the heap is not judged by a budget of another V8", () => {
+test("the heap budget is ignored on another V8 version", () => {
   assert.deepEqual(verdictOn("heap", 5000, { judgesHeap: false }), same);
 });
 
-test("where a request allocates next to nothing, one small object more is found, and less than one is not", () => {
+test("with a tiny heap budget, one extra small object is a regression but a smaller difference is not", () => {
   const allowed = { ...budget, heap: 34 };
   assert.deepEqual(verdictOn("heap", 42, { allowed }), same);
   assert.deepEqual(verdictOn("heap", 50, { allowed }), { worse: ["heap"], better: [] });
 });
 
-test("a finding names workload, figure, what was measured, the budget, and who allocates", () => {
+test("a finding names the workload, metric, measured value, budget and top allocators", () => {
   const measured = { figures: { ...budget, heap: 1100, copied: 512 }, allocators };
   const { worse, better } = compare({ workload: "setData", measured, budget });
   assert.deepEqual(

@@ -1,8 +1,7 @@
-/** What was measured beside what is allowed: which figures are worse, and which are so much better that the budget should follow. */
 import { type Figures, figures } from "./figures.ts";
 import type { Measured } from "./measure.ts";
 
-/** As much better than its budget, as a part of it, that the budget should be lowered. */
+/** The relative improvement above which the budget should be lowered. */
 const CLEARLY_BETTER = 0.05;
 
 export interface Finding {
@@ -22,10 +21,14 @@ export interface CompareOptions {
   readonly workload: string;
   readonly measured: Measured;
   readonly budget: Figures;
-  /** False where the budget's figures of the heap were measured with another V8. Default true. */
+  /** Set to false if the heap budget was measured with another V8 version. Default: true. */
   readonly judgesHeap?: boolean;
 }
 
+/**
+ * Compares a measurement with its budget. Returns the metrics that are over budget, and those that improved enough to
+ * lower the budget.
+ */
 export function compare({ workload, measured, budget, judgesHeap = true }: CompareOptions): Verdict {
   const worse: Finding[] = [];
   const better: Finding[] = [];

@@ -1,14 +1,6 @@
-/**
- * Counts bytes copied from one piece of memory to another, by standing in the place of the functions that do it:
- * `set`, `slice` and `copyWithin` of typed arrays, `copy` and `concat` of Buffer, `slice` of ArrayBuffer, and typed arrays
- * made of others. For a process that does nothing else: while it is on, each of these is slower.
- *
- * Not seen: copies made byte by byte in JavaScript, as jute does for strings and other short pieces, what DataView writes,
- * and what Node.js does inside.
- */
 type Method = (this: unknown, ...args: unknown[]) => unknown;
 
-/** A function to stand in for, where it is, and how many bytes a call of it copied. */
+/** A function to patch, and how to compute the number of bytes that a call copied. */
 interface Copier {
   readonly owner: object;
   readonly name: string;
@@ -39,6 +31,14 @@ function copiedWithin(self: unknown, from: unknown, to: unknown): number {
   return Math.max(0, ((to as number | undefined) ?? length) - (from as number)) * BYTES_PER_ELEMENT;
 }
 
+/**
+ * Counts copied bytes by patching the functions that copy memory: `set`, `slice` and `copyWithin` of typed arrays,
+ * `copy`, `concat` and `from` of Buffer, `ArrayBuffer.slice`, and the Uint8Array constructor. The patches are global
+ * and slow, so use the meter only in a dedicated process.
+ *
+ * It does not see byte-by-byte copies in JavaScript (jute uses them for strings and short values), DataView writes, or
+ * copies inside Node.js.
+ */
 export class CopyMeter {
   bytes = 0;
   #restore: (() => void)[] = [];
@@ -53,7 +53,7 @@ export class CopyMeter {
     for (const restore of this.#restore.splice(0)) restore();
   }
 
-  /** What `act` copies is not counted: it is not the server that does it. */
+  /** Runs `act` without counting its copies. Used for work that is not the server's. */
   without<T>(act: () => T): T {
     const before = this.#paused;
     this.#paused = true;
@@ -72,7 +72,7 @@ export class CopyMeter {
     const original = Reflect.get(owner, name) as Method;
     const meter = this;
     const standIn: Method = function (...args) {
-      // What one of these does by means of another is counted once.
+      // If one patched function calls another, count the copy only once.
       const result = meter.without(() => original.apply(this, args));
       meter.#count(bytes(args, result, this));
       return result;

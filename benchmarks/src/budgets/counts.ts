@@ -1,22 +1,22 @@
-/**
- * What servers ask of the outside world, counted on its way: the ports of a server, each with a counter in front of it.
- * What stands behind them (memory, a turn loop) is not counted.
- */
 import type { Clock, Disk, DiskFile, OpenMode, Timer } from "@vivarium/core/runtime";
 
+/**
+ * Returns zeroed I/O counters. The wrappers in this file count a server's calls to its clock and disk. Work inside the
+ * fake implementations is not counted.
+ */
 export const noCounts = () => ({
-  /** Writes to sockets, of clients and of other servers. */
+  /** Writes to client and quorum sockets. */
   socketWrites: 0,
   socketBytes: 0,
-  /** Writes to files and changes of their size. */
+  /** File writes and truncations. */
   diskWrites: 0,
   diskBytes: 0,
   diskSyncs: 0,
   /** Timers set. */
   timers: 0,
-  /** Calls to be made in a later turn of the event loop. */
+  /** Callbacks deferred to a later event-loop turn. */
   deferred: 0,
-  /** Turns of the event loop until everything was answered. */
+  /** Event-loop turns until all responses were sent. */
   turns: 0,
 });
 export type Counts = ReturnType<typeof noCounts>;
@@ -50,7 +50,9 @@ export class CountedClock implements Clock {
   }
 }
 
-/** What is written to a transaction log is counted and forgotten: nobody reads it, and it would fill the memory. */
+/**
+ * Wraps a disk with counters. Transaction log data is discarded, because it is never read and would fill the memory.
+ */
 export function countedDisk({ disk, clock, counts }: { disk: Disk; clock: Clock; counts: Counts }): Disk {
   const open = async (path: string, mode: OpenMode): Promise<DiskFile> => {
     const forgets = mode === "create" && /\/log\.[0-9a-f]+$/.test(path);
@@ -100,7 +102,7 @@ function countedFile(file: DiskFile, counts: Counts): DiskFile {
   };
 }
 
-/** Takes everything, keeps nothing, and says so one turn later. */
+/** A file that discards all writes and completes them one event-loop turn later. */
 class ForgetfulFile implements DiskFile {
   readonly path: string;
   readonly #clock: Clock;
@@ -125,7 +127,7 @@ class ForgetfulFile implements DiskFile {
   }
 
   async read(): Promise<number> {
-    throw new Error(`${this.path} was not kept`);
+    throw new Error(`cannot read ${this.path}: its contents were discarded`);
   }
 
   async truncate(size: number): Promise<void> {

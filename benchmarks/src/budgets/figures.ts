@@ -1,4 +1,3 @@
-/** The figures by which a request's cost is judged. Of all of them less is better. */
 import type { CountName } from "./counts.ts";
 
 export type FigureName = "heap" | "buffers" | "copied" | CountName;
@@ -7,17 +6,18 @@ export type Figures = Readonly<Record<FigureName, number>>;
 export interface Figure {
   readonly name: FigureName;
   readonly about: string;
-  /** It is given per this many requests. */
+  /** The value is reported per this many requests. */
   readonly per: 1 | 1000;
-  /** How much more than the budget is still called the same, as a part of it: what one run differs from another. */
+  /** The allowed excess as a fraction of the budget. It covers run-to-run variation. */
   readonly tolerance: number;
-  /** Up to so much more is the same in any case. */
+  /** An absolute excess that is always allowed. */
   readonly slack?: number;
 }
 
-/** Less than V8's smallest object: what is compiled a little differently is no finding, one object per request is. */
+/** Smaller than V8's smallest object, so JIT variation passes but one extra object per request fails. */
 const HEAP_SLACK_BYTES = 8;
 
+/** The metrics that make up the cost of a request. Lower is better for all of them. */
 export const figures: readonly Figure[] = [
   { name: "heap", about: "bytes allocated on the JavaScript heap", per: 1, tolerance: 0.02, slack: HEAP_SLACK_BYTES },
   { name: "buffers", about: "bytes of ArrayBuffers allocated", per: 1, tolerance: 0.05 },
@@ -26,8 +26,8 @@ export const figures: readonly Figure[] = [
   { name: "diskBytes", about: "bytes written to disk", per: 1, tolerance: 0 },
   { name: "socketWrites", about: "writes to sockets", per: 1000, tolerance: 0 },
   { name: "diskWrites", about: "writes to disk", per: 1000, tolerance: 0 },
-  { name: "diskSyncs", about: "syncs of the disk", per: 1000, tolerance: 0 },
+  { name: "diskSyncs", about: "disk syncs", per: 1000, tolerance: 0 },
   { name: "timers", about: "timers set", per: 1000, tolerance: 0 },
-  { name: "deferred", about: "calls put off to a later turn of the event loop", per: 1000, tolerance: 0 },
-  { name: "turns", about: "turns of the event loop until all is answered", per: 1000, tolerance: 0 },
+  { name: "deferred", about: "callbacks deferred to a later event-loop turn", per: 1000, tolerance: 0 },
+  { name: "turns", about: "event-loop turns until all responses are sent", per: 1000, tolerance: 0 },
 ];

@@ -1,4 +1,4 @@
-/** The guard itself: it gives the same numbers each time, and finds a server that has become worse. */
+/** Tests that the budget check is repeatable and detects injected regressions. */
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -28,7 +28,7 @@ async function worseFigures(plant: PlantName): Promise<string[]> {
   return worse.map(({ figure }) => figure);
 }
 
-/** What must be found at least: whatever a server does more may also take memory. */
+/** The metrics that each regression must exceed. Others may be exceeded too, because extra work also allocates. */
 const expected: readonly [plant: PlantName, figures: string[]][] = [
   ["copies what arrives", ["buffers", "copied"]],
   ["a closure per write", ["heap"]],
@@ -38,7 +38,7 @@ const expected: readonly [plant: PlantName, figures: string[]][] = [
 ];
 
 for (const [plant, figures] of expected) {
-  test(`a server with the flaw "${plant}" is worse by ${figures.join(" and ")}`, async () => {
+  test(`the regression "${plant}" exceeds the budget for ${figures.join(" and ")}`, async () => {
     const found = await worseFigures(plant);
     assert.deepEqual(
       figures.filter((figure) => found.includes(figure)),
@@ -47,11 +47,11 @@ for (const [plant, figures] of expected) {
   });
 }
 
-test("the same server measured again has the same counts, and its heap differs by less than the tolerance", async () => {
+test("a repeated measurement gives the same counts and a heap value within the tolerance", async () => {
   assert.deepEqual(await worseFigures("none"), []);
 });
 
-test("every workload has a budget for every figure, and nothing else has", () => {
+test("there is exactly one budget for each workload and metric", () => {
   assert.deepEqual(
     [...budgets.keys()],
     workloads.map(({ name }) => name),

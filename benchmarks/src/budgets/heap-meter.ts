@@ -1,9 +1,8 @@
 /**
- * How much memory a piece of work allocates, to the byte: by how far V8's young generation and Node.js's count of
- * ArrayBuffers have grown, in a process whose young generation is so large that nothing is collected meanwhile. The flags
- * for that are in `vm-flags.ts`.
+ * Measures allocations exactly, from the growth of V8's young generation and of Node's ArrayBuffer total. This requires
+ * a young generation large enough that no garbage collection runs meanwhile; see `vmFlags`.
  *
- * Which functions allocated it, V8's sampling profiler tells, within a few percent.
+ * V8's sampling heap profiler attributes the allocations to functions, accurate to a few percent.
  */
 import { type HeapProfiler, Session } from "node:inspector";
 import process from "node:process";
@@ -12,11 +11,15 @@ import { GCProfiler, getHeapSpaceStatistics } from "node:v8";
 export interface Allocated {
   /** Bytes on the JavaScript heap. */
   readonly heap: number;
-  /** Bytes of ArrayBuffers, which lie outside it. */
+  /** Bytes in ArrayBuffers, which are outside the heap. */
   readonly buffers: number;
 }
 
-/** @throws Error when memory was collected meanwhile, so that nobody knows how much there was */
+/**
+ * Returns the memory that `work` allocates.
+ *
+ * @throws Error if a garbage collection ran, which invalidates the measurement.
+ */
 export async function allocatedBy(work: () => Promise<void>): Promise<Allocated> {
   globalThis.gc?.();
   const profiler = new GCProfiler();
@@ -25,7 +28,7 @@ export async function allocatedBy(work: () => Promise<void>): Promise<Allocated>
   await work();
   const after = inUse();
   const collections = profiler.stop().statistics.length;
-  if (collections > 0) throw new Error(`V8 collected garbage ${collections} times in one measurement: make it shorter`);
+  if (collections > 0) throw new Error(`V8 ran ${collections} garbage collections during one measurement; use a shorter workload`);
   return { heap: after.heap - before.heap, buffers: after.buffers - before.buffers };
 }
 
@@ -38,14 +41,14 @@ function inUse(): Allocated {
 }
 
 export interface Allocator {
-  /** As "prepare tree/prepare.js:51". */
+  /** The function and its location, such as "prepare tree/prepare.js:51". */
   readonly where: string;
   readonly bytes: number;
 }
 
 const SAMPLING_INTERVAL_BYTES = 1024;
 
-/** The functions that allocate while `work` is done, the greatest first. */
+/** Returns the functions that allocate during `work`, largest first. */
 export async function allocatorsOf(work: () => Promise<void>): Promise<Allocator[]> {
   const session = new Session();
   session.connect();
@@ -73,7 +76,7 @@ export async function allocatorsOf(work: () => Promise<void>): Promise<Allocator
   return [...bytes].map(([where, bytes]) => ({ where, bytes })).sort((a, b) => b.bytes - a.bytes);
 }
 
-/** V8 counts lines from 0; its own functions have no file. */
+/** Formats a call frame. V8's line numbers are zero-based, and built-in functions have no file. */
 function placeOf({ functionName, url, lineNumber }: { functionName: string; url: string; lineNumber: number }): string {
   const name = functionName === "" ? "(anonymous)" : functionName;
   if (url === "") return name;

@@ -1,4 +1,4 @@
-/** What a request costs, counted: the regression guard. */
+/** Performance budgets: deterministic counts of what a request costs, used to detect regressions. */
 export { budgets, HEAP_MEASURED_ON_NODE } from "./budgets.ts";
 export { compare, type Finding, type Verdict } from "./compare.ts";
 export { type Figure, type FigureName, type Figures, figures } from "./figures.ts";

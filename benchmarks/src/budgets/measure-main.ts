@@ -1,4 +1,4 @@
-/** A process that measures the workload that its argument names. */
+/** Entry point of the process that measures one workload. Its argument is the workload's name. */
 import process from "node:process";
 import { printMeasured } from "./print-measured.ts";
 

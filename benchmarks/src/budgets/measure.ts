@@ -1,7 +1,3 @@
-/**
- * What one workload costs: first the memory that it allocates, while nothing else looks on; then everything that can be
- * counted, with the copy meter on. Only in a process started with `vmFlags`, which does nothing else.
- */
 import { type CountName, noCounts } from "./counts.ts";
 import { type FigureName, type Figures, figures } from "./figures.ts";
 import { type Allocated, type Allocator, allocatedBy, allocatorsOf } from "./heap-meter.ts";
@@ -11,13 +7,13 @@ import type { Workload } from "./workloads.ts";
 
 export interface Measured {
   readonly figures: Figures;
-  /** The functions that allocate most, in bytes per request. */
+  /** The functions that allocate the most, in bytes per request. */
   readonly allocators: readonly Allocator[];
 }
 
-/** Replies and events before anything is measured: V8 has compiled by then what it is going to compile. */
+/** Number of warm-up replies and events, enough for V8 to finish optimizing. */
 const WARM_UP_PACKETS = 15_000;
-/** Odd, for a median: something rare, such as a table that doubles, falls into one of them. */
+/** An odd number, for a median. The median excludes rare events such as a hash table resize. */
 const HEAP_MEASUREMENTS = 5;
 const COUNT_MEASUREMENTS = 5;
 const ALLOCATORS_SHOWN = 3;
@@ -26,6 +22,10 @@ type Work = () => Promise<void>;
 type Counted = Record<CountName | "copied", number>;
 const countNames = [...(Object.keys(noCounts()) as CountName[]), "copied"] as const;
 
+/**
+ * Measures the cost of one workload. Allocations are measured first, without other instrumentation. The counters and
+ * the copy meter follow. Must run in a dedicated process started with `vmFlags`.
+ */
 export async function measure(workload: Workload, plant?: Plant): Promise<Measured> {
   const stage = await Stage.open({ ...workload, plant });
   for (const request of workload.prepare) await stage.play([[chunkOf([request])]], [1]);
@@ -44,7 +44,7 @@ export async function measure(workload: Workload, plant?: Plant): Promise<Measur
   };
 }
 
-/** Each call makes the requests of one measurement, and a function that plays them. */
+/** Returns a factory. Each call encodes the requests for one measurement and returns a function that sends them. */
 function player(stage: Stage, { connections, rounds, packets, sends }: Workload): () => Work {
   const everyone = Array.from({ length: connections }, (_, connection) => connection);
   const wanted = everyone.map(packets);
@@ -63,16 +63,16 @@ async function memoryOf(stage: Stage, next: () => Work): Promise<Allocated> {
   for (let i = 0; i < HEAP_MEASUREMENTS; i++) {
     const before = stage.counts.turns;
     const busy = await allocatedBy(next());
-    // What measuring itself and turning the loop allocate is taken off.
+    // Subtract the allocations of the measurement itself and of the idle event loop.
     const idle = await allocatedBy(() => stage.idle(stage.counts.turns - before));
     measured.push({ heap: busy.heap - idle.heap, buffers: busy.buffers - idle.buffers });
   }
-  // Buffers are often allocated for many requests at a time, so only all measurements together say how much it is.
+  // One buffer often serves many requests, so use the mean instead of the median.
   const buffers = measured.reduce((sum, one) => sum + one.buffers, 0) / HEAP_MEASUREMENTS;
   return { heap: median(measured.map(({ heap }) => heap)), buffers };
 }
 
-/** Of each count, what it usually is in one measurement: a timer that comes once a second falls into one of them. */
+/** Returns the median of each counter, which excludes periodic work such as a once-per-second timer. */
 async function countsOf({ counts, copies }: Stage, next: () => Work): Promise<Counted> {
   const totals = (): Counted => ({ ...counts, copied: copies.bytes });
   const measured: Counted[] = [];

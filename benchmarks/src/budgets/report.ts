@@ -1,9 +1,9 @@
-/** Measured figures as text: beside their budgets for people, and as the rows of `budgets.ts`. */
+/** Formats measurements as a table for reading, or as source code for `budgets.ts`. */
 import { type Figures, figures } from "./figures.ts";
 
 type ByWorkload = ReadonlyMap<string, Figures>;
 
-/** One line per workload; a figure that is not what the budget says has the budget in brackets. */
+/** Formats one line per workload. A value that differs from its budget is followed by the budget in parentheses. */
 export function besideBudgets(measured: ByWorkload, budgets: ByWorkload): string {
   const head = ["", ...figures.map(({ name, per }) => (per === 1 ? name : `${name}/k`))];
   const rows = [...measured].map(([workload, values]) => {
@@ -16,7 +16,7 @@ export function besideBudgets(measured: ByWorkload, budgets: ByWorkload): string
   return aligned([head, ...rows], "  ");
 }
 
-/** The rows of the table in `budgets.ts`, with what was measured as the budget. */
+/** Formats the measurements as rows for the table in `budgets.ts`. */
 export function asCode(measured: ByWorkload): string {
   const head = ["  //", ...figures.map(({ name }) => name)];
   const rows = [...measured].map(([workload, values]) => {
@@ -26,7 +26,7 @@ export function asCode(measured: ByWorkload): string {
   return aligned([head, ...rows], " ");
 }
 
-/** The first column to the left, the others to the right. */
+/** Aligns the first column left and the others right. */
 function aligned(rows: readonly (readonly string[])[], gap: string): string {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   return rows

@@ -1,4 +1,4 @@
-/** Requests as the bytes that a client sends. */
+/** Encodes client requests for the workloads. */
 import { type Codec, Writer } from "@vivarium/core/jute";
 import {
   ConnectRequest,
@@ -15,7 +15,7 @@ import {
 const SESSION_TIMEOUT_MS = 40_000;
 const PASSWORD_BYTES = 16;
 
-/** Writes one request, length and all. */
+/** Writes one request, including its length prefix. */
 export type Request = (writer: Writer) => void;
 
 const request =
@@ -27,7 +27,7 @@ const request =
       codec.write(writer, value);
     });
 
-/** `size` bytes that nobody looks at. */
+/** Returns `size` bytes of filler data. */
 const dataOf = (size: number): Uint8Array => new Uint8Array(size).fill(120);
 const set = (path: string, size: number) => ({ path, data: dataOf(size), version: -1 });
 
@@ -71,7 +71,7 @@ export function connectFrame(): Uint8Array {
   return chunkOf([write]);
 }
 
-/** Requests as one piece, in memory outside the heap, as a socket has it: V8 keeps small arrays of bytes elsewhere. */
+/** Encodes requests into one off-heap chunk, as a socket would deliver it. V8 would keep a small array on the heap. */
 export function chunkOf(list: readonly Request[]): Uint8Array {
   const writer = new Writer();
   for (const write of list) write(writer);

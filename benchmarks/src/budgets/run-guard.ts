@@ -1,4 +1,3 @@
-/** Measures every workload, each in a process of its own, so that what one makes V8 compile means nothing to another. */
 import { execFile } from "node:child_process";
 import { availableParallelism } from "node:os";
 import process from "node:process";
@@ -13,11 +12,15 @@ const MAX_OUTPUT_BYTES = 1 << 20;
 export interface GuardOptions {
   /** Names of workloads. */
   readonly names: readonly string[];
-  /** The program that measures the one that its last argument names, with the arguments before. */
+  /** The script that measures a workload, and its leading arguments. The workload's name is appended. */
   readonly program?: readonly string[];
 }
 
-/** @throws Error when a workload could not be measured, with what its process said */
+/**
+ * Measures each workload in a separate process, so that one workload's JIT state cannot affect another.
+ *
+ * @throws Error if a workload fails. The error includes the output of its process.
+ */
 export async function measureAll({ names, program = [measureMain] }: GuardOptions): Promise<Map<string, Measured>> {
   const found = new Map<string, Measured>();
   const left = [...names];

@@ -1,10 +1,3 @@
-/**
- * Where a workload plays: one server or three as they are, on a turn loop, a counted disk and network in memory, and the
- * connections of clients. Everything that a run does follows from the workload, so that two runs do exactly the same.
- *
- *   rounds ─► ClientWire ─► server ─► CountedClock, countedDisk, ClientWire      (all add to one Counts)
- *                             └─► other servers, over a MemoryNetwork
- */
 
 import { MemoryDisk, MemoryNetwork, type Network, SeededRandom, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
@@ -16,16 +9,16 @@ import { CountedClock, countedDisk, noCounts } from "./counts.ts";
 import { connectFrame } from "./requests.ts";
 import { TurnLoop } from "./turn-loop.ts";
 
-// Loading takes real time, which a virtual clock does not wait for.
+// Load this module up front: a dynamic import takes real time, which the virtual clock does not wait for.
 await loadMembership();
 
 const CLIENT_PORT = 2181;
 const FIRST_WIRE_PORT = 40_000;
 
-/** One chunk for each connection; together they are what is sent in one turn. */
+/** The chunks sent in one event-loop turn, one per connection. */
 export type Round = readonly Uint8Array[];
 
-/** Changes the ports that a server gets: how a test makes a server worse than it is. */
+/** Modifies a server's environment. Tests use it to inject a performance regression. */
 export type Plant = (ports: Partial<ServerPorts>) => Partial<ServerPorts>;
 
 export interface StageOptions {
@@ -34,6 +27,13 @@ export interface StageOptions {
   readonly plant?: Plant | undefined;
 }
 
+/**
+ * One or three real servers with their client connections, on a virtual event loop and an in-memory disk and network. A
+ * run is deterministic: it depends only on the workload.
+ *
+ *   rounds ─► FakeConnection ─► server ─► CountedClock, countedDisk, FakeConnection   (all add to one Counts)
+ *                                 └─► other servers, over a MemoryNetwork
+ */
 export class Stage {
   readonly counts = noCounts();
   readonly copies = new CopyMeter();
@@ -44,7 +44,7 @@ export class Stage {
 
   private constructor() {}
 
-  /** Servers in service, and a session on each connection. */
+  /** Starts the servers, waits until they serve clients, and opens a session on each connection. */
   static async open({ servers, connections, plant = (ports) => ports }: StageOptions): Promise<Stage> {
     const stage = new Stage();
     const starting = hosts(servers).map((host, index) => stage.#start({ host, index, servers, plant }));
@@ -69,7 +69,10 @@ export class Stage {
     return startServer({ config, logger: silentLogger, ports });
   }
 
-  /** Clients come by ClientWire, other servers by the network in memory, of which only the writes are counted. */
+  /**
+   * Clients connect through FakeConnection. Servers connect through the in-memory network, where only writes are
+   * counted.
+   */
   #networkOf(host: string, index: number): Network {
     const network = this.#network.host(host);
     return {
@@ -96,19 +99,21 @@ export class Stage {
 
   #connect(index: number): void {
     const accept = this.#accept[index % this.#accept.length];
-    if (accept === undefined) throw new Error("no server listens for clients");
+    if (accept === undefined) throw new Error("no server is listening for clients");
     const wire = new ClientWire({ port: FIRST_WIRE_PORT + index, clock: this.loop, counts: this.counts });
     this.#wires.push(wire);
     accept(wire);
     wire.feed(connectFrame());
   }
 
-  /** Replies and watch events so far. */
+  /** Number of replies and watch events received so far. */
   get packets(): number {
     return this.#wires.reduce((sum, wire) => sum + wire.packets, 0);
   }
 
-  /** One round after the other; each begins when every connection has got `packets[i]` for the one before. */
+  /**
+   * Sends the rounds in order. A round starts when each connection `i` has received `packets[i]` for the previous one.
+   */
   async play(rounds: readonly Round[], packets: readonly number[]): Promise<void> {
     const wanted = this.#wires.map((wire) => wire.packets);
     let next = 0;
@@ -123,7 +128,7 @@ export class Stage {
     this.counts.turns += await this.loop.run(done);
   }
 
-  /** Turns in which nothing is asked. */
+  /** Runs event-loop turns without sending requests. */
   async idle(turns: number): Promise<void> {
     let left = turns;
     await this.loop.run(() => left-- === 0);
@@ -149,7 +154,7 @@ export class Stage {
 
 const hosts = (servers: number): string[] => Array.from({ length: servers }, (_, index) => `10.0.0.${index + 1}`);
 
-/** Nothing but requests: no snapshot, and no file that grows ahead of its content. */
+/** Returns a zoo.cfg without snapshots or log preallocation, so that only request processing is measured. */
 function zooCfg(host: string, servers: number): string {
   const ensemble = hosts(servers).map((other, index) => `server.${index + 1}=${other}:2888:3888`);
   return [

@@ -1,15 +1,11 @@
-/**
- * An event loop whose turns are counted: the clock of servers whose every step is to be the same in each run. A turn runs
- * what was deferred before it and the timers that are due, then lets promises settle, and takes a fixed time.
- *
- * Time passes only by turns, or, for who wants to wait, jumps to the next timer when there is nothing else to do.
- */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 
-/** Odd on purpose: real times have fractions, and V8 keeps whole numbers in less memory than others. */
+/**
+ * Deliberately fractional, like real timestamps. V8 stores integers more compactly, which would skew the heap results.
+ */
 const TURN_MS = 0.27;
 const WALL_START_MS = 1_720_000_000_000;
-/** Nothing that is measured takes so many. */
+/** A limit that only a stuck workload reaches. */
 const MAX_TURNS = 1_000_000;
 
 interface Waiting extends Timer {
@@ -17,6 +13,12 @@ interface Waiting extends Timer {
   callback: (() => void) | null;
 }
 
+/**
+ * A deterministic virtual event loop that counts its turns. Each turn runs the deferred callbacks and due timers, lets
+ * promises settle, and advances the clock by a fixed amount.
+ *
+ * Time advances only with turns. With the `waits` option, it jumps to the next timer when the loop is idle.
+ */
 export class TurnLoop implements Clock {
   #nowMs = TURN_MS;
   #deferred: (() => void)[] = [];
@@ -48,9 +50,10 @@ export class TurnLoop implements Clock {
   }
 
   /**
-   * Turns until `done`, which is asked before each of them.
-   * @param waits whether time may jump
-   * @returns how many turns it took
+   * Runs turns until `done` returns true. It is checked before each turn.
+   *
+   * @param waits Whether the clock may jump to the next timer when the loop is idle.
+   * @returns The number of turns.
    */
   run(done: () => boolean, { waits = false } = {}): Promise<number> {
     return new Promise((resolve, reject) => {
@@ -70,7 +73,7 @@ export class TurnLoop implements Clock {
     });
   }
 
-  /** Waits for a promise. */
+  /** Runs turns until the promise settles. */
   async until<T>(promise: Promise<T>): Promise<T> {
     let settled = false;
     const settle = (): void => {

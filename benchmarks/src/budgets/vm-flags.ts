@@ -1,12 +1,12 @@
-/** How Node.js must be started for `measure`: so that nothing happens in another thread or at a time of its own. */
+/** The Node.js flags that `measure` requires. They make garbage collection and compilation deterministic. */
 export const vmFlags = [
   "--expose-gc",
-  // Garbage collection and compilation take place in the one thread, at the same points of every run.
+  // Run garbage collection and compilation on the main thread, at the same points in every run.
   "--single-threaded",
-  // MB: more than any measurement allocates, so that none is collected.
+  // In MB. No measurement allocates this much, so none triggers a garbage collection.
   "--min-semi-space-size=128",
   "--max-semi-space-size=128",
-  // The collections between measurements do not throw compiled functions away.
+  // Keep compiled functions during the collections between measurements.
   "--no-flush-bytecode",
   "--random-seed=1",
   "--hash-seed=1",

@@ -1,21 +1,22 @@
-/**
- * The requests whose cost is guarded. Each is what every connection sends in one round; a round is sent in one turn and
- * ends when all of it is answered. So "20 in flight" shows what a busy server does, and "one at a time" what one waits for.
- */
 import { type Request, requests } from "./requests.ts";
 
+/**
+ * A request pattern that has a budget. It defines what each connection sends in one round. A round is sent in one
+ * event-loop turn and ends when all responses have arrived. Pipelined workloads show the cost on a busy server, and
+ * sequential workloads show the cost that determines latency.
+ */
 export interface Workload {
   readonly name: string;
   readonly servers: 1 | 3;
   readonly connections: number;
-  /** What a round counts as: requests, mostly; sets for the fan-out. */
+  /** The number of requests by which the cost of a round is divided. The fan-out workload counts only its setData. */
   readonly requestsPerRound: number;
-  /** How often the round is played for one measurement. */
+  /** Number of rounds in one measurement. */
   readonly rounds: number;
-  /** Packets that a connection gets per round. */
+  /** Number of packets that a connection receives per round. */
   readonly packets: (connection: number) => number;
   readonly prepare: readonly Request[];
-  /** What a connection sends in the given round. No round comes twice. */
+  /** Returns the requests that a connection sends in a round. Round numbers never repeat. */
   readonly sends: (connection: number, round: number) => Request[];
 }
 
@@ -40,7 +41,7 @@ interface Busy {
   readonly prepare?: readonly Request[];
 }
 
-/** Every connection keeps `window` requests in flight; `of` makes the request with a number that none had before. */
+/** Creates a workload with `window` requests in flight per connection. `of` builds a request from a unique number. */
 function busy(name: string, of: (number: number) => Request, options: Busy = {}): Workload {
   const { servers = 1, connections = 50, window = 20, rounds = 1, prepare = nodes(VALUE_BYTES) } = options;
   return {
@@ -62,7 +63,7 @@ const alone = { connections: 1, window: 1, rounds: 500 };
 const getData = (number: number): Request => requests.getData(node(number));
 const setData = (number: number): Request => requests.setData(node(number), VALUE_BYTES);
 
-/** One connection sets a node that all the others watch, and they watch it again. */
+/** One connection updates a znode. All other connections watch it and set the watch again after each event. */
 const fanOut: Workload = {
   name: "setData, 100 watchers",
   servers: 1,

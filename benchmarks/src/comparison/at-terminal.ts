@@ -1,4 +1,4 @@
-/** Runs a program at a pseudo-terminal, which util-linux's `script` makes, and tells what a person there would have seen. */
+/** Runs a program in a pseudo-terminal, using `script` from util-linux, and times its output. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Program } from "./contender.ts";
@@ -7,10 +7,14 @@ import { peakMegabytes } from "./server-view.ts";
 const LOOK_MS = 50;
 const CTRL_D = "\x04";
 
-/** Where that variable is set, Node.js reads all its certificates before any program begins: that is not what is measured. */
+/** Unsets NODE_EXTRA_CA_CERTS, which makes Node.js load all certificates at startup and would distort the timing. */
 export const usualEnvironment = { ...process.env, NODE_EXTRA_CA_CERTS: undefined };
 
-/** A prompt is answered with Ctrl-D. `silenceMs` is the longest time in which nothing was shown. @throws Error if it fails */
+/**
+ * Runs the program and sends Ctrl-D at its first prompt. In the result, `silenceMs` is the longest time without output.
+ *
+ * @throws Error if the program exits with a non-zero code.
+ */
 export async function atTerminal(program: Program, { dropsOutput = false } = {}) {
   const line = `echo $$; exec ${program.map((word) => `'${word}'`).join(" ")}${dropsOutput ? " > /dev/null" : ""}`;
   const startMs = performance.now();
@@ -34,11 +38,11 @@ export async function atTerminal(program: Program, { dropsOutput = false } = {})
     try {
       seen.peakMegabytes = peakMegabytes(Number.parseInt(text, 10)) || seen.peakMegabytes;
     } catch {
-      // It has not begun, or is over.
+      // The process has not started yet or has already exited.
     }
   }, LOOK_MS);
   const [code] = await once(child, "close").finally(() => clearInterval(looking));
-  if (code !== 0) throw new Error(`${program.join(" ")} ended with ${code}: ${text}`);
+  if (code !== 0) throw new Error(`${program.join(" ")} exited with code ${code}: ${text}`);
   shown();
   return seen;
 }

@@ -1,4 +1,4 @@
-/** The bare server as a process of its own: `node bare-main.js PORT FILE VALUE_BYTES`. */
+/** Entry point of the bare server. Usage: `node bare-main.js PORT FILE VALUE_BYTES`. */
 import { NodeDisk, NodeNetwork } from "@vivarium/core/runtime";
 import { BareServer } from "./bare-server.ts";
 

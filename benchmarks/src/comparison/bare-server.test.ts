@@ -1,4 +1,4 @@
-// The bare server is only a ceiling when it really does what it is said to do: these tests speak with it as a client.
+// The bare server is a valid upper bound only if it really does the work. These tests check that as a client.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +26,7 @@ async function withBareServer(work: (port: number, disk: MemoryDisk) => Promise<
   }
 }
 
-test("a read gets a value of the wanted size, a write is in the file before its reply", async () => {
+test("a read returns a value of the configured size, and a write is in the file before its reply", async () => {
   await withBareServer(async (port, disk) => {
     const [session] = await openSessions(network, [{ host: "127.0.0.1", port }], 1);
     assert.ok(session !== undefined);
@@ -42,14 +42,14 @@ test("a read gets a value of the wanted size, a write is in the file before its 
   });
 });
 
-test("replies keep the order of their requests, whatever is read and written", async () => {
+test("replies are in request order under mixed reads and writes", async () => {
   await withBareServer(async (port) => {
     const sessions = await openSessions(network, [{ host: "127.0.0.1", port }], 3);
     const [session] = sessions;
     assert.ok(session !== undefined);
     await createMany(session, 10, (index) => `/n${index}`, { data: dataOf(10) });
     const traffic = readsAndWrites(["/n0", "/n1"], { readPercent: 50, sizeBytes: 100 });
-    // The session insists on the order, and ends with an error when it is broken.
+    // The session checks the order and fails if a reply is out of order.
     const { byKind, errors } = await drive(sessions, traffic, { window: 20, seconds: 0.1, warmUpSeconds: 0 });
     assert.ok((byKind.get("read")?.count ?? 0) > 0);
     assert.ok((byKind.get("write")?.count ?? 0) > 0);

@@ -1,13 +1,3 @@
-/**
- * What Node.js can do at best: ZooKeeper's framing and nothing behind it. A read is answered with the same value whatever
- * was asked; a write is appended to a file, synced in groups, and answered. No tree, sessions, watches, ACLs or checks.
- *
- *   read:  chunk ─► frames ─► canned reply ─► one write to the socket per turn of the event loop
- *   write: chunk ─► frames ─► group ─► write and fdatasync, one group at a time ─► replies, one write per socket
- *
- * Input is lent and output gathered as in our server, for these are ways to use Node.js and not ZooKeeper's business.
- * Replies keep the order of the requests, because every client insists on it: what comes behind a write waits for it.
- */
 import { FrameBuffer, Writer } from "@vivarium/core/jute";
 import { OpCode, SpecialXid, STAT_BYTES } from "@vivarium/core/protocol";
 import {
@@ -22,7 +12,7 @@ import {
 const MAX_FRAME_BYTES = 1 << 21;
 const SESSION_TIMEOUT_MS = 30_000;
 const PASSWORD_BYTES = 16;
-/** Length, xid and op code of a request: no shorter frame is one. */
+/** The size of a request header (xid and op code). Shorter frames are ignored. */
 const LEAST_REQUEST_BYTES = 8;
 
 export interface BareServerOptions {
@@ -30,11 +20,11 @@ export interface BareServerOptions {
   readonly disk: Disk;
   readonly file: string;
   readonly port: number;
-  /** Size of the value that every read gets. */
+  /** Size of the value that every read returns. */
   readonly valueBytes: number;
 }
 
-/** The reply of one kind of request, to be copied and given its xid. */
+/** Builds a reply template. It is copied for each request, and the xid is filled in. */
 function canned(body: (writer: Writer) => void): Uint8Array {
   const writer = new Writer();
   writer.int(0);
@@ -54,6 +44,17 @@ const value = (size: number) => (writer: Writer) => {
 const nothing = () => {};
 const WRITES: ReadonlySet<number> = new Set([OpCode.create, OpCode.setData, OpCode.delete]);
 
+/**
+ * A server that shows the upper bound for Node.js by implementing only ZooKeeper's framing. Every read returns the same
+ * value. A write is appended to a file with group commit and then acknowledged. There is no data tree, and there are no
+ * sessions, watches, ACLs or validation.
+ *
+ *   read:  chunk ─► frames ─► canned reply ─► one socket write per event-loop turn
+ *   write: chunk ─► frames ─► group ─► write and fdatasync, one group at a time ─► replies, one write per socket
+ *
+ * It uses zero-copy input and batched output like the real server, because these techniques are not specific to
+ * ZooKeeper. Clients require replies in request order, so a read that follows a write waits for that write.
+ */
 export class BareServer {
   readonly #replies: Map<number, Uint8Array>;
   readonly #other = canned(nothing);
@@ -93,7 +94,7 @@ export class BareServer {
   }
 }
 
-/** Clients with replies that leave at the end of this turn of the event loop. */
+/** Clients whose replies are flushed at the end of this event-loop turn. */
 const gathered: Client[] = [];
 
 function flushGathered(): void {
@@ -108,7 +109,7 @@ class Client {
   #out = new Writer(1 << 12);
   #isGreeted = false;
   #isGathered = false;
-  /** Requests in the log's groups. */
+  /** Number of requests waiting for a group commit. */
   waiting = 0;
 
   constructor(connection: Connection, log: Log, replyTo: (type: number) => Uint8Array) {
@@ -175,10 +176,10 @@ function intAt(b: Uint8Array, i: number): number {
   return ((b[i] as number) << 24) | ((b[i + 1] as number) << 16) | ((b[i + 2] as number) << 8) | (b[i + 3] as number);
 }
 
-/** The file grows in large steps, because a size that changes has to be synced too. */
+/** The file is preallocated in large steps, because a size change requires an extra metadata sync. */
 const STEP_BYTES = 64 << 20;
 
-/** Records of one sync, and who waits for it. */
+/** The records of one group commit, and the requests waiting for it. */
 class Group {
   readonly records = new Writer(1 << 20);
   readonly clients: Client[] = [];
@@ -198,7 +199,7 @@ class Group {
   }
 }
 
-/** Group commit: while one group is being written and synced, everything that arrives is the next. */
+/** A log with group commit: requests that arrive during a sync form the next group. */
 class Log {
   readonly #file: DiskFile;
   #group = new Group();
@@ -216,7 +217,7 @@ class Log {
     this.follow(client, xid, type);
   }
 
-  /** A request that is no write, but must be answered after one. */
+  /** Queues a reply behind the writes in the current group. */
   follow(client: Client, xid: number, type: number): void {
     client.waiting++;
     this.#group.clients.push(client);
@@ -226,7 +227,7 @@ class Log {
   }
 
   async #syncAll(): Promise<void> {
-    // The rest of this turn's requests belong to the first group too.
+    // Let the remaining requests of this event-loop turn join the first group.
     await new Promise(setImmediate);
     while (this.#group.clients.length > 0) {
       const group = this.#group;

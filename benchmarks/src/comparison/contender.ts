@@ -1,10 +1,9 @@
-/** Who is measured. Each run gets a fresh process on an empty directory, and never two servers run at a time. */
 
-/** What the event loop of a server made others wait for, in milliseconds. */
+/** How long a server's event loop was blocked, in milliseconds. */
 export interface Stall {
-  /** The longest time for which it did not come round. */
+  /** The longest wall-clock delay between two event-loop turns. */
   readonly stallMs: number;
-  /** The most processor time that its thread used between coming round and coming round again. */
+  /** The most CPU time that the main thread used in one event-loop turn. */
   readonly turnMs: number;
 }
 
@@ -12,71 +11,72 @@ export interface RunningServer {
   readonly pid: number;
   readonly port: number;
   readonly dataDir: string;
-  /** The longest stall of its event loop since this was last asked; undefined for a server of which it is not measured. */
+  /** Returns the longest event-loop stall since the previous call, or undefined if this server is not instrumented. */
   longestStall(): Promise<Stall | undefined>;
-  /** Ends the process cleanly. */
+  /** Stops the process gracefully. */
   stop(): Promise<unknown>;
 }
 
 export interface RunningEnsemble {
-  /** Three that vote, and then those that observe. */
+  /** The three voting members, followed by any observers. */
   readonly servers: readonly RunningServer[];
-  /** The one that leads. */
+  /** Returns the current leader. */
   leader(): Promise<RunningServer>;
-  /** Ends the processes and takes away what they wrote. */
+  /** Stops the processes and removes their data. */
   end(): Promise<unknown>;
 }
 
 /**
- * `ours` is judged, `theirs` is what it is compared with, and `bare` is a server with the same framing and nothing behind
- * it: what Node.js can do at best.
+ * `candidate` is the system being evaluated, and `baseline` is the system it is compared with. `bare` is a server that
+ * only implements the framing and shows the upper bound for Node.js.
  */
 export type Role = "ours" | "theirs" | "bare";
 
-/** What recipes are measured at: see parts/recipes.ts. */
+/** The recipe benchmarks. See suites/recipes.ts. */
 export type RecipeTask = "lock" | "passedLock" | "queue" | "count" | "countAtOnce" | "cache";
 
 export interface RecipeLoad {
-  /** Of measuring, after some that do not count. */
+  /** Duration of the measurement, excluding warm-up. */
   readonly seconds: number;
-  /** How many wait, consume or count at once. */
+  /** Number of concurrent waiters, consumers or increments. */
   readonly crowd: number;
-  /** Items that are put at once. */
+  /** Number of queue items added at once. */
   readonly batch: number;
 }
 
-/** Lines of zoo.cfg. */
+/** zoo.cfg settings. */
 export type Settings = Readonly<Record<string, string | number | boolean>>;
 
 export type Program = readonly [file: string, ...args: string[]];
 
-/** What is typed to have one side's shells do something. */
+/** The command lines that run a target's shell. */
 export interface ShellPrograms {
-  /** One command of zkCli's; without words, the prompt. */
+  /** Runs one zkCli command, or the interactive prompt if there are no arguments. */
   command(...words: string[]): Program;
-  /** One after the other they copy a subtree; they may use the file. */
+  /** Commands that copy a subtree when run in order. They may use `file` for intermediate data. */
   copy(task: { from: string; to: string; file: string }): Program[];
 }
 
+/** A system under test. Each run starts a new process in an empty directory, and targets never run concurrently. */
 export interface Contender {
   readonly name: string;
   readonly role: Role;
-  /** Starts a process, without waiting for it; on an empty directory of its own unless one is given. */
+  /** Starts a server process without waiting until it is ready. Uses a new empty directory by default. */
   start(dataDir?: string, settings?: Settings): Promise<RunningServer>;
-  /** Starts three servers that are one ensemble, with these lines more in each zoo.cfg, and waits until they serve. */
+  /** Starts a three-server ensemble with these additional settings, and waits until it serves clients. */
   startEnsemble(settings?: Settings, more?: { readonly observers?: number }): Promise<RunningEnsemble>;
-  /** Runs this side's recipes at one task, in a process of their own on a server that is given. @returns figures by name */
+  /** Runs one recipe benchmark in a separate process against the given server. Returns the results by name. */
   runRecipe(
     task: RecipeTask,
     server: Pick<RunningServer, "port">,
     load: RecipeLoad,
   ): Promise<Readonly<Record<string, number>>>;
-  /** Lists a transaction log with this side's tool, for nobody to read. */
+  /** Dumps a transaction log with this target's tool and discards the output. */
   listLog(file: string): Promise<void>;
-  /** Runs `vivarium backup` on a live server, by the address of its admin server; ours only. */
+  /** Runs `vivarium backup` against the admin server of a running server. Vivarium only. */
   backUp?(url: string, folder: string): Promise<void>;
-  /** Fetches the shells of this side, if need be. */
+  /** Returns this target's shell commands, installing the shells if necessary. */
   shell(hosts: string): Promise<ShellPrograms>;
-  /** Takes away a directory that is no longer needed. */
+  /** Removes a data directory. */
   remove(dataDir: string): void;
 }

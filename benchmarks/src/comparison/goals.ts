@@ -1,19 +1,18 @@
-/** What the figures are to reach, as ratios within one run: the goals of the performance issue, one line each. */
 import type { Scale } from "./part.ts";
 import { STALL } from "./with-server.ts";
 
-/** What a figure of ours is compared with. */
+/** The reference with which a candidate's metric is compared. */
 export type Over =
   | { readonly role: "theirs" | "bare" }
-  /** Another figure of ours; per so much more of what is counted. */
+  /** Another metric of the candidate. The ratio is divided by `per` if the two workloads differ in size. */
   | { readonly key: string; readonly per?: number }
-  /** Nothing: the worst value itself is judged, or the median where `judges` says so. */
+  /** No reference: the worst value is checked, or the median if `appliesTo` is "median". */
   | "nothing";
 
 export interface Goal {
   readonly key: string;
   readonly over: Over;
-  /** Judged is the ratio, or our own median, beside which the other is only shown. Default: the ratio. */
+  /** Whether the limit applies to the ratio or to the candidate's median. Default: the ratio. */
   readonly judges?: "ratio" | "median";
   readonly atLeast?: number;
   readonly atMost?: number;
@@ -21,13 +20,14 @@ export interface Goal {
 
 const apache = { role: "theirs" } as const;
 const bare = { role: "bare" } as const;
-/** "Linear in n" allows for noise: what each costs may be so much more with many. */
+/** Tolerance for linear scaling: the cost per item may grow by this factor. */
 const LINEAR = 1.3;
-/** Memory for ten times the work: a garbage collector takes more room in a longer run. */
+/** Allowed memory growth for ten times the work. The garbage collector grows the heap in a longer run. */
 const BOUNDED = 2;
-/** Pings go on whatever is written. */
+/** Tolerance for equal values. It covers pings, which are sent regardless of the writes. */
 const EQUAL = 1.01;
 
+/** Returns the performance goals. Most are ratios between two results of the same run. */
 export function goalsOf({ children, sessions }: Scale): readonly Goal[] {
   const fewSessions = Math.floor(sessions / 8);
   return [

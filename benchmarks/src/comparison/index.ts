@@ -1,4 +1,4 @@
-// Side by side with Apache ZooKeeper: what is measured, and how it is shown.
+// The comparison with Apache ZooKeeper: benchmark suites, result tables and plots.
 export type { Contender, Role, RunningEnsemble, RunningServer } from "./contender.ts";
 export { replaceBetweenMarks } from "./page.ts";
 export { scales } from "./part.ts";

@@ -1,4 +1,4 @@
-/** One load in a part: by the independent generator, or by ours where that one cannot. Both say when they were the limit. */
+/** Runs a load with zkload or with Vivarium's load generator, and adds a remark if the generator was the bottleneck. */
 import {
   type DriveResult,
   drive,
@@ -9,14 +9,14 @@ import type { Stage } from "./part.ts";
 import { hostsOf, network } from "./server-view.ts";
 import { type Load, type LoadResult, runLoad } from "./zkload.ts";
 
-/** From here on the generator may be what is measured. */
+/** The CPU utilization above which the load generator may be the bottleneck. */
 const BUSY = 0.95;
 
 function judge(stage: Stage, doing: string, busy: number): void {
-  if (busy > BUSY) stage.remark(`${stage.part}, ${doing}: the generator was busy all the time, the server can do more`);
+  if (busy > BUSY) stage.remark(`${stage.part}, ${doing}: the load generator was saturated, so the server may be faster than shown`);
 }
 
-/** zkload; `seconds` are those of the scale unless given. */
+/** Runs a load with zkload. `seconds` defaults to the duration in the scale. */
 export async function loadServers(
   stage: Stage,
   doing: string,
@@ -30,7 +30,7 @@ export async function loadServers(
   return result;
 }
 
-/** Our own generator. */
+/** Runs a load with Vivarium's load generator, for workloads that zkload does not support. */
 export async function driveServer(
   stage: Stage,
   doing: string,

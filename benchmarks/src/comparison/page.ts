@@ -1,8 +1,11 @@
-/** What of a page is written by the bench: it stands between marks that name it. */
 const begin = (name: string) => `<!-- ${name}:begin -->`;
 const end = (name: string) => `<!-- ${name}:end -->`;
 
-/** A page with what stands between the marks of that name replaced. @throws Error if it has no such marks */
+/**
+ * Replaces the generated section of a Markdown page, between `<!-- name:begin -->` and `<!-- name:end -->`.
+ *
+ * @throws Error if the markers are missing.
+ */
 export function replaceBetweenMarks(page: string, content: string, name = "bench"): string {
   const from = page.indexOf(begin(name));
   const to = page.indexOf(end(name));

@@ -1,14 +1,13 @@
-/** A part of the bench: one kind of run, what it needs, and what it tells. */
 import type { Figure } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Contender, Role } from "./contender.ts";
 
-/** How large a run is; the quick one is smaller in everything. */
+/** The size of a benchmark run. */
 export interface Scale {
-  /** Turns of each part; the slow parts take fewer. */
+  /** Number of rounds per suite. Slow suites run fewer. */
   readonly turns: number;
-  /** Seconds of each load, after one that does not count. */
+  /** Duration of each load, excluding one second of warm-up. */
   readonly seconds: number;
-  /** Seconds of creating znodes while snapshots are written. */
+  /** Duration of the load that creates znodes while snapshots are written. */
   readonly createSeconds: number;
   readonly znodes: number;
   readonly sessions: number;
@@ -20,30 +19,31 @@ export const scales = {
   quick: { turns: 1, seconds: 1, createSeconds: 6, znodes: 100_000, sessions: 2_000, children: 10_000 },
 } as const satisfies Record<string, Scale>;
 
-/** The points of one line of a plot. */
+/** One data series of a plot. */
 export interface Line {
   readonly plot: string;
-  /** Which of several lines of the same server. */
+  /** Distinguishes several series of the same target. */
   readonly name: string;
   readonly points: readonly (readonly [x: number, y: number])[];
 }
 
-/** What a part is given for one turn of one contender. */
+/** The context in which a suite runs one round on one target. */
 export interface Stage {
   readonly part: string;
   readonly contender: Contender;
-  /** Starts the server on which clients are compared: the same for all. */
+  /** The server on which client-side code is compared. It is the same for all targets. */
   readonly common: Pick<Contender, "start" | "remove">;
   readonly scale: Scale;
-  /** Path of the built load generator. */
+  /** Path of the zkload executable. */
   readonly zkload: string;
   record(figure: Figure): void;
   draw(line: Line): void;
   remark(text: string): void;
-  /** What is being done now. */
+  /** Sets the text of the progress line. */
   doing(text: string): void;
 }
 
+/** A benchmark suite: a group of related measurements, and the targets to which it applies. */
 export interface Part {
   readonly name: string;
   readonly about: string;
@@ -53,6 +53,6 @@ export interface Part {
 }
 
 export const everyTurn = ({ turns }: Scale): number => turns;
-/** For parts that take minutes. */
+/** The number of rounds for suites that take minutes. */
 export const fewerTurns = ({ turns }: Scale): number => Math.ceil(turns / 2);
 export const oneTurn = (): number => 1;

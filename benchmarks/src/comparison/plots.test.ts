@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { drawPlot, linesOf, plots } from "./plots.ts";
 import { results } from "./testing/results.ts";
 
-test("of several turns the last one is drawn", () => {
+test("only the last round is plotted", () => {
   assert.deepEqual(
     linesOf(results, "memory").map(({ role, points }) => [role, points[0]?.[1]]),
     [
@@ -13,10 +13,10 @@ test("of several turns the last one is drawn", () => {
   );
 });
 
-/** All texts of an SVG document. */
+/** Returns the contents of all text elements in an SVG document. */
 const textsOf = (svg: string) => [...svg.matchAll(/<text[^>]*>([^<]*)<\/text>/g)].map(([, text]) => text);
 
-test("a plot names both servers, both axes with their units, and the ticks", () => {
+test("a plot has labels for both servers, both axes with units, and the ticks", () => {
   const drawn = new Map(plots.map((plot) => [plot.name, drawPlot(plot, results)]));
   assert.equal(drawn.get("window"), undefined);
   const memory = textsOf(drawn.get("memory") ?? "");
@@ -29,7 +29,7 @@ test("a plot names both servers, both axes with their units, and the ticks", () 
   }
 });
 
-test("a plot is a whole document without scripts", () => {
+test("a plot is a complete SVG document without scripts", () => {
   const plot = plots.find(({ name }) => name === "memory");
   assert.ok(plot !== undefined);
   const svg = drawPlot(plot, results) ?? "";

@@ -1,6 +1,6 @@
 /**
- * The plots of docs/performance.md. ECharts draws SVG without a browser or native code; what a plot is about is a row of a
- * table here, and its lines are those of that name in the results.
+ * The plots in docs/performance.md. ECharts renders them as SVG without a browser or native code. Each entry in `plots`
+ * draws the series in the results that have its name.
  */
 import * as echarts from "echarts";
 import type { Role } from "./contender.ts";
@@ -12,9 +12,9 @@ const HEIGHT = 420;
 interface Axis {
   readonly name: string;
   readonly scale: "log" | "value";
-  /** What stands at a tick. */
+  /** Formats a tick label. */
   readonly label?: (value: number) => string;
-  /** How far one tick is from the next, where it matters. */
+  /** A fixed distance between ticks. */
   readonly step?: number;
 }
 
@@ -23,11 +23,11 @@ export interface Plot {
   readonly title: string;
   readonly x: Axis;
   readonly y: Axis;
-  /** Where a point's x lies on the axis. */
+  /** Maps a point's x value to its position on the axis. */
   readonly place?: (x: number) => number;
 }
 
-/** 0.99 is two nines: equal steps for ten times rarer waits. */
+/** Converts a quantile to its number of nines (0.99 gives 2), so that each step on the axis is ten times rarer. */
 const nines = (share: number) => -Math.log10(1 - share);
 const percentileText = (at: number) => `${Number((100 * (1 - 10 ** -at)).toPrecision(6))} %`;
 const thousands = (value: number) => (value >= 1000 ? `${value / 1000} k` : String(value));
@@ -63,7 +63,7 @@ export const plots: readonly Plot[] = [
 const colours: Readonly<Record<Role, string>> = { ours: "#1b6ca8", theirs: "#c4572e", bare: "#6b6b6b" };
 const strokes = ["solid", "dashed", "dotted"] as const;
 
-/** The lines of one plot; those of several turns become the one of the last turn. */
+/** Returns the series of one plot. If a series was measured in several rounds, the last round is used. */
 export function linesOf({ lines }: Pick<Results, "lines">, plot: string): DrawnLine[] {
   const last = new Map(lines.filter((line) => line.plot === plot).map((line) => [`${line.role} ${line.name}`, line]));
   return [...last.values()];
@@ -83,7 +83,7 @@ function axis({ name, scale, label, step }: Axis, gap: number) {
   };
 }
 
-/** @returns a whole SVG document, or undefined when there is nothing to draw */
+/** Returns a complete SVG document, or undefined if the results have no data for the plot. */
 export function drawPlot(plot: Plot, results: Pick<Results, "lines" | "names">): string | undefined {
   const lines = linesOf(results, plot.name);
   if (lines.length === 0) return undefined;
@@ -106,7 +106,7 @@ interface Curve {
   readonly stroke?: (typeof strokes)[number] | undefined;
 }
 
-/** @returns a whole SVG document */
+/** Renders the curves as a complete SVG document. */
 export function drawCurves(plot: Pick<Plot, "title" | "x" | "y">, curves: readonly Curve[]): string {
   const chart = echarts.init(null, null, { renderer: "svg", ssr: true, width: WIDTH, height: HEIGHT });
   chart.setOption({

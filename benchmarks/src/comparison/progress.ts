@@ -1,4 +1,3 @@
-/** How far a run of many steps is, and how long it may still take, by the steps that are over. */
 
 export interface Step {
   readonly part: string;
@@ -9,11 +8,12 @@ export interface Step {
 const clock = (ms: number) => `${Math.floor(ms / 60_000)}:${String(Math.floor(ms / 1000) % 60).padStart(2, "0")}`;
 const BAR = 20;
 
+/** Tracks the progress of a benchmark run and estimates the remaining time from the completed steps. */
 export class Progress {
   readonly #steps: readonly Step[];
   readonly #nowMs: () => number;
   readonly #startMs: number;
-  /** What each kind of step took when it was done the last time. */
+  /** The most recent duration of each kind of step. */
   readonly #tookMs = new Map<string, number>();
   #stepStartMs: number;
   #at = 0;
@@ -24,7 +24,7 @@ export class Progress {
     this.#startMs = this.#stepStartMs = nowMs();
   }
 
-  /** The step at hand is over. */
+  /** Completes the current step. */
   next(): void {
     const step = this.#steps[this.#at];
     const nowMs = this.#nowMs();
@@ -33,17 +33,17 @@ export class Progress {
     this.#at++;
   }
 
-  /** One line. */
+  /** Formats the progress line. */
   line(doing: string): string {
     const step = this.#steps[this.#at];
     const share = this.#at / this.#steps.length;
     const filled = Math.round(share * BAR);
     const bar = `${"█".repeat(filled)}${"░".repeat(BAR - filled)}`;
-    const where = step === undefined ? "" : `${step.part}, turn ${step.turn}, ${step.name}: `;
+    const where = step === undefined ? "" : `${step.part}, round ${step.turn}, ${step.name}: `;
     return `${bar} ${this.#at}/${this.#steps.length} ${clock(this.#nowMs() - this.#startMs)}${this.#left()}  ${where}${doing}`;
   }
 
-  /** Known once every kind of step that is left has been done; until then what is unknown counts as the mean. */
+  /** Formats the remaining time. A kind of step that has not run yet is assumed to take the mean duration. */
   #left(): string {
     const known = [...this.#tookMs.values()];
     if (known.length === 0) return "";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { scales } from "./part.ts";
 import { ResultsCollector, resultsText } from "./results.ts";
 
-test("raw numbers are text that reads back as the same, one measurement a line", () => {
+test("results are serialized as JSON with one measurement per line", () => {
   const about = { date: "2026-01-02", machine: "m", commit: "c", scale: scales.quick };
   const contenders = [
     { role: "ours", name: "vivarium" },

@@ -1,4 +1,3 @@
-/** All that a run of the bench found, as it is kept in a file. */
 import type { Figure, Unit } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Contender, Role } from "./contender.ts";
 import type { Line, Scale } from "./part.ts";
@@ -10,10 +9,10 @@ export interface FigureInfo {
   readonly part: string;
 }
 
-/** One number that one contender gave in one turn. */
+/** One value measured for one target in one round. */
 export interface Measurement {
   readonly role: Role;
-  /** From 1. */
+  /** One-based. */
   readonly turn: number;
   readonly key: string;
   readonly value: number;
@@ -23,6 +22,7 @@ export interface DrawnLine extends Line {
   readonly role: Role;
 }
 
+/** All results of a benchmark run, in the format of the results file. */
 export interface Results {
   readonly date: string;
   readonly machine: string;
@@ -32,11 +32,11 @@ export interface Results {
   readonly figures: Record<string, FigureInfo>;
   readonly measurements: Measurement[];
   readonly lines: DrawnLine[];
-  /** What the reader of the figures must know, each once. */
+  /** Caveats to show with the results, without duplicates. */
   readonly remarks: string[];
 }
 
-/** Enough digits for anybody, and a file that stays small. */
+/** Rounds to six significant digits, which keeps the results file small. */
 export const rounded = (value: number): number => Number(value.toPrecision(6));
 
 export class ResultsCollector {
@@ -68,7 +68,7 @@ export class ResultsCollector {
   }
 }
 
-/** One measurement a line, so that a change can be read. */
+/** Serializes the results as JSON with one measurement per line, so that diffs are readable. */
 export function resultsText(results: Results): string {
   const { measurements, lines, ...about } = results;
   const list = (items: readonly unknown[]) => items.map((item) => `    ${JSON.stringify(item)}`).join(",\n");

@@ -26,7 +26,7 @@ const part = (name: string, more: Partial<Part>): Part => ({
   ...more,
 });
 
-/** Runs the parts and tells what was run in which order. */
+/** Runs the suites and returns the order of their runs, and any failures. */
 async function orderOf(...parts: Part[]) {
   const contenders = [contender("ours"), contender("theirs"), contender("bare")];
   const scale = { ...scales.quick, turns: 2 };
@@ -46,7 +46,7 @@ async function orderOf(...parts: Part[]) {
   return { order: collector.results.measurements.map(({ key, turn, role }) => `${key} ${turn} ${role}`), failures };
 }
 
-test("the contenders take turns within each part, those that it is about", async () => {
+test("each suite alternates between the targets to which it applies", async () => {
   const { order, failures } = await orderOf(
     part("a", {}),
     part("b", { turns: oneTurn, roles: ["ours", "theirs", "bare"] }),
@@ -55,7 +55,7 @@ test("the contenders take turns within each part, those that it is about", async
   assert.deepEqual(failures, []);
 });
 
-test("a run that fails is told, and the others go on", async () => {
+test("a failed run is reported and the other runs continue", async () => {
   const broken = part("a", {
     async run({ contender: { role }, record }) {
       if (role === "ours") throw new Error("no disk");
@@ -64,5 +64,5 @@ test("a run that fails is told, and the others go on", async () => {
   });
   const { order, failures } = await orderOf(broken, part("b", { turns: oneTurn }));
   assert.deepEqual(order, ["a 1 theirs", "a 2 theirs", "b 1 ours", "b 1 theirs"]);
-  assert.deepEqual(failures, ["a, turn 1, ours: no disk", "a, turn 2, ours: no disk"]);
+  assert.deepEqual(failures, ["a, round 1, candidate: no disk", "a, round 2, candidate: no disk"]);
 });

@@ -1,7 +1,3 @@
-/**
- * The runs: for each part the contenders in turns (A B A B), so that what changes on the machine meanwhile changes for
- * both.
- */
 import type { Figure } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Contender } from "./contender.ts";
 import type { Part, Scale, Stage } from "./part.ts";
@@ -13,16 +9,17 @@ export interface Plan {
   readonly common: Stage["common"];
   readonly parts: readonly Part[];
   readonly scale: Scale;
-  /** Path of the built load generator. */
+  /** Path of the zkload executable. */
   readonly zkload: string;
   readonly collector: ResultsCollector;
-  /** One line that replaces the one before. */
+  /** Receives a progress line that replaces the previous one. */
   readonly onProgress: (line: string) => void;
   readonly onFigure: (contender: Contender, turn: number, figure: Figure) => void;
-  /** A run that failed; the others go on. */
+  /** Called when a run fails. The other runs continue. */
   readonly onFailure: (where: string, error: unknown) => void;
 }
 
+/** Runs each suite, alternating between the targets (A B A B) so that drift on the machine affects them equally. */
 export async function runParts(plan: Plan): Promise<void> {
   const { contenders, parts, scale } = plan;
   const steps = parts.flatMap((part) =>
@@ -37,7 +34,7 @@ export async function runParts(plan: Plan): Promise<void> {
     try {
       await runStep(plan, { ...run, turn }, progress);
     } catch (error) {
-      plan.onFailure(`${run.part.name}, turn ${turn}, ${run.contender.name}`, error);
+      plan.onFailure(`${run.part.name}, round ${turn}, ${run.contender.name}`, error);
     }
     progress.next();
   }

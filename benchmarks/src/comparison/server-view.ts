@@ -1,4 +1,4 @@
-/** What Linux tells of a process, and what is true of a server from outside. */
+/** Observes a server from the outside: process statistics from /proc, and its state as seen by a client. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
@@ -8,12 +8,12 @@ import { LoadSession, makeNode, type ServerProcessView } from "../../../packages
 export const network = new NodeNetwork();
 export const HOST = "127.0.0.1";
 const START_DEADLINE_MS = 300_000;
-/** Apache's server may forget a connection that came before it was ready. */
+/** Apache ZooKeeper may never respond on a connection opened before it was ready, so retry quickly. */
 const SESSION_DEADLINE_MS = 200;
 const RETRY_MS = 2;
-/** A server collects garbage and ends what it still writes before its memory is looked at. */
+/** Time for a server to collect garbage and finish pending writes before its memory is sampled. */
 const SETTLE_MS = 3000;
-/** Clock ticks of /proc/PID/stat in a second: the same on all Linux systems that Node.js runs on. */
+/** Clock ticks per second in /proc/PID/stat. The value is the same on all Linux systems that Node.js supports. */
 const TICKS_PER_SECOND = 100;
 
 export const hostsOf = (...servers: readonly { port: number }[]) => servers.map(({ port }) => ({ host: HOST, port }));
@@ -24,17 +24,17 @@ function statusMegabytes(pid: number, field: string): number {
 }
 
 export const residentMegabytes = (pid: number): number => statusMegabytes(pid, "VmRSS");
-/** The most that was ever resident. */
+/** Returns the peak resident set size. */
 export const peakMegabytes = (pid: number): number => statusMegabytes(pid, "VmHWM");
 
 export function cpuSeconds(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-  // After the name in brackets, which may hold spaces: state is field 3, utime 14, stime 15.
+  // Skip the process name in parentheses, which may contain spaces. State is field 3, utime 14 and stime 15.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }
 
-/** All that it has written so far, to files as to sockets. */
+/** Returns the total bytes that the process has written to files and sockets. */
 export function writtenBytes(pid: number): number {
   return Number(/^wchar: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
 }
@@ -46,7 +46,7 @@ export const viewOf = (pid: number): ServerProcessView => ({
 
 export const settle = () => new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
 
-/** What a server says it is: "leader", "follower"; undefined while it does not serve. */
+/** Returns the mode reported by `srvr`, such as "leader" or "follower", or undefined if the server is not serving. */
 export function modeOf(port: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     let text = "";
@@ -57,7 +57,7 @@ export function modeOf(port: number): Promise<string | undefined> {
   });
 }
 
-/** Resolves when the server has given a session, and made a znode if one is asked for. */
+/** Resolves when the server has opened a session and, if `znode` is given, created that znode. */
 export async function untilServing(port: number, znode?: string): Promise<void> {
   const deadline = performance.now() + START_DEADLINE_MS;
   for (;;) {
@@ -73,7 +73,7 @@ export async function untilServing(port: number, znode?: string): Promise<void> 
   }
 }
 
-/** What opens the admin server on a port that was free a moment ago, and its address. */
+/** Returns settings that enable the admin server on a free port, and its URL. */
 export async function adminSettings() {
   const probe = createServer().listen(0, HOST);
   await once(probe, "listening");

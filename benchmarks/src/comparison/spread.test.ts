@@ -11,4 +11,4 @@ for (const { values, ...expected } of spreads) {
   test(`the spread of ${values}`, () => assert.deepEqual(spread(values), expected));
 }
 
-test("nothing has no spread", () => assert.throws(() => spread([]), RangeError));
+test("an empty list is rejected", () => assert.throws(() => spread([]), RangeError));

@@ -1,4 +1,4 @@
-/** A median, and how far the values lie apart. */
+/** The median, minimum and maximum of a list of values. */
 export interface Spread {
   readonly median: number;
   readonly least: number;

@@ -1,8 +1,9 @@
 /**
- * Loaded into our server with `--import`, so that nothing in the server is different for being measured. A timer in native
- * code watches the event loop: the longest time for which it did not come round is what others had to wait. On a machine
- * whose processors others use too, that is also time in which the process was ready and did not run. So a second timer
- * asks Linux how long the main thread did run meanwhile. SIGUSR2 writes both since the last time, in milliseconds, to a file.
+ * Measures event-loop stalls. It is loaded with `--import`, so the server needs no benchmark code.
+ *
+ * `monitorEventLoopDelay` gives the longest wall-clock delay. On a busy machine, that includes time in which the
+ * process was runnable but not scheduled, so a second timer also reads the main thread's CPU time from Linux. SIGUSR2
+ * writes both maximums to a file, in milliseconds, and resets them.
  */
 import { openSync, readSync, renameSync, writeFileSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
@@ -14,7 +15,10 @@ const RESOLUTION_MS = 2;
 const TICK_MS = 2 * RESOLUTION_MS + 1;
 const file = process.env["VIVARIUM_STALL_FILE"];
 
-/** Milliseconds for which the main thread has run: the first number of its schedstat, in nanoseconds. */
+/**
+ * Returns a function that reads the main thread's CPU time in milliseconds. The first schedstat field is in
+ * nanoseconds.
+ */
 function runtimeClock(): () => number {
   const schedstat = openSync("/proc/self/schedstat", "r");
   const text = Buffer.alloc(64);
@@ -38,14 +42,14 @@ if (isMainThread && file !== undefined) {
     const stall: Stall = { stallMs, turnMs: longestTurnMs };
     delays.reset();
     longestTurnMs = 0;
-    // After a reset the first firing only starts to measure: nobody is told before that.
+    // After a reset, the histogram's first tick only starts the measurement. Report after that tick.
     setTimeout(tell, TICK_MS, stall);
   };
   const tell = (stall: Stall) => {
-    // Renamed, so that whoever waits for it never reads a part of it.
+    // Write and rename, so that the reader never sees a partial file.
     writeFileSync(`${file}.new`, JSON.stringify(stall));
     renameSync(`${file}.new`, file);
   };
-  // A signal comes before the timers of its turn: a stall that has just ended is not counted yet.
+  // Signal handlers run before timers, so wait until a stall that just ended has been recorded.
   process.on("SIGUSR2", () => setTimeout(look, TICK_MS));
 }

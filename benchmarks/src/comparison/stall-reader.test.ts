@@ -1,4 +1,4 @@
-// The probe in a process like those that are measured: it must see a stall that is there, and forget it once told.
+// Runs the probe in a child process. It must detect a stall and reset after reporting it.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -12,7 +12,7 @@ import { stallReader } from "./stall-reader.ts";
 const WORK_MS = 150;
 const WAIT_MS = 150;
 const STALL_MS = WORK_MS + WAIT_MS;
-/** Stalls once somebody has sent a byte, partly without the processor, and answers one. */
+/** When it receives a byte, this program blocks, first on the CPU and then idle, and then responds. */
 const program = `
   process.stdin.once("data", () => {
     const end = process.cpuUsage().user + ${WORK_MS * 1000};
@@ -23,7 +23,7 @@ const program = `
   process.stdout.write("ready");
 `;
 
-test("the longest stall is told once", async () => {
+test("the longest stall is reported once", async () => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-stall-"));
   const reader = stallReader(join(directory, "stall"));
   const args = [...reader.nodeFlags, "--input-type=module", "--eval", program];
@@ -40,7 +40,7 @@ test("the longest stall is told once", async () => {
     const { stallMs, turnMs } = await reader.longestStall(pid);
     assert.ok(stallMs >= STALL_MS * 0.9, `${stallMs} ms of ${STALL_MS}`);
     assert.ok(turnMs >= WORK_MS * 0.9, `${turnMs} ms of ${WORK_MS}`);
-    assert.ok(turnMs < stallMs - WAIT_MS * 0.9, "waiting for something else is no work");
+    assert.ok(turnMs < stallMs - WAIT_MS * 0.9, "idle blocking does not count as CPU time");
     const next = await reader.longestStall(pid);
     assert.ok(next.stallMs < stallMs && next.turnMs < turnMs);
   } finally {

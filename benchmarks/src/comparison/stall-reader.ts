@@ -1,4 +1,3 @@
-/** The other end of stall-probe.ts: what to start a server with, and how to ask it. */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Stall } from "./contender.ts";
@@ -6,11 +5,16 @@ import type { Stall } from "./contender.ts";
 const DEADLINE_MS = 30_000;
 const POLL_MS = 5;
 
+/** Reads the measurements of stall-probe.ts, and provides the options that load it into a server. */
 export interface StallReader {
-  /** For the server's process. */
+  /** Environment variables for the server process. */
   readonly env: NodeJS.ProcessEnv;
   readonly nodeFlags: readonly string[];
-  /** The longest stall since this was last asked. @throws Error when the server does not answer */
+  /**
+   * Returns the longest stall since the previous call.
+   *
+   * @throws Error if the server does not respond.
+   */
   longestStall(pid: number): Promise<Stall>;
 }
 
@@ -23,7 +27,7 @@ export function stallReader(file: string): StallReader {
       process.kill(pid, "SIGUSR2");
       const deadline = performance.now() + DEADLINE_MS;
       while (!existsSync(file)) {
-        if (performance.now() > deadline) throw new Error(`process ${pid} does not tell its stalls`);
+        if (performance.now() > deadline) throw new Error(`process ${pid} did not report its stalls within ${DEADLINE_MS} ms`);
         await new Promise((resolve) => setTimeout(resolve, POLL_MS));
       }
       return JSON.parse(readFileSync(file, "utf8")) as Stall;

@@ -7,7 +7,7 @@ import { results } from "./testing/results.ts";
 const names = { ours: "Vivarium", theirs: "Apache 3.9.5" };
 const near = (value: number | undefined) => (value === undefined ? undefined : Number(value.toFixed(4)));
 
-test("each goal of which both sides were measured is judged by the ratio of the medians", () => {
+test("a goal is checked against the ratio of the medians if both sides were measured", () => {
   const rows = goalRows(results).map(({ title, peer, ratio, goal, isReached }) => ({
     title,
     peer: peer?.name ?? peer?.spread.median,
@@ -18,7 +18,7 @@ test("each goal of which both sides were measured is judged by the ratio of the 
   assert.deepEqual(rows, [
     { title: "reads", peer: 100, ratio: [5, 4, 10], goal: "at least 5×", isReached: true },
     { title: "reads, 99th percentile", peer: 100, ratio: [0.6, 0.6, 0.6], goal: "at most 0.5×", isReached: false },
-    // Slower than the other, and fast enough.
+    // Slower than the baseline, but within the absolute limit.
     { title: "longest time without a write", peer: 9, ratio: [11, 11, 11.2222], goal: "at most 100", isReached: true },
     {
       title: "getChildren of 100,000 children",
@@ -29,7 +29,7 @@ test("each goal of which both sides were measured is judged by the ratio of the 
     },
     { title: "reads", peer: "bare Node.js", ratio: [0.5, 0.5, 0.6], goal: "at least 0.6×", isReached: false },
     {
-      title: "longest stall of our event loop in any run",
+      title: "longest event-loop stall in any run",
       peer: undefined,
       ratio: [undefined, undefined, undefined],
       goal: "at most 20",
@@ -38,7 +38,7 @@ test("each goal of which both sides were measured is judged by the ratio of the 
   ]);
 });
 
-test("what is no goal has a row too, also when only ours has it", () => {
+test("a metric without a goal gets a row, even if only the candidate has it", () => {
   const rows = otherRows(results).map(({ title, ours, ratio }) => [title, ours.median, ratio]);
   assert.deepEqual(rows, [
     ["getChildren of 10,000 children", 10, undefined],
@@ -48,7 +48,7 @@ test("what is no goal has a row too, also when only ours has it", () => {
   ]);
 });
 
-test("a table has one line per row, below two of head, all as long as each other", () => {
+test("a table has two header lines and one line per row, all of equal length", () => {
   const lines = table(goalRows(results), names, { goals: true }).split("\n");
   assert.equal(lines.length, 2 + 6);
   assert.equal(new Set(lines.map((line) => line.length)).size, 1);

@@ -1,4 +1,4 @@
-/** Medians, spreads and ratios of what was measured, beside the goals, as rows of a table. */
+/** Summarizes measurements as table rows with medians, ranges, ratios and goals. */
 import type { Unit } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Role } from "./contender.ts";
 import { type Goal, goalsOf } from "./goals.ts";
@@ -10,9 +10,9 @@ export interface Row {
   readonly title: string;
   readonly unit: Unit;
   readonly ours: Spread;
-  /** What it is compared with, and its name unless that is the one of the column. */
+  /** The reference value. It has a name only if that differs from the column heading. */
   readonly peer?: { readonly name?: string; readonly spread: Spread };
-  /** Ours ÷ peer, of the medians, and how far it goes in single turns. */
+  /** The ratio of the medians (candidate ÷ peer), and its range over the rounds. */
   readonly ratio?: Spread;
   readonly goal?: string;
   readonly isReached?: boolean;
@@ -20,7 +20,7 @@ export interface Row {
 
 const BARE = "bare Node.js";
 
-/** The values of a figure by turn. Several within a turn become their median; of stalls and turns, only the longest counts. */
+/** Returns a metric's value in each round: the median, or the maximum for event-loop stalls and turns. */
 function byTurn({ measurements }: Results, role: Role, key: string): Map<number, number> {
   const turns = new Map<number, number[]>();
   for (const one of measurements) {
@@ -32,7 +32,7 @@ function byTurn({ measurements }: Results, role: Role, key: string): Map<number,
   return new Map([...turns].map(([turn, values]) => [turn, one(values)]));
 }
 
-/** Ours ÷ theirs turn by turn; its middle is the ratio of the medians. */
+/** Returns the ratio of the medians, with the range of the per-round ratios. */
 function ratioOf(ours: Map<number, number>, theirs: Map<number, number>, per = 1): Spread {
   const median = spread([...ours.values()]).median / spread([...theirs.values()]).median / per;
   const single = [...ours].flatMap(([turn, value]) => {
@@ -68,22 +68,22 @@ function goalRow(results: Results, goal: Goal): Row[] {
   return [{ ...row, peer, ratio, isReached: reaches(goal, judged.median) }];
 }
 
-/** All figures whose key begins so: the worst of all of them is what counts. */
+/** Returns a row that checks the worst value of all metrics whose key starts with the goal's key. */
 function worstRow({ figures, measurements }: Results, goal: Goal): Row[] {
   const values = measurements.filter(({ role, key }) => role === "ours" && key.startsWith(goal.key));
   const info = Object.entries(figures).find(([key]) => key.startsWith(goal.key))?.[1];
   if (info === undefined || values.length === 0) return [];
   const ours = spread(values.map(({ value }) => value));
-  const title = goal.key === STALL ? "longest stall of our event loop in any run" : info.title;
+  const title = goal.key === STALL ? "longest event-loop stall in any run" : info.title;
   return [{ title, unit: info.unit, ours, goal: goalText(goal), isReached: reaches(goal, ours.most) }];
 }
 
-/** A row for each goal of which both sides were measured. */
+/** Returns a row for each goal for which both sides were measured. */
 export function goalRows(results: Results): Row[] {
   return goalsOf(results.scale).flatMap((goal) => goalRow(results, goal));
 }
 
-/** A row for each figure that is not among the goals, in the order in which they were measured. */
+/** Returns a row for each metric without a goal, in the order of measurement. */
 export function otherRows(results: Results, { except = goalsOf(results.scale).map(({ key }) => key) } = {}): Row[] {
   return Object.entries(results.figures)
     .filter(([key]) => !except.includes(key))

@@ -1,4 +1,3 @@
-/** Rows as a Markdown table that also reads well in a terminal. */
 import type { Spread } from "./spread.ts";
 import type { Row } from "./summary.ts";
 
@@ -20,7 +19,7 @@ function peerCell({ peer }: Row): string {
 const ratioCell = ({ ratio }: Row) => (ratio === undefined ? "" : cell(ratio, "×"));
 const reachedCell = ({ isReached }: Row) => (isReached === undefined ? "" : isReached ? "yes" : "**no**");
 
-/** `goals` adds two columns. */
+/** Formats rows as an aligned Markdown table. The `goals` option adds the columns "goal" and "reached". */
 export function table(rows: readonly Row[], names: { ours: string; theirs: string }, { goals = false } = {}): string {
   const head = [
     "median (least–most)",

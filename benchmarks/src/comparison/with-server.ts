@@ -1,4 +1,4 @@
-/** A server for one run: started, waited for, looked at, stopped, and its directory taken away. */
+/** Starts a server, runs `work` once it is ready, records its stalls, then stops it and removes its data. */
 import { milliseconds } from "../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer, Settings } from "./contender.ts";
 import type { Stage } from "./part.ts";
@@ -13,7 +13,7 @@ export async function withServer(
   const server = await contender.start(undefined, settings);
   try {
     await untilServing(server.port);
-    // From here on, because a server that does not serve yet makes nobody wait.
+    // Discard the stalls during startup, which delay no client.
     await server.longestStall();
     await work(server);
     await recordStall(stage, [server]);
@@ -23,17 +23,17 @@ export async function withServer(
   }
 }
 
-/** How the keys of stalls, and of turns by processor time, begin; the name of the part follows. */
+/** Key prefixes for event-loop stalls and for the CPU time of the longest event-loop turn. The suite name follows. */
 export const STALL = "stall.";
 export const TURN = "turn.";
 
-/** The longest stall of any of the servers since it was last asked for. */
+/** Records each server's longest stall since the previous reading. */
 export async function recordStall(stage: Stage, servers: readonly RunningServer[]): Promise<void> {
   const { part } = stage;
   for (const server of servers) {
     const stall = await server.longestStall();
     if (stall === undefined) continue;
     stage.record(milliseconds(`${STALL}${part}`, `longest stall of the event loop: ${part}`, stall.stallMs));
-    stage.record(milliseconds(`${TURN}${part}`, `processor time of its longest turn: ${part}`, stall.turnMs));
+    stage.record(milliseconds(`${TURN}${part}`, `CPU time of the longest event-loop turn: ${part}`, stall.turnMs));
   }
 }

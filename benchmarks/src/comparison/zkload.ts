@@ -1,4 +1,4 @@
-/** The load generator, an independent program in C: built once per source, run against one server. */
+/** Builds and runs zkload, a load generator in C that shares no code with Vivarium. */
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
@@ -12,13 +12,13 @@ const run = promisify(execFile);
 const SAMPLE_MS = 100;
 const SOURCE = fileURLToPath(new URL("../../zkload.c", import.meta.url));
 
-/** Two programs, so that only who measures TLS needs OpenSSL's headers. */
+/** There are two builds, so that only the TLS suite needs the OpenSSL headers. */
 const builds = {
   plain: { flags: [], needs: "a C compiler (apt-get install gcc)" },
   tls: { flags: ["-DTLS", "-lssl", "-lcrypto"], needs: "OpenSSL's headers (apt-get install libssl-dev)" },
 } as const;
 
-/** Compiles zkload.c with `cc` into a directory, unless that has been done. @returns the program's path */
+/** Compiles zkload.c with `cc`, unless this version is already built. Returns the path of the executable. */
 export async function buildZkload(directory: string, kind: keyof typeof builds = "plain"): Promise<string> {
   const { flags, needs } = builds[kind];
   const hash = createHash("sha256").update(readFileSync(SOURCE)).digest("hex").slice(0, 12);
@@ -28,7 +28,7 @@ export async function buildZkload(directory: string, kind: keyof typeof builds =
   try {
     await run("cc", ["-O2", "-o", program, SOURCE, ...flags]);
   } catch (error) {
-    throw new Error(`cc cannot build zkload: the bench needs ${needs}`, { cause: error });
+    throw new Error(`failed to compile zkload: the benchmark needs ${needs}`, { cause: error });
   }
   return program;
 }
@@ -40,9 +40,9 @@ export interface Load {
   readonly readPercent: number;
   readonly sizeBytes: number;
   readonly seconds: number;
-  /** Creates new znodes instead. */
+  /** Create new znodes instead of reading and writing existing ones. */
   readonly creates?: boolean;
-  /** For the build that speaks TLS: a PEM file with the client's key and certificate. */
+  /** For the TLS build: a PEM file with the client's key and certificate. */
   readonly certificate?: string;
 }
 
@@ -52,11 +52,15 @@ export interface LoadResult {
   readonly read_p99_us: number;
   readonly write_p50_us: number;
   readonly write_p99_us: number;
-  /** How busy the generator was, 1 for its one thread: near 1 means that it may have been the limit. */
+  /** CPU utilization of the single-threaded generator, from 0 to 1. Near 1, it may have been the bottleneck. */
   readonly busy: number;
 }
 
-/** Connections are spread evenly over the servers. @throws Error if any reply was an error, a connection was lost, or replies came out of order */
+/**
+ * Runs zkload with its connections spread evenly over the servers.
+ *
+ * @throws Error if a request fails, a connection is lost, or replies arrive out of order.
+ */
 export async function runLoad(program: string, ports: readonly number[], load: Load): Promise<LoadResult> {
   const options = {
     h: ports.map((port) => `127.0.0.1:${port}`).join(","),
@@ -76,7 +80,7 @@ export async function runLoad(program: string, ports: readonly number[], load: L
   return { ...(JSON.parse(stdout) as Omit<LoadResult, "busy">), busy: busy.share() };
 }
 
-/** Looks at the generator's CPU time while it lives. */
+/** Samples the generator's CPU utilization while it runs. */
 function watchCpu(pid: number | undefined): { stop(): void; share(): number } {
   const shares: number[] = [];
   let before: { atMs: number; seconds: number } | undefined;
@@ -90,7 +94,7 @@ function watchCpu(pid: number | undefined): { stop(): void; share(): number } {
   const timer = setInterval(look, SAMPLE_MS);
   return {
     stop: () => clearInterval(timer),
-    // Its first and last quarter are for making znodes and sorting latencies.
+    // Ignore the first and last quarter, in which zkload creates znodes and sorts latencies.
     share() {
       const middle = shares.slice(Math.floor(shares.length / 4), Math.ceil((shares.length * 3) / 4));
       return middle.length === 0 ? 0 : spread(middle).median;

@@ -1,4 +1,5 @@
-// Draws the page's blocks of the language "mermaid". TypeDoc hides the page at first, and what is hidden cannot be measured.
+// Renders the page's Mermaid blocks. TypeDoc initially hides the body, so show it first: Mermaid cannot measure hidden
+// text.
 document.body.style.removeProperty("display");
 for (const code of document.querySelectorAll("code.mermaid")) {
   const chart = Object.assign(document.createElement("div"), { className: "chart", textContent: code.textContent });

@@ -1,5 +1,5 @@
-// `npm run docs -- --commands`: types the commands of every page, beside a server of its own. Each must succeed, and print what
-// the page shows. One that is not typed is listed with the reason that scenes.mjs gives.
+// `npm run docs -- --commands`: runs the commands on each documentation page against a separate server. Each command
+// must succeed and print the output shown on the page. Skipped commands are listed with the reason from fixtures.mjs.
 import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ import { patternOf } from "./terminal.mjs";
 
 const NAMED = /`(?:npx )?(vivarium|npm run) (\w[\w-]*)( [a-z][a-z-]*(?= ))?([^`]*)`/g;
 
-/** A stage with a server that serves, and a terminal in which all is as the page takes it for granted. */
+/** Creates a sandbox with a running server, and a terminal in which the page's preconditions hold. */
 async function setScene(t, { before = ":", given = ":" }) {
   const stage = await newStage(t);
   writeFileSync(join(stage.folder, ".curlrc"), "silent\nshow-error\nfail-with-body\n");
@@ -33,7 +33,7 @@ async function perform(t, scene, { command, output, when = /^/, as = "$&", until
   if (until === undefined) {
     const printed = await stage.terminal.type(typed, { code });
     if (output !== undefined)
-      assert.ok(patternOf(output).test(printed), `The page shows\n${output}\nand not\n${printed.slice(-2000)}`);
+      assert.ok(patternOf(output).test(printed), `Expected the output on the page:\n${output}\nActual output:\n${printed.slice(-2000)}`);
     return;
   }
   const terminal = stage.newTerminal();
@@ -49,7 +49,7 @@ assert.notEqual(pages.length, 0, `No page matches ${words.join(" ")}.`);
 
 for (const page of pages) {
   const { testedBy, rules = [], ...setting } = scenes[page] ?? {};
-  assert.ok(testedBy === undefined || existsSync(join(root, testedBy)), `${page}: ${testedBy} is gone`);
+  assert.ok(testedBy === undefined || existsSync(join(root, testedBy)), `${page}: ${testedBy} does not exist`);
   const steps = commandsOf(read(page))
     .filter(({ isIndented }) => testedBy === undefined || isIndented)
     .map((shown) => ({ ...shown, ...[...rules, ...everywhere].find(({ when }) => when.test(shown.command)) }));
@@ -60,7 +60,7 @@ for (const page of pages) {
   });
 }
 
-test("the commands that are named in sentences and tables exist, and their help knows their options", async (t) => {
+test("commands mentioned in text and tables exist, and their --help lists the options used", async (t) => {
   const terminal = (await newStage(t)).newTerminal();
   const { scripts } = JSON.parse(read("package.json"));
   const verbs = await terminal.type("vivarium help");

@@ -1,18 +1,19 @@
-// What the pages take for granted, and how their commands are typed in a test. A page without a row needs no more than a server.
+// The preconditions of each documentation page, and how its commands are adapted for testing. A page without an entry
+// only needs a running server.
 
 /**
- * @typedef {object} Rule the first one that fits a command counts: those of its page, then `everywhere`
- * @property {RegExp} when
- * @property {string} [as] what is typed in place of the match
- * @property {RegExp} [until] it does not end by itself: it has done its part when it has printed this
- * @property {boolean} [apart] it starts a server, and so gets a stage of its own
- * @property {number} [code] its exit code, if that is not 0. That of curl is 22 for any refusal
- * @property {string} [not] why it is not typed
+ * @typedef {object} Rule How to run a command. The first matching rule applies: the page's rules, then `commonRules`.
+ * @property {RegExp} when Selects the commands.
+ * @property {string} [as] Replaces the matched text.
+ * @property {RegExp} [until] For a command that does not exit: it succeeds once it prints this.
+ * @property {boolean} [isolated] The command starts a server, so it runs in a separate sandbox.
+ * @property {number} [code] The expected exit code. Default: 0. curl exits with 22 on any HTTP error.
+ * @property {string} [skip] The reason to skip the command.
  *
- * @typedef {object} Scene
- * @property {string} [testedBy] the file that runs the page's fenced blocks, because they need more than this
- * @property {string} [before] commands before the server starts
- * @property {string} [given] commands when it serves
+ * @typedef {object} Fixture
+ * @property {string} [testedBy] Another test file that runs the page's fenced blocks, because they need more setup.
+ * @property {string} [before] Commands to run before the server starts.
+ * @property {string} [given] Commands to run once the server is ready.
  * @property {Rule[]} [rules]
  */
 
@@ -30,9 +31,9 @@ export const everywhere = [
   { when: /^npm(?= run sim )/, as: npm },
   {
     when: /\bnpm (test|run (check|docs|packages|nodes|interop))\b|^\.ci\/run/,
-    not: "a step of .ci/run, or a shorter or longer form of one",
+    not: "covered by a step of .ci/run",
   },
-  { when: /^npm run bench\b/, not: "it takes minutes, and a quiet machine" },
+  { when: /^npm run bench\b/, not: "takes minutes and needs an idle machine" },
   { when: /^npm install/, not: "nothing is published yet; npm run packages installs the tarballs" },
 ];
 
@@ -44,24 +45,24 @@ const ensembleOfOne = `mkdir data; echo 1 >data/myid
   ${settings("initLimit=10", "syncLimit=5", "standaloneEnabled=false", "server.1=zk1:2888:3888")}`;
 const shownCommands = "packages/cli/src/commands/shown-commands.test.ts";
 
-/** @type {Record<string, Scene>} */
+/** @type {Record<string, Fixture>} */
 export const scenes = {
-  "CONTRIBUTING.md": { rules: [{ when: /^npm run fix/, not: "it changes the checkout" }] },
+  "CONTRIBUTING.md": { rules: [{ when: /^npm run fix/, not: "modifies the checkout" }] },
   "docs/backup.md": { testedBy: "packages/cli/src/commands/backup/backup-page.test.ts" },
   "docs/bindings.md": { testedBy: "tests/interop/bindings.mjs" },
   "docs/compatibility.md": {
-    rules: [{ when: /^node tests\/interop/, not: "it needs Java; npm run interop runs fewer seeds" }],
+    rules: [{ when: /^node tests\/interop/, not: "needs Java; npm run interop runs it with fewer seeds" }],
   },
   "docs/deploy.md": {
     testedBy: "packages/cli/src/commands/service/service-command.test.ts",
     rules: [
-      { when: /^(useradd|cp|systemctl|docker|helm) /, not: "it changes the machine, or needs Docker or a cluster" },
+      { when: /^(useradd|cp|systemctl|docker|helm) /, not: "modifies the machine, or needs Docker or Kubernetes" },
     ],
   },
   "docs/doctor.md": {
     testedBy: shownCommands,
     given: "for n in 1 2 3; do cp zoo.cfg member$n.cfg; done",
-    // Whether it finds something, and ends with 1, depends on this machine's disk.
+    // The exit code depends on this machine's disk, so check only the output.
     rules: [
       { when: /zk1\.cfg.*/, as: "member?.cfg", until: /Nothing is wrong|\d trouble|could not check/ },
       { when: /^vivarium doctor/, until: /Nothing is wrong|\d trouble|could not check/ },
@@ -83,7 +84,7 @@ export const scenes = {
   },
   "docs/membership.md": {
     testedBy: "packages/cli/src/commands/membership-page.test.ts",
-    rules: [{ when: /learner_master/, not: "it needs an observer of followers; the tests of the room admin ask it" }],
+    rules: [{ when: /learner_master/, not: "needs an observer connected to a follower; covered by the admin server's tests" }],
   },
   "docs/memory.md": {
     rules: [{ when: /(.*) packages\/…/, as: '(cd "$CHECKOUT"; $1 packages/cli/bin/vivarium.js help)' }],
@@ -93,11 +94,11 @@ export const scenes = {
     rules: [
       {
         when: /vivarium migrate|zkServer|^kill/,
-        not: "it needs Apache's servers; tests/interop/membership/migrate.mjs does it",
+        not: "needs Apache ZooKeeper; covered by tests/interop/membership/migrate.mjs",
       },
     ],
   },
-  // The stage's server already has a superuser, with this password.
+  // The sandbox server already has a superuser with this password.
   "docs/operate.md": { rules: [{ when: /openssl rand -hex 16/, as: "echo secret" }] },
   "docs/performance.md": {
     given: nodes("/team"),
@@ -106,7 +107,7 @@ export const scenes = {
   "docs/releasing.md": {
     given:
       '(cd "$CHECKOUT"; git ls-files "*package*.json" "scripts/*.mjs" "*/version.ts" "*deploy*" | tar c -T -) | tar x',
-    rules: [{ when: /^git |^npm publish/, not: "it publishes" }],
+    rules: [{ when: /^git |^npm publish/, not: "publishes a release" }],
   },
   "docs/shell.md": {
     given: `${nodes("/app", "/app/port", "/app/config")}; ${scripts("backup.sh", "report.sh", "reload.sh")}
@@ -123,9 +124,9 @@ export const scenes = {
       { when: /\.100000001/, as: ".?" },
     ],
   },
-  "docs/testkit-jest.md": { rules: [{ when: /^node /, not: "npm run interop -- --only jest does it" }] },
+  "docs/testkit-jest.md": { rules: [{ when: /^node /, not: "covered by npm run interop -- --only jest" }] },
   "docs/testkit-node-test.md": { given: 'cp "$CHECKOUT"/examples/testing-node-test/* .' },
-  "docs/testkit-vitest.md": { rules: [{ when: /^npx /, not: "npm run interop -- --only vitest does it" }] },
+  "docs/testkit-vitest.md": { rules: [{ when: /^npx /, not: "covered by npm run interop -- --only vitest" }] },
   "docs/tls.md": {
     before: `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=admin -addext subjectAltName=IP:zk1 -keyout key.pem -out ca.pem
       cat key.pem ca.pem >admin.pem

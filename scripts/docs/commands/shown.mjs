@@ -1,10 +1,11 @@
-// The commands that a page shows: blocks of `sh`, transcripts in blocks of `console`, and indented lines that begin with a program.
+// Extracts the commands from a page: `sh` blocks, `console` transcripts, and indented lines that start with a known
+// program.
 import { blocksOf } from "../pages.mjs";
 
 const INDENTED =
   /^ {4,}((?:npx|npm|node|vivarium|curl|echo|kill|cp|docker|helm|systemctl|useradd|bin\/\S+) (?!\w+: ).*)$/gm;
 
-/** A command goes on in the next line if that is indented, and to the end of a here-document. */
+/** A command continues over indented lines and to the end of a here-document. */
 const COMMAND = /^[^\s#].*<<'?(\w+)'?\n[\s\S]*?^\1$|^[^\s#].*(\n +.*)*/gm;
 const withoutComment = (command) => command.replace(/ +# .*$/, "");
 
@@ -15,7 +16,7 @@ const readers = {
     [...code.matchAll(/^\$ (.*)\n((?:(?!\$ ).*\n)*)/gm)].map(([, command, output]) => ({ command, output })),
 };
 
-/** @returns {{command: string, output?: string, isIndented?: boolean}[]} in the order of the page */
+/** @returns {{command: string, output?: string, isIndented?: boolean}[]} The commands in page order. */
 export function commandsOf(text) {
   const fenced = text
     .split(/(^ *```.*?^ *```$)/ms)

@@ -1,4 +1,5 @@
-// Where the commands of a page are typed: an empty folder in which Vivarium is installed, and free ports in place of the usual ones.
+// The sandbox in which a page's commands run: a temporary folder with Vivarium installed, and free ports that replace
+// the default ones.
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
@@ -7,7 +8,7 @@ import { freePorts } from "../../../packages/cli/dist/testing/member-processes.j
 import { root } from "../../setup.mjs";
 import { Terminal } from "./terminal.mjs";
 
-/** Clients, admin server, gateway, quorum, elections, and the two copies of the tutorial's service. */
+/** The client, admin, gateway, quorum and election ports, and those of the tutorial's two service instances. */
 const USUAL_PORTS = [2181, 8080, 9998, 2888, 3888, 8001, 8002];
 
 const zooCfg = `dataDir=data
@@ -24,7 +25,10 @@ admin.serverPort=8080
 gateway.port=9998
 `;
 
-/** Ends with the test. Nothing runs on it yet, but it has a zoo.cfg. In its terminals $CHECKOUT is the repository. */
+/**
+ * Creates a sandbox with a zoo.cfg but no running server. It is removed when the test ends. In its terminals, $CHECKOUT
+ * is the repository root.
+ */
 export async function newStage(t) {
   const folder = mkdtempSync(join(tmpdir(), "vivarium-page-"));
   const ports = await freePorts(USUAL_PORTS.length);
@@ -34,7 +38,7 @@ export async function newStage(t) {
     rmSync(folder, { recursive: true, maxRetries: 3 });
   });
 
-  /** A text of a page, with the places of this stage. */
+  /** Replaces the hosts, ports and paths in text from a page with those of this sandbox. */
   const here = (text) =>
     text
       .replace(/\b(zk\d|host-\d)\b/g, "127.0.0.1")

@@ -1,19 +1,22 @@
-// A terminal into which the commands of a page are typed, one after the other: variables and background jobs stay.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import process from "node:process";
 
-/** How long a command may take, on a machine that is very busy. */
+/** The default timeout of a command, long enough for a heavily loaded machine. */
 const PATIENCE_MS = 120_000;
-/** What bash says of a job that got a signal, at a moment of its own choice. */
+/** The notice that bash prints, at an unpredictable time, when a signal terminates a job. */
 const JOB_NOTICE = /^bash: line \d+: +\d+ (Killed|Terminated).*\n/gm;
 
-/** What a page shows as output, as a pattern. A line that is "…" stands for any lines, a "…" in a line for any part of it. */
+/**
+ * Converts the output shown on a page to a regular expression. A line with only "…" matches any number of lines, and
+ * "…" within a line matches any text.
+ */
 export function patternOf(shown) {
   const lines = shown.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
   return new RegExp(`^${lines.replace(/^…\n/gm, "(?:.*\\n)*?").replaceAll("…", ".*")}$`);
 }
 
+/** A bash session that runs a page's commands in order. Variables and background jobs persist between commands. */
 export class Terminal {
   #bash;
   #closed;
@@ -23,20 +26,21 @@ export class Terminal {
   /** @param {{cwd: string, env?: NodeJS.ProcessEnv}} options */
   constructor(options) {
     this.#bash = spawn("bash", ["-o", "pipefail"], { ...options, detached: true, stdio: ["pipe", "pipe", "ignore"] });
-    // When the test dies, bash comes to the end of its input, and takes its jobs along.
+    // If the test process dies, bash reaches the end of its input and this trap kills its jobs.
     this.#bash.stdin.write("trap 'kill -9 0' EXIT\n");
     this.#closed = once(this.#bash, "close");
     this.#bash.stdout.setEncoding("utf8").on("data", (text) => (this.#text += text));
   }
 
   /**
-   * Types a command, and waits for its end and for its output, which may come later from jobs in the background.
-   * @returns {Promise<string>} the output
-   * @throws when it ends with another code, or the output does not come
+   * Runs a command and waits until it has exited and printed the expected output, which may come from a background job.
+   *
+   * @returns {Promise<string>} The output.
+   * @throws If the exit code is unexpected or the output does not appear in time.
    */
   async type(command, { output = /^/, code = 0, patienceMs = PATIENCE_MS } = {}) {
     this.#text = "";
-    // Numbered, so that the end of a command that took too long is not taken for this one's.
+    // The end marker is numbered, so that a late marker from a timed-out command is not mistaken for this one.
     const mark = `␄${++this.#typed}:`;
     const end = new RegExp(`${mark}(\\d+)\n`);
     this.#bash.stdin.write(`{ ${command}\n} </dev/null 2>&1; echo "${mark}$?"\n`);
@@ -45,14 +49,14 @@ export class Terminal {
       const ended = end.exec(this.#text);
       const printed = this.#text.replace(end, "").replace(JOB_NOTICE, "");
       const failure = (why) => new Error(`$ ${command}\n${printed.slice(-3000)}\n${why}`);
-      if (ended !== null && Number(ended[1]) !== code) throw failure(`It ended with ${ended[1]}, not with ${code}.`);
+      if (ended !== null && Number(ended[1]) !== code) throw failure(`Exited with code ${ended[1]}, expected ${code}.`);
       if (ended !== null && output.test(printed)) return printed;
-      if (signal.aborted) throw failure(ended === null ? "It did not end." : `That is not ${output}.`);
+      if (signal.aborted) throw failure(ended === null ? "Timed out." : `The output does not match ${output}.`);
       await once(this.#bash.stdout, "data", { signal }).catch(() => {});
     }
   }
 
-  /** Ends it, and all that was started in it. */
+  /** Kills the shell and all processes started in it. */
   async close() {
     if (this.#bash.signalCode === null && this.#bash.exitCode === null) process.kill(-this.#bash.pid, "SIGKILL");
     await this.#closed;

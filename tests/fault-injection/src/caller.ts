@@ -1,8 +1,3 @@
-/**
- * What trials watch a server with: `probe`'s client, and on it a promise for each request, which the reply with its xid settles, or
- * the end of the connection. It checks what it can: replies in the order of their requests, zxids that never go back. It keeps
- * nothing of what it has heard, for trials are long.
- */
 import { connect as connectTls, type SecureContextOptions } from "node:tls";
 import { type Codec, encode } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
@@ -11,12 +6,12 @@ import { type Packet, RawClient, type Reply, type Request, requestFrame } from "
 
 const network = new NodeNetwork();
 
-/** The connection ended before the reply came: nobody knows whether the request was carried out. */
+/** The connection closed before the reply arrived. The request may or may not have been applied. */
 export class ConnectionLost extends Error {
   override readonly name = "ConnectionLost";
 }
 
-/** The server no longer knows the session. */
+/** The session to resume has expired. */
 export class SessionExpired extends Error {
   override readonly name = "SessionExpired";
 }
@@ -28,11 +23,11 @@ export interface Session {
 
 export interface CallerOptions {
   readonly port: number;
-  /** A session to resume; a new one otherwise. */
+  /** A session to resume. Default: a new session. */
   readonly session?: Session;
   /** Default 30 s. */
   readonly sessionTimeoutMs?: number;
-  /** With these the port is spoken to by TLS; its certificate must be for localhost. */
+  /** Connect with TLS. The server's certificate must be valid for localhost. */
   readonly tls?: SecureContextOptions;
 }
 
@@ -43,18 +38,23 @@ interface Waiter {
   reject(error: Error): void;
 }
 
+/**
+ * A promise-based client on top of `RawClient`. Each request resolves with its reply, or rejects when the connection
+ * closes. The client checks that replies arrive in request order and that zxids never decrease. It retains no packets,
+ * so it is suitable for long tests.
+ */
 export class Caller {
   /** Watch events received. */
   events = 0;
   readonly #client: RawClient;
   readonly #waiting: Waiter[] = [];
-  /** Requests of one turn leave together. */
+  /** Frames queued in the current event-loop turn. They are sent in one write. */
   #leaving: Uint8Array[] = [];
   #closed: Error | null = null;
   #xid = 0;
-  /** The largest of any reply. */
+  /** The highest zxid in any reply. */
   #lastZxid = 0;
-  /** Told when the server has answered the ConnectRequest, or will not. */
+  /** Called when the ConnectResponse arrives or the connection fails. */
   #greeted: (error?: Error) => void = () => {};
 
   private constructor(port: number) {
@@ -73,7 +73,7 @@ export class Caller {
     connection.onClose = (error) => this.#end(new ConnectionLost(error?.message ?? "the server closed the connection"));
   }
 
-  /** @throws ConnectionLost, or SessionExpired if there is no such session to resume */
+  /** @throws ConnectionLost, or SessionExpired if the session cannot be resumed. */
   static async connect({ port, session, sessionTimeoutMs = 30_000, tls }: CallerOptions): Promise<Caller> {
     const caller = new Caller(port);
     const client = caller.#client;
@@ -86,7 +86,7 @@ export class Caller {
     });
     if ((client.greeting?.timeOut ?? 0) <= 0) {
       caller.destroy();
-      throw new SessionExpired("the server says that the session has expired");
+      throw new SessionExpired("the server reports that the session has expired");
     }
     return caller;
   }
@@ -96,12 +96,12 @@ export class Caller {
     return { id, password: passwd ?? new Uint8Array(16) };
   }
 
-  /** Sends one request. Rejects with ConnectionLost, or with an Error if the server broke a promise. */
+  /** Sends one request. Rejects with ConnectionLost, or with an Error if the reply violates an ordering guarantee. */
   request<T>(type: number, codec: Codec<T>, body: T, xid: number = ++this.#xid): Promise<Reply> {
     return this.send({ type, record: encode(codec, body), xid });
   }
 
-  /** As `request`, for a request that `probe` has encoded. */
+  /** Like `request`, for an already encoded request. */
   send({ type, record, xid = ++this.#xid }: Request): Promise<Reply> {
     return new Promise((resolve, reject) => {
       if (this.#closed !== null) {
@@ -114,9 +114,9 @@ export class Caller {
     });
   }
 
-  /** Cuts the connection; the session lives on. */
+  /** Closes the connection without closing the session. */
   destroy(): void {
-    this.#end(new ConnectionLost("cut by the client"));
+    this.#end(new ConnectionLost("closed by the client"));
   }
 
   #flush(): void {
@@ -141,9 +141,9 @@ export class Caller {
     waiter?.resolve(packet);
   }
 
-  /** What the server must never do. */
+  /** Returns an error if the reply violates an ordering guarantee. */
   #problemOf({ xid, zxid }: Reply, waiter: Waiter | undefined): Error | null {
-    if (xid !== waiter?.xid) return new Error(`a reply with xid ${xid} where ${waiter?.xid ?? "none"} was due`);
+    if (xid !== waiter?.xid) return new Error(`received a reply with xid ${xid}, expected ${waiter?.xid ?? "none"}`);
     if (waiter.type === OpCode.ping || zxid >= this.#lastZxid) return null;
     return new Error(`zxid 0x${zxid.toString(16)} after 0x${this.#lastZxid.toString(16)}`);
   }

@@ -25,7 +25,7 @@ test("examples/first-use.mjs runs against a new server", { timeout: 30_000 }, as
   }
 });
 
-test("the README shows examples/first-use.mjs as it is", () => {
+test("the README contains examples/first-use.mjs verbatim", () => {
   const code = readFileSync(example, "utf8").replace(/^(\/\/.*\n)+/, "");
   assert.ok(readFileSync(join(root, "README.md"), "utf8").includes(code));
 });

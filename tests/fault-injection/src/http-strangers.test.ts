@@ -1,5 +1,5 @@
-// Strangers hold all connections that they can get to the ports for HTTP. Clients of ZooKeeper come and write all the same, and the
-// server can open the files that it needs for that.
+// An attacker holds as many idle connections as possible to the HTTP ports. ZooKeeper clients must still be able to
+// connect and write, and the server must have enough file descriptors left for its data files.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,13 +10,13 @@ import { Caller } from "./caller.ts";
 import { freePort, ServerProcess } from "./server-process.ts";
 import { Stranger } from "./stranger.ts";
 
-/** The gateway's library reads some two hundred files at a time when it is loaded. */
+/** Loading the gateway's dependencies opens about 200 files at once. */
 const OPEN_FILES = 400;
-/** On each port. */
+/** Number of idle connections to each port. */
 const STRANGERS = 500;
 const SNAP_COUNT = 20;
 
-test("strangers on the ports for HTTP keep no client of ZooKeeper from coming and writing", {
+test("idle connections to the HTTP ports do not prevent ZooKeeper clients from connecting and writing", {
   skip: process.platform !== "linux",
   timeout: 120_000,
 }, async () => {

@@ -1,4 +1,4 @@
-// The real command under SIGKILL and under malformed frames.
+// Fault-injection tests against real server processes: crashes, malformed input and resource exhaustion.
 export { type AbuseOptions, type AbuseReport, abuseTrial } from "./abuse/abuse-trial.ts";
 export { type BackupCrashOptions, type BackupCrashReport, backupCrashTrial } from "./backup/backup-trial.ts";
 export { type CrashOptions, type CrashReport, crashTrial } from "./crash/crash-trial.ts";

@@ -1,7 +1,3 @@
-/**
- * The `vivarium server` command as a child process: started on a data directory, awaited until it accepts connections,
- * killed without warning or stopped cleanly. Linux tells how much memory it holds.
- */
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -9,25 +5,26 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { Caller } from "./caller.ts";
 
-/** The file behind `vivarium`. */
+/** The entry point of the `vivarium` command. */
 export const COMMAND = fileURLToPath(new URL("../../../packages/cli/bin/vivarium.js", import.meta.url));
 const KEPT_OUTPUT = 100_000;
 const START_DEADLINE_MS = 30_000;
 
 export interface ServerOptions {
-  /** Undefined: the zoo.cfg says it, and the port. */
+  /** If omitted, the data directory and the port come from `configFile`. */
   readonly dataDir?: string;
   readonly port: number;
-  /** A zoo.cfg, for what the other options leave open. */
+  /** A zoo.cfg. The other options override it. */
   readonly configFile?: string;
-  /** Lines of zoo.cfg and zookeeper.* properties, as `--set` takes them. */
+  /** zoo.cfg settings and zookeeper.* properties, passed with `--set`. */
   readonly settings?: Readonly<Record<string, string | number>>;
-  /** How many files and sockets it may have open (`ulimit -n`). Default: as many as this process. */
+  /** The file descriptor limit (`ulimit -n`). Default: inherited from this process. */
   readonly openFiles?: number;
   /** A module that is loaded into the process before the server. */
   readonly preload?: URL;
 }
 
+/** Runs `vivarium server` as a child process. Memory statistics are available only on Linux. */
 export class ServerProcess {
   readonly port: number;
   readonly #child: ChildProcess;
@@ -62,10 +59,10 @@ export class ServerProcess {
     });
   }
 
-  /** Resolves with the milliseconds from the start of the process to the first session it gave. */
+  /** Waits until the server accepts a session. Returns the milliseconds since the process started. */
   async serving(): Promise<number> {
     while (performance.now() - this.#startedMs < START_DEADLINE_MS) {
-      if (this.#ended) throw new Error(`the server ended (${await this.#exit}) before it served:\n${this.#output}`);
+      if (this.#ended) throw new Error(`the server exited (${await this.#exit}) before it was ready:\n${this.#output}`);
       try {
         const client = await Caller.connect({ port: this.port });
         const tookMs = performance.now() - this.#startedMs;
@@ -75,15 +72,15 @@ export class ServerProcess {
         await new Promise((resolve) => setTimeout(resolve, 5));
       }
     }
-    throw new Error(`the server did not serve within ${START_DEADLINE_MS} ms:\n${this.#output}`);
+    throw new Error(`the server was not ready within ${START_DEADLINE_MS} ms:\n${this.#output}`);
   }
 
-  /** Resolves when it has printed these words. */
+  /** Waits until the output contains this text. */
   async said(words: string): Promise<void> {
     const untilMs = performance.now() + START_DEADLINE_MS;
     while (!this.#output.includes(words)) {
       if (this.#ended || performance.now() > untilMs)
-        throw new Error(`the server never said "${words}":\n${this.#output}`);
+        throw new Error(`the server did not print "${words}":\n${this.#output}`);
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
   }
@@ -92,7 +89,7 @@ export class ServerProcess {
     return this.#ended;
   }
 
-  /** The last of what it printed. */
+  /** The most recent output. */
   get output(): string {
     return this.#output;
   }
@@ -102,12 +99,12 @@ export class ServerProcess {
     return this.#lines;
   }
 
-  /** Resident memory in bytes, or undefined where the system does not tell. */
+  /** Resident memory in bytes, or undefined if it is unavailable. */
   get residentBytes(): number | undefined {
     return this.#statusBytes("VmRSS");
   }
 
-  /** The most that was ever resident, in bytes, or undefined where the system does not tell. */
+  /** Peak resident memory in bytes, or undefined if it is unavailable. */
   get peakResidentBytes(): number | undefined {
     return this.#statusBytes("VmHWM");
   }
@@ -122,25 +119,25 @@ export class ServerProcess {
     }
   }
 
-  /** Freezes the process, or lets it run again. */
+  /** Pauses or resumes the process. */
   signal(signal: "SIGSTOP" | "SIGCONT"): void {
     this.#child.kill(signal);
   }
 
-  /** SIGKILL. Resolves when the process is gone. */
+  /** Sends SIGKILL and waits for the process to exit. */
   async kill(): Promise<void> {
     this.#child.kill("SIGKILL");
     await this.#exit;
   }
 
-  /** SIGTERM. Resolves with how it ended. */
+  /** Sends SIGTERM and returns the exit status, such as "exit code 0" or a signal name. */
   async stop(): Promise<string> {
     this.#child.kill("SIGTERM");
     return this.#exit;
   }
 }
 
-/** A TCP port of 127.0.0.1 that was free a moment ago. */
+/** Returns a TCP port that is currently free on 127.0.0.1. */
 export function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();

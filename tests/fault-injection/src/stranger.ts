@@ -1,8 +1,8 @@
-/** Connects, says nothing, and does so again whenever it is thrown out. */
 import net from "node:net";
 
 const COMES_BACK_MS = 500;
 
+/** A connection that sends nothing and reconnects whenever the server closes it. */
 export class Stranger {
   readonly #port: number;
   #socket: net.Socket | null = null;

@@ -1,4 +1,6 @@
-/** How a server ended; undefined while it is up. */
+/**
+ * Tracks how a server stops. `error` is undefined while it runs, "none" after a clean stop, and otherwise the failure.
+ */
 export function endOf(server: { stopped: Promise<void> }): { error?: unknown } {
   const end: { error?: unknown } = {};
   server.stopped.then(

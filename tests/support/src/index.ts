@@ -1,7 +1,4 @@
-/**
- * A client for tests that hides nothing: it sends the bytes it is given and keeps every packet that comes back; and what every
- * form of a port must do.
- */
+/** Shared test support: a raw protocol client, request builders, and contract tests for the I/O interfaces. */
 export { clockContract } from "./contracts/clock-contract.ts";
 export { diskContract } from "./contracts/disk-contract.ts";
 export { networkContract } from "./contracts/network-contract.ts";

@@ -1,7 +1,3 @@
-/**
- * A client that hides nothing and hurries nothing: it sends exactly the bytes a test gives it and keeps every packet
- * that comes back, in order of arrival. Time is virtual: nothing arrives before the test lets the clock run.
- */
 import assert from "node:assert/strict";
 import { decode, FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
 import {
@@ -38,30 +34,34 @@ export interface Event {
 export type Packet = Reply | Event;
 
 export interface Greeting extends ConnectResponse {
-  /** The byte after the record; undefined where there is none. */
+  /** The optional read-only flag after the ConnectResponse record. */
   readonly readOnly: boolean | undefined;
 }
 
 export interface HelloOptions extends Partial<ConnectRequest> {
-  /** null leaves the byte out, as clients up to 3.3 did. */
+  /** null omits the flag, as ZooKeeper 3.3 and older clients do. */
   readonly readOnly?: boolean | null;
 }
 
+/**
+ * A low-level ZooKeeper client for tests. It sends exactly the given bytes and records every packet in order of
+ * arrival. With a virtual clock, nothing arrives until the test advances it.
+ */
 export class RawClient {
   readonly connection: Connection;
-  /** What arrived after the answer to the ConnectRequest. */
+  /** The packets received after the ConnectResponse. */
   readonly packets: Packet[] = [];
-  /** Takes the packets instead, for those who listen for so long that nothing can be kept. */
+  /** If set, receives the packets instead of `packets`. Long-running tests use it to avoid retaining them. */
   onPacket: ((packet: Packet) => void) | undefined;
   greeting: Greeting | undefined;
-  /** The server has ended the connection. */
+  /** Whether the server has closed the connection. */
   isClosed = false;
   readonly #frames = new FrameBuffer(MAX_FRAME_BYTES);
   readonly #settle: () => Promise<void>;
   readonly #chunks: Uint8Array[] = [];
   #xid = 0;
 
-  /** @param settle lets the server work until it has answered; who only sends, and looks later, needs none */
+  /** @param settle Runs the server until it has responded. Not needed if the test only uses the `send` methods. */
   constructor(connection: Connection, settle: () => Promise<void> = async () => {}) {
     this.connection = connection;
     this.#settle = settle;
@@ -83,7 +83,7 @@ export class RawClient {
     this.sendBytes(framed(payload));
   }
 
-  /** Asks for a session; the answer is undefined if the server closed the connection instead. */
+  /** Sends a ConnectRequest. Returns the response, or undefined if the server closed the connection instead. */
   async hello(options: HelloOptions = {}): Promise<Greeting | undefined> {
     this.sendHello(options);
     await this.#settle();
@@ -104,18 +104,18 @@ export class RawClient {
     this.sendFrame(writer.copy());
   }
 
-  /** Puts a request on its way; returns its xid. */
+  /** Sends a request without waiting, and returns its xid. */
   send(request: Request, xid = request.xid ?? ++this.#xid): number {
     this.sendBytes(requestFrame(request, xid));
     return xid;
   }
 
-  /** Puts several requests on their way in one piece, as a client does that sends faster than it is read. */
+  /** Sends several pipelined requests in one write. */
   sendTogether(...requests: readonly Request[]): void {
     this.sendBytes(Buffer.concat(requests.map((request) => requestFrame(request, request.xid ?? ++this.#xid))));
   }
 
-  /** Sends a request, lets the server work, and returns the reply. */
+  /** Sends a request, runs the server, and returns the reply. */
   async call(request: Request): Promise<Reply> {
     const before = this.packets.length;
     const xid = this.send(request);
@@ -128,7 +128,7 @@ export class RawClient {
     return reply;
   }
 
-  /** As `call`; returns only the name of the reply's error code. */
+  /** Like `call`, but returns only the name of the reply's error code. */
   async outcome(request: Request): Promise<string> {
     return errorName((await this.call(request)).err);
   }
@@ -142,17 +142,17 @@ export class RawClient {
     return this.replies.find((reply) => reply.xid === xid);
   }
 
-  /** What arrived since the last look. */
+  /** Returns and clears the received packets. */
   take(): Packet[] {
     return this.packets.splice(0);
   }
 
-  /** All bytes as they came: the answer to a four-letter word. */
+  /** All received bytes as text, for the response to a four-letter word. */
   get text(): string {
     return Buffer.concat(this.#chunks).toString("utf8");
   }
 
-  /** The session that was granted, to resume it with. */
+  /** The credentials for resuming the session. */
   get session(): { sessionId: bigint; passwd: Uint8Array | null } {
     assert.ok(this.greeting, "no session was granted");
     return { sessionId: this.greeting.sessionId, passwd: this.greeting.passwd };
@@ -165,7 +165,10 @@ export class RawClient {
     while (this.#frames.next()) this.#packet(this.#frames.bytes.slice(this.#frames.start, this.#frames.end));
   }
 
-  /** Answers to four-letter words are no frames: their first letters would be a length beyond all reason. */
+  /**
+   * Whether the server sent a four-letter word response. Read as a frame length, its first bytes would be far too
+   * large.
+   */
   get #isText(): boolean {
     const [first] = this.#chunks;
     return first !== undefined && first[0] !== 0;
@@ -192,7 +195,7 @@ function readPacket(reader: Reader, payload: Uint8Array): Packet {
   return { kind: "event", zxid, type, path };
 }
 
-/** The bytes of a request on the wire. */
+/** Encodes a request with its header and length prefix. */
 export function requestFrame(request: Request, xid: number): Uint8Array {
   const writer = new Writer();
   RequestHeader.write(writer, { xid, type: request.type });
@@ -207,14 +210,14 @@ export function framed(payload: Uint8Array): Uint8Array {
   return frame;
 }
 
-/** Packets in few words: "#3 OK", "#4 NONODE", "event 3 /a". */
+/** Summarizes packets as short strings: "#3 OK", "#4 NONODE", "event 3 /a". */
 export function brief(packets: readonly Packet[]): string[] {
   return packets.map((packet) =>
     packet.kind === "event" ? `event ${packet.type} ${packet.path}` : `#${packet.xid} ${errorName(packet.err)}`,
   );
 }
 
-/** The data in the reply to getData, as text. */
+/** Returns the data in a getData reply as text. */
 export function dataOf(reply: Reply): string {
   return Buffer.from(decode(GetDataResponse, reply.body).data ?? []).toString("utf8");
 }

@@ -1,4 +1,3 @@
-/** Requests as values, ready to be sent: an op code and the bytes of its record. */
 import { type Codec, encode } from "@vivarium/core/jute";
 import {
   type ACL,
@@ -22,10 +21,11 @@ import {
   WatchedPathRequest,
 } from "@vivarium/core/protocol";
 
+/** An encoded request: its op code and the bytes of its record. */
 export interface Request {
   readonly type: number;
   readonly record: Uint8Array;
-  /** For what has no number of its own, such as ping. */
+  /** A fixed xid, for requests such as ping that have a reserved one. */
   readonly xid?: number;
 }
 
@@ -71,13 +71,13 @@ export const check = (path: string) => of(OpCode.check, CheckVersionRequest, { p
 export const deleteContainer = (path: string) => of(OpCode.deleteContainer, PathRequest, { path });
 export const sync = (path: string) => of(OpCode.sync, PathRequest, { path });
 export const addWatch = (path: string, mode: number) => of(OpCode.addWatch, AddWatchRequest, { path, mode });
-/** Watches for the creation of each of these. */
+/** Sets an exists watch on each path. */
 export const watchAll = (paths: string[]): Request => ({
   ...of(OpCode.setWatches, SetWatches, { relativeZxid: 0, dataWatches: [], existWatches: paths, childWatches: [] }),
   xid: SpecialXid.setWatches,
 });
 
-/** A change of the members: see ReconfigRequest. */
+/** Builds a reconfig request. See ReconfigRequest. */
 export const reconfig = (request: Partial<ReconfigRequest>) =>
   of(OpCode.reconfig, ReconfigRequest, {
     joiningServers: null,

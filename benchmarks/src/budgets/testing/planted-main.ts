@@ -1,4 +1,4 @@
-/** As `measure-main.ts`, with a server that the plant named by the first argument has made worse. */
+/** Like `measure-main.ts`, but injects the regression named by the first argument. */
 import process from "node:process";
 import { printMeasured } from "../print-measured.ts";
 import { type PlantName, plants } from "./plants.ts";

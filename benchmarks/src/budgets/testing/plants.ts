@@ -1,17 +1,17 @@
-/** Ways to make a server worse than it is, each by little: what the guard is there to find. */
 import type { Connection, Network } from "@vivarium/core/runtime";
 import type { Plant } from "../stage.ts";
 
 const nothing = (): void => {};
 
-/** The server does something more for every transaction that it applies. */
+/** Adds work to every transaction that the server applies. */
 const forEachWrite =
   (act: (ports: Parameters<Plant>[0]) => () => void): Plant =>
   (ports) => ({ ...ports, onApplied: act(ports) });
 
-/** The last closure made for a request: something must hold it, or V8 makes none. */
+/** Keeps the latest closure reachable, so that V8 cannot optimize the allocation away. */
 let kept: () => unknown = nothing;
 
+/** Small performance regressions that the budget check must detect. */
 export const plants = {
   none: (ports) => ports,
   "copies what arrives": (ports) => ({ ...ports, network: copying(ports.network) }),
@@ -50,7 +50,7 @@ export const plants = {
 export type PlantName = keyof typeof plants;
 
 function copying(network: Network | undefined): Network {
-  if (network === undefined) throw new Error("no network to make worse");
+  if (network === undefined) throw new Error("the environment has no network to wrap");
   const worse = (connection: Connection): void => {
     const { onData } = connection;
     connection.onData = (chunk) => onData(chunk.slice());

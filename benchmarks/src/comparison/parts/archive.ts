@@ -1,4 +1,3 @@
-/** A server that copies all of its znodes into an archive while it serves: how long that takes, and what it makes others wait for. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -17,13 +16,14 @@ import { filledPath } from "./memory.ts";
 
 const ZNODE_BYTES = 100;
 const POLL_MS = 10;
-/** Quiet enough that waiting shows: each asks when it has been answered. */
+/** A light load with one request in flight per connection, so that stalls show up as latency. */
 const CROWD = { connections: 4, window: 1, seconds: 1 };
 
+/** Measures how long a backup of a running server takes, and its effect on request latency. */
 export const archive: Part = {
   name: "archive",
   about:
-    "the first backup of many znodes by a server that archives them (archive.folder), one by vivarium backup over HTTP, and what clients notice of it",
+    "the first backup of a large tree, by archive.folder and by vivarium backup over HTTP, and its effect on latency",
   roles: ["ours"],
   turns: oneTurn,
   async run(stage) {
@@ -59,7 +59,7 @@ export const archive: Part = {
         }
         record(seconds(key, title, (await work) / 1000));
         record(
-          microseconds(`${key}.p99`, "reads and writes meanwhile, 99th percentile of the worst second", slowestUs),
+          microseconds(`${key}.p99`, "reads and writes during the backup, 99th percentile of the worst second", slowestUs),
         );
         await recordStall({ ...stage, part: key }, [server]);
       };
@@ -77,7 +77,7 @@ export const archive: Part = {
   },
 };
 
-/** From the making of the folder to its first backup. */
+/** Returns the milliseconds from the creation of the folder until its first backup is complete. */
 async function durationOf(folder: string): Promise<number> {
   const until = async (isSo: () => boolean) => {
     while (!isSo()) await new Promise((resolve) => setTimeout(resolve, POLL_MS));

@@ -1,7 +1,3 @@
-/**
- * For how long nobody can write while the members of an ensemble change: a follower leaves, it comes back, and another server
- * leads. A writer at each of three servers writes all the time; one that loses its connection goes on with its session at the next.
- */
 import { setTimeout as wait } from "node:timers/promises";
 import type { Reader, Writer } from "@vivarium/core/jute";
 import {
@@ -17,21 +13,21 @@ import type { RunningServer } from "../contender.ts";
 import { oneTurn, type Part } from "../part.ts";
 import { HOST, modeOf, network } from "../server-view.ts";
 
-/** Of each change. */
+/** Number of times that each change is measured. */
 const ROUNDS = 7;
-/** Between two writes of one writer: as many as can be would show how fast the disk is. */
+/** Pause between a client's writes. At full speed, the gaps would measure the disk. */
 const PAUSE_MS = 1;
 const QUIET_MS = 500;
 const RETRY_MS = 5;
 const PATIENCE_MS = 60_000;
-/** A request that was taken needs no repetition, but the answer may be lost. */
+/** How long to wait for a reconfig to take effect before retrying. Its response may be lost even if it succeeded. */
 const ASK_AGAIN_MS = 2000;
 const LOOK_MS = 20;
 const PASSING: readonly number[] = [ErrorCode.NEWCONFIGNOQUORUM, ErrorCode.RECONFIGINPROGRESS];
 
 const settings = { reconfigEnabled: true, standaloneEnabled: false, skipACL: "yes" };
 
-/** All of them together: what counts is when anybody's last write was acknowledged. */
+/** The writing clients. A gap is the time between two acknowledged writes of any client. */
 class Writers {
   readonly #stopping = new AbortController();
   readonly #ended: Promise<unknown>;
@@ -42,7 +38,7 @@ class Writers {
     this.#ended = Promise.all(servers.map((_, first) => this.#write(servers, first)));
   }
 
-  /** The longest time without a write since this was last asked. */
+  /** Returns the longest gap since the previous call. */
   takeGap(): number {
     const gapMs = this.#gapMs;
     this.#gapMs = 0;
@@ -83,7 +79,7 @@ class Writers {
   }
 }
 
-/** The members as operators see them. A server's id is its place among those given, from 1 on. */
+/** Reads and changes the membership. A server's ID is its one-based index in `servers`. */
 class Members {
   readonly #servers: readonly RunningServer[];
 
@@ -91,12 +87,12 @@ class Members {
     this.#servers = servers;
   }
 
-  /** 0 while nobody leads. */
+  /** Returns the leader's ID, or 0 if there is no leader. */
   async leader(): Promise<number> {
     return (await Promise.all(this.#servers.map(({ port }) => modeOf(port)))).indexOf("leader") + 1;
   }
 
-  /** The lines of those that vote, by id. */
+  /** Returns the configuration lines of the voting members, by ID. */
   async voters(): Promise<Map<number, string>> {
     const reader = await this.#ask(OpCode.getData, (writer) => {
       WatchedPathRequest.write(writer, { path: "/zookeeper/config", watch: false });
@@ -109,7 +105,11 @@ class Members {
     );
   }
 
-  /** Asks until it is so: while one change is under way the next one is refused. @throws ServerError */
+  /**
+   * Retries a reconfig until `isApplied` returns true. A reconfig is rejected while another is in progress.
+   *
+   * @throws ServerError if the reconfig fails permanently.
+   */
   async change(request: { joining?: string; leaving?: string }, isSo: () => Promise<boolean>): Promise<void> {
     const { joining: joiningServers = null, leaving: leavingServers = null } = request;
     const whole = { joiningServers, leavingServers, newMembers: null, curConfigId: -1 };
@@ -124,20 +124,20 @@ class Members {
         await wait(LOOK_MS);
       }
     }
-    throw new Error(`the members did not change within ${PATIENCE_MS} ms`);
+    throw new Error(`the membership did not change within ${PATIENCE_MS} ms`);
   }
 
-  /** By somebody who has just come, and goes. */
+  /** Sends one request to the leader in a new session. */
   async #ask(type: number, write: (writer: Writer) => void): Promise<Reader> {
     const leader = this.#servers[(await this.leader()) - 1];
-    if (leader === undefined) throw new Error("nobody leads");
+    if (leader === undefined) throw new Error("the ensemble has no leader");
     const address = { host: HOST, port: leader.port };
     const session = await LoadSession.open(network, address);
     return session.call(type, write).finally(() => session.drop());
   }
 }
 
-/** Whoever leads hands over to another. Apache's leaders know no such request, and have to lose their vote for it. */
+/** Transfers leadership. Apache ZooKeeper has no such request, so its leader is demoted to an observer instead. */
 async function handOver(members: Members, from: number, to: number): Promise<void> {
   const isAnother = async () => ![0, from].includes(await members.leader());
   try {
@@ -149,9 +149,13 @@ async function handOver(members: Members, from: number, to: number): Promise<voi
   }
 }
 
+/**
+ * Measures write unavailability during dynamic reconfiguration: removing a follower, adding it back, and transferring
+ * leadership. One client per server writes continuously and resumes its session on the next server after a disconnect.
+ */
 export const changes: Part = {
   name: "changes",
-  about: "three servers: the longest time without a write while one leaves, joins, and another leads",
+  about: "three servers: write unavailability while a server leaves, joins or takes over leadership",
   roles: ["ours", "theirs"],
   turns: oneTurn,
   async run({ contender, record, doing }) {
@@ -179,7 +183,7 @@ export const changes: Part = {
         await measure("add", "a server joins", () =>
           members.change({ joining: all.get(other) ?? "" }, () => votes(other)),
         );
-        await measure("handOver", "another leads", () => handOver(members, leader, other));
+        await measure("handOver", "leadership transfer", () => handOver(members, leader, other));
         if (!(await votes(leader))) await members.change({ joining: all.get(leader) ?? "" }, () => votes(leader));
       }
     } finally {

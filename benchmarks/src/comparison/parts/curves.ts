@@ -1,4 +1,3 @@
-/** What the plots show and no single number does, by our own generator. */
 import {
   childPaths,
   createMany,
@@ -20,14 +19,15 @@ const WINDOW = 20;
 const WINDOWS = [1, 2, 5, 10, 20, 50];
 const KEYS = 1000;
 const SIZE_BYTES = 1024;
-/** Shares of requests, closer together towards the end, where the long waits are. */
+/** The latency quantiles to plot, denser in the tail. */
 const SHARES = [0.01, 0.1, 0.25, 0.5, 0.75, 0.9, 0.95, 0.99, 0.995, 0.999, 0.9995, 0.9999];
 const SLOT_MS = 500;
 
+/** Collects the data for the plots, using Vivarium's load generator. */
 export const curves: Part = {
   name: "curves",
   about:
-    "what the plots show: throughput against window, distribution of latencies, throughput while snapshots are written",
+    "data for the plots: throughput by window size, latency distribution, throughput during snapshots",
   roles: ["ours", "theirs"],
   turns: oneTurn,
   run: (stage) =>
@@ -44,7 +44,7 @@ export const curves: Part = {
     }),
 };
 
-/** Throughput for each window, and with the usual one all percentiles. */
+/** Measures the throughput for each window size, and the latency distribution for the default size. */
 async function windows(stage: Stage, server: RunningServer, paths: readonly string[]): Promise<void> {
   const { draw, scale } = stage;
   for (const [name, readPercent] of [
@@ -65,7 +65,7 @@ async function windows(stage: Stage, server: RunningServer, paths: readonly stri
   }
 }
 
-/** Creates per second, half a second at a time. */
+/** Measures creates per second in half-second intervals. */
 async function timeline(stage: Stage, server: RunningServer): Promise<void> {
   const load = { connections: 20, window: 100, seconds: stage.scale.createSeconds };
   const traffic = creates("/created", 100);

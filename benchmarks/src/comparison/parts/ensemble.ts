@@ -1,4 +1,3 @@
-/** Three servers that are one ensemble, on one machine. Memory is looked at after the load: what they hold to carry it. */
 import { megabytes, microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
 import { everyTurn, type Part } from "../part.ts";
@@ -8,9 +7,10 @@ import { recordStall } from "../with-server.ts";
 const crowd = { connections: 30, window: 20, sizeBytes: 1024 };
 const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + value, 0) / values.length;
 
+/** Measures a three-server ensemble on one machine. Memory is sampled after the load. */
 export const ensemble: Part = {
   name: "ensemble",
-  about: "three servers: reads, writes and 2:1 with 30 connections × 20 in flight, memory of one",
+  about: "three servers: reads, writes and 2:1 with 30 connections × 20 in flight, and memory per server",
   roles: ["ours", "theirs"],
   turns: everyTurn,
   async run(stage) {
@@ -28,7 +28,7 @@ export const ensemble: Part = {
       record(opsPerSecond("ensemble.mixed", "three servers: 2 reads : 1 write", (await load("2:1", 67)).ops_s));
       await settle();
       const resident = mean(servers.map(({ pid }) => residentMegabytes(pid)));
-      record(megabytes("ensemble.memory", "three servers: memory of one, mean", resident));
+      record(megabytes("ensemble.memory", "three servers: mean memory per server", resident));
       await recordStall(stage, servers);
     } finally {
       await end();

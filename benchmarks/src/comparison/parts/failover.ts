@@ -1,10 +1,3 @@
-/**
- * From a leader's death to the next write, by how its followers detect it. The leader is stopped, not killed: like a machine
- * without power it closes no connection, and only its silence tells. That is right after a write, the worst moment for all.
- *
- * Times are only compared at an equal rate of mistakes. A rate takes a day to show, so the margins are those of a simulated day
- * with bursts of congestion; here the network is calm, and a run with a mistake, under full load or at rest, fails.
- */
 import { setTimeout as wait } from "node:timers/promises";
 import { LoadSession, makeNode, milliseconds } from "../../../../packages/cli/dist/load-generator/index.js";
 import type { Settings } from "../contender.ts";
@@ -13,10 +6,13 @@ import { fewerTurns, type Part, type Stage } from "../part.ts";
 import { hostsOf, network, untilServing } from "../server-view.ts";
 
 const LOAD = { connections: 30, window: 20, sizeBytes: 1024, readPercent: 50 };
-/** With the load before it, enough for a detector to warm up. */
+/** Idle time after the load. Together they are long enough for a detector to warm up. */
 const REST_MS = 3000;
 
-/** With bursts, phi errs no more at the short one than a fixed timeout at the careful one: `npm run detectors` checks that. */
+/**
+ * Margins at which the detectors are comparable. Under bursts of congestion, phi with the `short` margin has no more
+ * false positives than a fixed timeout with the `careful` margin. `npm run detectors` checks this.
+ */
 export const FAILOVER_MARGINS_MS = { short: 100, careful: 964 };
 
 function detecting(kind: string, marginMs: number): { title: string; settings: Settings } {
@@ -32,15 +28,24 @@ const WAYS = [
   { key: "hasty", ...detecting("fixed", FAILOVER_MARGINS_MS.short) },
 ];
 
+/**
+ * Measures failover time, from a leader failure to the next write, for several failure detectors. The leader gets
+ * SIGSTOP instead of SIGKILL: like a machine that loses power, it closes no connections, so only a timeout detects the
+ * failure. It is stopped right after a write, which is the worst case for every detector.
+ *
+ * Detection times are comparable only at equal false-positive rates. Measuring a rate takes a day, so the margins come
+ * from a simulated day with bursts of congestion. The real network here has no congestion, and any false positive,
+ * under load or idle, fails the run.
+ */
 export const failover: Part = {
   name: "failover",
-  about: "three servers: from the silent death of the leader to the next write, with fixed timeouts and with phi",
+  about: "three servers: failover time after the leader stops responding, with fixed timeouts and with phi",
   roles: ["ours"],
   turns: fewerTurns,
   async run(stage) {
     for (const { key, title, settings } of WAYS) {
       const tookMs = await failoverMs(stage, title, settings);
-      stage.record(milliseconds(`failover.${key}`, `failover with ${title}, no mistake`, tookMs));
+      stage.record(milliseconds(`failover.${key}`, `failover with ${title}, no false positives`, tookMs));
     }
   },
 };
@@ -54,14 +59,14 @@ async function failoverMs(stage: Stage, title: string, settings: Settings): Prom
     for (const address of hostsOf(...followers)) witnesses.push(await LoadSession.open(network, address));
     await loadServers(stage, title, ensemble.servers, LOAD);
     await wait(REST_MS);
-    // A follower that gives up its leader lets its clients go.
+    // A follower that suspects its leader disconnects its clients, so these writes would fail.
     await Promise.all(witnesses.map((session) => makeNode(session, "/before"))).catch((cause) => {
-      throw new Error(`with ${title} a living leader was taken for dead`, { cause });
+      throw new Error(`false positive with ${title}: a healthy leader was declared dead`, { cause });
     });
     process.kill(leader.pid, "SIGSTOP");
     const diedMs = performance.now();
     try {
-      // These writes end with their connections. Who connected before that would only wait with them.
+      // These writes fail when the followers drop their connections. A client that connected earlier would block too.
       await Promise.allSettled(witnesses.map((session) => makeNode(session, "/meanwhile")));
       await Promise.all(followers.map(({ port }) => untilServing(port, "/after")));
       return performance.now() - diedMs;

@@ -1,4 +1,4 @@
-/** All parts, in the order in which they run. */
+/** All suites, in the order in which they run. */
 import type { Part } from "../part.ts";
 import { archive } from "./archive.ts";
 import { changes } from "./changes.ts";

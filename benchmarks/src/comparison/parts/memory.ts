@@ -1,7 +1,3 @@
-/**
- * A server that gets many znodes: how fast, what it holds at most, how long a restart takes, what it holds then, and what
- * reads and writes cost it compared with a server of a thousand znodes.
- */
 import {
   createMany,
   dataOf,
@@ -20,11 +16,13 @@ import { recordStall } from "../with-server.ts";
 const ZNODE_BYTES = 100;
 const FOLDER = 1000;
 const ROOT = "/fill";
-/** How many points the plot gets. */
+/** Number of points in the plot. */
 const SAMPLES = 20;
 const CROWD = { connections: 50, window: 20, sizeBytes: ZNODE_BYTES };
 
-/** A root, then folders of a thousand each, every folder before what is in it. */
+/**
+ * Returns the path of the nth znode: first the root, then groups of 1,000 in which the parent precedes its children.
+ */
 export function filledPath(index: number): string {
   if (index === 0) return ROOT;
   const folder = `${ROOT}/d${Math.floor((index - 1) / FOLDER)}`;
@@ -32,9 +30,13 @@ export function filledPath(index: number): string {
   return at === 0 ? folder : `${folder}/n${at}`;
 }
 
+/**
+ * Measures a server with a large tree: fill rate, peak memory, restart time, memory after the restart, and throughput
+ * relative to a tree of 1,000 znodes.
+ */
 export const memory: Part = {
   name: "memory",
-  about: "znodes of 100 B: memory at peak and after a restart, time of the restart, cost of reads and writes then",
+  about: "a large tree of 100 B znodes: peak memory, restart time, memory after the restart, read and write throughput",
   roles: ["ours", "theirs"],
   turns: fewerTurns,
   async run(stage) {
@@ -56,7 +58,7 @@ export const memory: Part = {
       const startMs = performance.now();
       server = await contender.start(server.dataDir);
       await untilServing(server.port);
-      record(seconds("restart", "restart with them, to the first session", (performance.now() - startMs) / 1000));
+      record(seconds("restart", "restart with the large tree, until the first session", (performance.now() - startMs) / 1000));
       await server.longestStall();
       await settle();
       record(megabytes("memory.restarted", "memory after the restart", residentMegabytes(server.pid)));
@@ -72,7 +74,7 @@ export const memory: Part = {
   },
 };
 
-/** @returns znodes per second */
+/** Creates the large tree and returns the znodes created per second. */
 async function fill({ scale, draw, doing }: Stage, { port, pid }: RunningServer): Promise<number> {
   const [address] = hostsOf({ port });
   if (address === undefined) throw new RangeError("no server");
@@ -94,7 +96,7 @@ async function fill({ scale, draw, doing }: Stage, { port, pid }: RunningServer)
   return (scale.znodes / tookMs) * 1000;
 }
 
-/** Reads and writes of a thousand znodes while the server holds that many. */
+/** Measures reads and writes of 1,000 znodes at the current tree size. */
 async function grown(stage: Stage, server: RunningServer, key: string, size: string): Promise<void> {
   const load = (doing: string, readPercent: number) =>
     loadServers(stage, `${doing} with ${size}`, [server], { ...CROWD, readPercent });
@@ -103,7 +105,7 @@ async function grown(stage: Stage, server: RunningServer, key: string, size: str
   stage.record(opsPerSecond(`grown.${key}.writes`, `writes of 100 B with ${size}`, (await load("writes", 0)).ops_s));
 }
 
-/** The same all over the tree, by our own generator. */
+/** Measures reads spread over the entire tree, using Vivarium's load generator. */
 async function scattered(stage: Stage, server: RunningServer, size: string): Promise<void> {
   const { znodes, seconds: duration } = stage.scale;
   for (const [key, count] of [

@@ -1,7 +1,3 @@
-/**
- * What being watched costs. Two servers take the same loads in turns, because a machine's moods are larger than what is looked for:
- * one with nothing on, and one with the admin server, the page for Prometheus and all figures, which is scraped during each load.
- */
 
 import { setTimeout as wait } from "node:timers/promises";
 import {
@@ -20,16 +16,21 @@ import { withServer } from "../with-server.ts";
 
 const CROWD = { connections: 50, window: 20, sizeBytes: 100, readPercent: 67, seconds: 1 };
 const PAIRS = 8;
-/** A disk would decide by its moods, and hide what the processor pays. */
+/** Turn off fsync, because variation in disk latency would hide the CPU overhead. */
 const NO_DISK = { forceSync: "no" };
 const SCRAPES = 40;
-/** As many as a server tells apart. */
+/** The maximum number of namespaces for which a server keeps separate metrics. */
 const NAMESPACES = 100;
-/** A load's first second does not count. */
+/** Scrape after the load's one-second warm-up. */
 const SCRAPE_AFTER_MS = 1500;
-/** Scrapes that follow one another at once are made to wait. */
+/** The server throttles back-to-back scrapes. */
 const BETWEEN_SCRAPES_MS = 100;
 
+/**
+ * Measures the overhead of monitoring. One server has monitoring off. The other runs the admin server and the
+ * Prometheus endpoint, and is scraped during each load. The loads alternate between the two, because the machine's
+ * drift over time is larger than the overhead.
+ */
 export const metrics: Part = {
   name: "metrics",
   about: "2 reads : 1 write with and without metrics, and how long a scrape takes",
@@ -70,6 +71,6 @@ async function compare(stage: Stage, servers: Record<"on" | "off", RunningServer
 async function scrapeMs(url: string): Promise<number> {
   const startMs = performance.now();
   const page = await (await fetch(`${url}/metrics`)).text();
-  if (!page.includes("znode_count")) throw new Error(`${url} gives no metrics`);
+  if (!page.includes("znode_count")) throw new Error(`${url}/metrics does not contain znode_count`);
   return performance.now() - startMs;
 }

@@ -1,7 +1,3 @@
-/**
- * What observers cost the leader: each is sent every write by somebody, and where followers serve them that is not the leader.
- * Bytes do not depend on how busy the machine is.
- */
 import { createMany, dataOf, kilobytes, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
 import { oneTurn, type Part } from "../part.ts";
 import { hostsOf, network, writtenBytes } from "../server-view.ts";
@@ -9,7 +5,7 @@ import { hostsOf, network, writtenBytes } from "../server-view.ts";
 const OBSERVERS = 6;
 const WRITES = 20_000;
 const SIZE_BYTES = 1024;
-/** Opens a log and its first pages. */
+/** Warm-up writes, which create the log file and its first pages. */
 const WARM_UP = 1000;
 
 const settings = { observerMasterPort: 2191 };
@@ -19,9 +15,13 @@ const ensembles = [
   { key: "observers.ofLeader", title: `${OBSERVERS} observers of the leader`, observers: OBSERVERS, settings: {} },
 ];
 
+/**
+ * Measures the leader's cost of replicating to observers, directly and through followers (`observerMasterPort`). It
+ * counts bytes written, which do not depend on the load on the machine.
+ */
 export const observers: Part = {
   name: "observers",
-  about: `three servers and ${OBSERVERS} observers: what the leader writes to disk and network for each write of 1 KiB`,
+  about: `three servers and ${OBSERVERS} observers: bytes that the leader writes to disk and network per 1 KiB write`,
   roles: ["ours"],
   turns: oneTurn,
   async run(stage) {
@@ -38,7 +38,7 @@ export const observers: Part = {
           stage.doing(`${WRITES} writes with ${title}`);
           await createMany(session, WRITES, (index) => `/n-${index}`, { data });
           const bytes = (writtenBytes(leader.pid) - before) / WRITES;
-          stage.record(kilobytes(key, `a write of 1 KiB costs the leader, with ${title}`, bytes / 1024));
+          stage.record(kilobytes(key, `leader's output per 1 KiB write, with ${title}`, bytes / 1024));
         });
       } finally {
         await ensemble.end();

@@ -1,14 +1,14 @@
-/** Thousands of clients that come at once: sessions that a whole ensemble logs, and sessions that only their server knows. */
 import { openSessions, opsPerSecond, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
 import { fewerTurns, type Part } from "../part.ts";
 import { hostsOf, network } from "../server-view.ts";
 
-/** Opened and closed before it counts. */
+/** Number of warm-up sessions. */
 const WARM_UP = 1000;
 
+/** Measures how fast an ensemble opens thousands of sessions at once, both global (replicated) and local. */
 export const opening: Part = {
   name: "opening",
-  about: "three servers: how fast thousands of sessions open, global ones and local ones",
+  about: "three servers: rate of opening thousands of global and local sessions",
   roles: ["ours", "theirs"],
   turns: fewerTurns,
   async run(stage) {

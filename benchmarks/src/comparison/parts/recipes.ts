@@ -1,7 +1,3 @@
-/**
- * Recipes beside Curator's: what they cost the program that uses them. Each side runs in processes of its own, a task in each, on a
- * fresh server that is the same for both and waits for no disk.
- */
 import {
   createMany,
   dataOf,
@@ -17,29 +13,33 @@ import { hostsOf, network, untilServing } from "../server-view.ts";
 import { filledPath } from "./memory.ts";
 
 const CACHED = 100_000;
-/** Waiters, consumers, or counts at once. */
+/** Number of concurrent waiters, consumers or increments. */
 const CROWD = 50;
-/** Items that are put at once. */
+/** Number of queue items added at once. */
 const BATCH = 1000;
 
 type Speed = readonly [task: RecipeTask, title: string];
 
 const speeds: readonly Speed[] = [
-  ["lock", "locks taken and given back, one after the other"],
+  ["lock", "sequential lock acquire and release"],
   ["passedLock", `a lock passed among ${CROWD} waiters`],
-  ["queue", `queue items put and done, ${CROWD} at a time`],
-  ["count", "counter increments, one after the other"],
+  ["queue", `queue items added and processed, ${CROWD} at a time`],
+  ["count", "sequential counter increments"],
   ["countAtOnce", `counter increments, ${CROWD} at once`],
 ];
 
+/**
+ * Compares the client-side cost of the recipes with Curator's. Each task runs in a separate process against the same
+ * kind of server, with fsync off.
+ */
 export const recipes: Part = {
   name: "recipes",
-  about: "our recipes beside Curator's, on the same server: locks, queue, counter, start and memory of a cache",
+  about: "recipes compared with Curator on the same server: locks, queue, counter, cache load time and memory",
   roles: ["ours", "theirs"],
   turns: fewerTurns,
   async run({ contender, common, scale, record, doing }) {
     const server = await common.start();
-    const beside = (title: string) => `beside Curator: ${title}`;
+    const beside = (title: string) => `compared with Curator: ${title}`;
     const run = (task: RecipeTask): Promise<Readonly<Record<string, number>>> => {
       doing(task);
       return contender.runRecipe(task, server, { seconds: scale.seconds, crowd: CROWD, batch: BATCH });
@@ -54,8 +54,8 @@ export const recipes: Part = {
       });
       const cache = await run("cache");
       const figures: Figure[] = [
-        seconds("recipes.cache", beside(`start of a cache of ${CACHED} nodes`), cache["seconds"] ?? Number.NaN),
-        megabytes("recipes.cache.memory", beside("what it holds then"), cache["megabytes"] ?? Number.NaN),
+        seconds("recipes.cache", beside(`initial load of a cache with ${CACHED} znodes`), cache["seconds"] ?? Number.NaN),
+        megabytes("recipes.cache.memory", beside("memory of the loaded cache"), cache["megabytes"] ?? Number.NaN),
       ];
       for (const figure of figures) record(figure);
     } finally {

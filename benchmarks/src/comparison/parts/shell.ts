@@ -1,4 +1,4 @@
-/** `vivarium shell` beside zkCli and zk-shell, on the same server: whole processes, from their start to their end. */
+/** Compares `vivarium shell` with zkCli and zk-shell on the same server. Times include process startup and exit. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -17,11 +17,15 @@ import { fewerTurns, oneTurn, type Part, type Stage } from "../part.ts";
 import { HOST, hostsOf, network, untilServing } from "../server-view.ts";
 import { filledPath } from "./memory.ts";
 
-/** Of what takes less than a second. */
+/** Number of repetitions for commands that take less than a second. */
 const ROUNDS = 5;
 const TOP = filledPath(0);
 
-/** Milliseconds. @throws Error if it fails */
+/**
+ * Runs a program and returns its duration in milliseconds.
+ *
+ * @throws Error if the program fails.
+ */
 async function timeOf([file, ...args]: Program): Promise<number> {
   const startMs = performance.now();
   await promisify(execFile)(file, args, { env: usualEnvironment });
@@ -54,56 +58,59 @@ const onCommonServer = (work: (stage: Stage, server: RunningServer) => Promise<v
   }
 };
 
-/** Seconds for programs that make `more` znodes. zk-shell ends with 0 whatever happens: the tree says whether the work was done. */
+/**
+ * Runs programs that should add `more` znodes, and returns their duration in seconds. zk-shell exits with 0 even on
+ * failure, so success is checked by counting the znodes.
+ */
 async function secondsOf(programs: readonly Program[], server: RunningServer, more: number): Promise<number> {
   const before = await nodesOf(server);
   let tookMs = 0;
   for (const program of programs) tookMs += await timeOf(program);
-  if ((await nodesOf(server)) !== before + more) throw new Error("the shell has not done all of its work");
+  if ((await nodesOf(server)) !== before + more) throw new Error("the shell did not create or delete the expected number of znodes");
   return tookMs / 1000;
 }
 
 const besideZkCli: Part = {
   name: "shell",
-  about: "vivarium shell beside zkCli: one get, and deleteall",
+  about: "vivarium shell compared with zkCli: one get, and deleteall",
   roles: ["ours", "theirs"],
   turns: fewerTurns,
   run: onCommonServer(async ({ contender, scale: { children }, record }, server) => {
     const shell = await contender.shell(`${HOST}:${server.port}`);
     await fill(server, children);
     for (let round = 0; round < ROUNDS; round++) {
-      record(milliseconds("shell.get", "shell: one get, beside zkCli", await timeOf(shell.command("get", TOP))));
+      record(milliseconds("shell.get", "shell: one get, compared with zkCli", await timeOf(shell.command("get", TOP))));
     }
-    const title = `shell: deleteall of ${children.toLocaleString("en-US")} znodes, beside zkCli`;
+    const title = `shell: deleteall of ${children.toLocaleString("en-US")} znodes, compared with zkCli`;
     record(seconds("shell.deleteall", title, await secondsOf([shell.command("deleteall", TOP)], server, -children)));
   }),
 };
 
 const besideZkShell: Part = {
   name: "mirror",
-  about: "vivarium shell's export and import beside zk-shell's mirror, which takes minutes",
+  about: "vivarium shell's export and import compared with zk-shell's mirror (takes minutes)",
   roles: ["ours", "theirs"],
   turns: oneTurn,
   run: onCommonServer(async ({ contender, scale: { children }, record }, server) => {
     const shell = await contender.shell(`${HOST}:${server.port}`);
     await fill(server, children);
     const copy = shell.copy({ from: TOP, to: "/copy", file: join(server.dataDir, "tree.json") });
-    const title = `shell: export and import of ${children.toLocaleString("en-US")} znodes, beside zk-shell's mirror`;
+    const title = `shell: export and import of ${children.toLocaleString("en-US")} znodes, compared with zk-shell's mirror`;
     record(seconds("shell.copy", title, await secondsOf(copy, server, children)));
   }),
 };
 
 const alone: Part = {
   name: "terminal",
-  about: "vivarium shell at a terminal: until its prompt; memory and progress of tree and find over many znodes",
+  about: "vivarium shell in a terminal: startup time, and memory and progress output of tree and find on a large tree",
   roles: ["ours"],
   turns: oneTurn,
   run: onCommonServer(async ({ contender, scale, record, doing }, server) => {
     const shell = await contender.shell(`${HOST}:${server.port}`);
     for (let round = 0; round < ROUNDS; round++) {
       const bare = await atTerminal([process.execPath, "-p", '"> "']);
-      record(milliseconds("shell.start.node", "Node.js alone", bare.promptMs));
-      record(milliseconds("shell.start", "shell: until its prompt", (await atTerminal(shell.command())).promptMs));
+      record(milliseconds("shell.start.node", "Node.js startup", bare.promptMs));
+      record(milliseconds("shell.start", "shell: time to the first prompt", (await atTerminal(shell.command())).promptMs));
     }
     for (const [size, count] of Object.entries({ small: Math.ceil(scale.znodes / 10), large: scale.znodes })) {
       doing("filling");

@@ -1,9 +1,9 @@
-/** Creating znodes for so long that snapshots are written meanwhile. */
 import { microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
 import { fewerTurns, type Part } from "../part.ts";
 import { withServer } from "../with-server.ts";
 
+/** Measures creates over a period long enough to include snapshots. */
 export const snapshots: Part = {
   name: "snapshots",
   about: "creates of 100 B, 20 connections × 100 in flight, while snapshots are written",

@@ -1,4 +1,3 @@
-/** One server under the independent generator: many requests in flight, and one at a time. */
 import { microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
 import { everyTurn, type Part } from "../part.ts";
@@ -8,6 +7,7 @@ import type { Load } from "../zkload.ts";
 const crowd = { connections: 50, window: 20, sizeBytes: 1024 };
 const alone = { connections: 1, window: 1, sizeBytes: 1024 };
 
+/** Measures a standalone server under zkload, with pipelined and with sequential requests. */
 export const speed: Part = {
   name: "speed",
   about: "one server: reads, writes and 2:1 with 50 connections × 20 in flight, and one request at a time",
@@ -17,7 +17,7 @@ export const speed: Part = {
     withServer(stage, async (server) => {
       const { record } = stage;
       const load = (doing: string, options: Omit<Load, "seconds">) => loadServers(stage, doing, [server], options);
-      // Once for nothing: both runtimes compile what is hot only after a while.
+      // Warm up the JIT compilers of both runtimes.
       await load("warming up", { ...crowd, readPercent: 50 });
       const reads = await load("reads", { ...crowd, readPercent: 100 });
       record(opsPerSecond("reads", "reads", reads.ops_s));

@@ -1,4 +1,3 @@
-/** From the start of a process on an empty directory to the first znode it has created for somebody. */
 import { seconds } from "../../../../packages/cli/dist/load-generator/index.js";
 import { everyTurn, type Part } from "../part.ts";
 import { untilServing } from "../server-view.ts";
@@ -6,9 +5,10 @@ import { spread } from "../spread.ts";
 
 const ROUNDS = 3;
 
+/** Measures the time from starting a server on an empty directory until its first successful create. */
 export const start: Part = {
   name: "start",
-  about: "an empty server: from its start to the first create that it serves",
+  about: "an empty server: time from startup to the first successful create",
   roles: ["ours", "theirs"],
   turns: everyTurn,
   async run({ contender, record, doing }) {

@@ -1,4 +1,4 @@
-/** One server behind TLS, with certificates on both sides as by default: thousands of connections, and many requests in flight. */
+/** Measures a standalone server over mutual TLS: pipelined requests, and thousands of connections. */
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { connect, createSecureContext } from "node:tls";
@@ -19,14 +19,14 @@ import { withServer } from "../with-server.ts";
 import { buildZkload } from "../zkload.ts";
 
 const CONNECTIONS = 2000;
-/** Opened and closed before it counts. */
+/** Number of warm-up connections. */
 const WARM_UP = 200;
 
 const pem = (name: string) =>
   fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}.pem`, import.meta.url));
 const crowd = { connections: 50, window: 20, sizeBytes: 1024, certificate: pem("bob") };
 
-/** A process, and its port with TLS. */
+/** A server process and its TLS port. */
 type SecureServer = Pick<RunningServer, "pid" | "port">;
 
 export const tls: Part = {
@@ -57,7 +57,7 @@ async function withSecureServer(
     "ssl.keyStore.location": pem("server"),
     "ssl.trustStore.location": pem("ca"),
   };
-  // Apache's server opens this port a moment after the plain one.
+  // Apache ZooKeeper opens the TLS port shortly after the plaintext port.
   await withServer(stage, ({ pid }) => settle().then(() => work(stage, { pid, port })), settings);
 }
 
@@ -85,7 +85,10 @@ async function requests(stage: Stage, server: SecureServer): Promise<void> {
   stage.record(opsPerSecond("tls.writes", "TLS: writes", (await load("writes", 0)).ops_s));
 }
 
-/** Each connection makes a whole handshake. The server is not checked: that would be work of the generator alone. */
+/**
+ * Returns a network that does a full TLS handshake per connection. It skips verifying the server, which would only slow
+ * down the load generator.
+ */
 function secureNetwork(): Network {
   const own = readFileSync(crowd.certificate);
   const options = { secureContext: createSecureContext({ key: own, cert: own, ca: [] }), rejectUnauthorized: false };
@@ -95,7 +98,7 @@ function secureNetwork(): Network {
       const connection = network.connect({ host, port });
       startTls(connection, {
         wrap(socket, tellSecure) {
-          // The session is to hear of the connection only when it is secure.
+          // Report the connection to the session only after the handshake.
           socket.removeAllListeners("connect");
           return connect({ ...options, socket }, tellSecure);
         },

@@ -1,13 +1,12 @@
-/** The workloads that `vivarium bench` has too, each on a server of its own, by our own generator. */
 import { runWorkloads, type Workload, workloads } from "../../../../packages/cli/dist/load-generator/index.js";
 import { fewerTurns, oneTurn, type Part } from "../part.ts";
 import { hostsOf, network, viewOf } from "../server-view.ts";
 import { withServer } from "../with-server.ts";
 
-/** Those that zkload does for the table. */
+/** Workloads that other suites measure with zkload. */
 const elsewhere = ["reads", "writes", "mixed", "sequential"];
 
-/** Those among the goals. */
+/** Workloads that have a goal. */
 const judged = ["children", "expiry"];
 
 const partOf = (workload: Workload): Part => ({
@@ -41,4 +40,5 @@ const partOf = (workload: Workload): Part => ({
     }),
 });
 
+/** One suite for each workload of `vivarium bench`. Each uses a new server and Vivarium's load generator. */
 export const workloadParts: readonly Part[] = workloads.filter(({ name }) => !elsewhere.includes(name)).map(partOf);

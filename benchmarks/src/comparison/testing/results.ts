@@ -1,4 +1,3 @@
-/** Results with made-up numbers, of which a test knows what must come out. */
 import type { Role } from "../contender.ts";
 import { scales } from "../part.ts";
 import type { FigureInfo, Measurement, Results } from "../results.ts";
@@ -10,10 +9,11 @@ const info = (title: string, unit: FigureInfo["unit"], better: FigureInfo["bette
   part,
 });
 
-/** One value per turn. */
+/** Creates one measurement per round. */
 const values = (role: Role, key: string, ...turns: number[]): Measurement[] =>
   turns.map((value, index) => ({ role, turn: index + 1, key, value }));
 
+/** Example results for tests. */
 export const results: Results = {
   date: "2026-01-02T03:04:05.678Z",
   machine: "a machine",

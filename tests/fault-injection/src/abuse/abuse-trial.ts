@@ -1,7 +1,3 @@
-/**
- * The abuse test: fills the tree of a real server, then runs every abuse at once. It fails if a server's peak resident
- * memory passes `memoryLimit`, or if a well-behaved client gets an error or no answer.
- */
 import { setMaxListeners } from "node:events";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,7 +26,10 @@ import {
 const FOLLOWER_STALL_MS = 15_000;
 const FOLLOWER_RUN_MS = 5000;
 const FILL_BYTES = 100_000;
-/** Ten lines of each kind pass the throttle in ten seconds; the wrong passwords alone would be 80 a second. */
+/**
+ * The log throttle allows ten lines of each kind per ten seconds. Without it, wrong passwords alone would log 80 per
+ * second.
+ */
 const MAX_LOG_LINES_PER_SECOND = 25;
 
 export interface AbuseOptions {
@@ -38,18 +37,18 @@ export interface AbuseOptions {
   readonly limitBytes: number;
   /** A well-behaved client that waits longer than this has lost service. */
   readonly deadlineMs: number;
-  /** Attack the leader of three members, one of which is stalled. */
+  /** Attack the leader of a three-server ensemble in which one follower is repeatedly paused. */
   readonly isEnsemble: boolean;
   onProgress?(line: string): void;
 }
 
 export interface AbuseReport {
   readonly treeBytes: number;
-  /** Of each server; the one that was attacked comes first. */
+  /** One value per server, starting with the attacked server. */
   readonly peakResidentBytes: readonly number[];
   /** The rounds of requests that each well-behaved client completed, and how long the slowest took. */
   readonly served: readonly { name: string; rounds: number; longestMs: number }[];
-  /** Consumers that the memory budget shed. */
+  /** Number of memory consumers that the server dropped to stay within its budget. */
   readonly shed: number;
   readonly logLines: number;
 }
@@ -57,11 +56,16 @@ export interface AbuseReport {
 interface Cluster {
   readonly target: Target;
   readonly dataDirs: readonly string[];
-  /** The attacked server first; in an ensemble the follower to stall last. */
+  /** The attacked server is first. In an ensemble, the follower to pause is last. */
   readonly servers: readonly [ServerProcess, ...ServerProcess[]];
 }
 
-/** @throws Error that says which promise the server broke */
+/**
+ * Fills the data tree of a real server, then runs all resource-exhaustion attacks at once.
+ *
+ * @throws Error if a server's peak resident memory exceeds `memoryLimit`, or a well-behaved client gets an error or
+ *   times out.
+ */
 export async function abuseTrial(options: AbuseOptions): Promise<AbuseReport> {
   const home = mkdtempSync(join(tmpdir(), "vivarium-abuse-"));
   const started: ServerProcess[] = [];
@@ -124,7 +128,7 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
   try {
     const treeBytes = await fillTree(caller, limitBytes);
     onProgress?.(
-      `the tree is full at ${megabytes(treeBytes)}; the server holds ${megabytes(server.residentBytes ?? 0)}`,
+      `the tree is full at ${megabytes(treeBytes)}; the server uses ${megabytes(server.residentBytes ?? 0)}`,
     );
     const linesBefore = server.outputLines;
     const peaks = () => servers.map((one) => peakOf(one, limitBytes));
@@ -155,11 +159,11 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
     await Promise.all(loops).finally(() => clearTimeout(timer));
 
     const idle = attackers.find(({ attacker }) => attacker.connections === 0);
-    if (idle !== undefined) throw new Error(`the abuse "${idle.abuse.name}" never reached the server`);
+    if (idle !== undefined) throw new Error(`the attack "${idle.abuse.name}" never reached the server`);
     const counts = (await metricsOf(target, deadlineMs)).matchAll(/^zk_memory_budget_\w+_shed_count\t(\d+)$/gm);
     const shed = [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
     if (shed === 0)
-      throw new Error("the memory budget was never exhausted, so this run proves nothing; run it for longer");
+      throw new Error("the memory budget was never exhausted, so this run is inconclusive; run it for longer");
     const logLines = server.outputLines - linesBefore;
     if (logLines > MAX_LOG_LINES_PER_SECOND * Math.max(seconds, 10)) {
       throw new Error(
@@ -173,7 +177,10 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
   }
 }
 
-/** Creates the nodes that the test uses, then more until the server refuses. @returns the bytes of the latter */
+/**
+ * Creates the znodes that the attacks use, then fills the tree until the server rejects writes. Returns the bytes of
+ * filler.
+ */
 async function fillTree(caller: Caller, limitBytes: number): Promise<number> {
   const setup = [
     ...["/abuse", "/abuse/events", LONG_NODE, "/fill"].map((path) => create(path)),
@@ -194,12 +201,12 @@ async function fillTree(caller: Caller, limitBytes: number): Promise<number> {
     if (refusal?.err === ErrorCode.QUOTAEXCEEDED) return created * FILL_BYTES;
     if (refusal !== undefined) throw new Error(`filling the tree failed with error ${refusal.err}`);
   }
-  throw new Error(`the server accepted ${megabytes(created * FILL_BYTES)} of data, which is its whole memoryLimit`);
+  throw new Error(`the server accepted ${megabytes(created * FILL_BYTES)} of data, which is its entire memoryLimit`);
 }
 
 interface WellBehavedClient {
   readonly name: string;
-  /** @throws Error if the server does not answer as it should */
+  /** @throws Error if a response is incorrect. */
   round(): Promise<unknown>;
 }
 
@@ -256,7 +263,7 @@ async function serve(
   const startMs = performance.now();
   let timer: NodeJS.Timeout | undefined;
   const deadline = new Promise((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer within ${deadlineMs} ms`)), deadlineMs);
+    timer = setTimeout(() => reject(new Error(`no response within ${deadlineMs} ms`)), deadlineMs);
   });
   try {
     await Promise.race([client.round(), deadline]);
@@ -288,19 +295,23 @@ async function stall(follower: ServerProcess, over: AbortSignal): Promise<void> 
   await pause(FOLLOWER_RUN_MS, over);
 }
 
-/** @throws Error if the server has ended, or has ever held more than the limit */
+/**
+ * Returns the server's peak resident memory.
+ *
+ * @throws Error if the server has exited or has ever exceeded the limit.
+ */
 function peakOf(server: ServerProcess, limitBytes: number): number {
   const { ended, port, peakResidentBytes: peak } = server;
-  if (ended) throw new Error(`the server on port ${port} has ended`);
+  if (ended) throw new Error(`the server on port ${port} has exited`);
   if (peak === undefined)
     throw new Error(`cannot read the peak memory of the server on port ${port}; this test needs Linux`);
   if (peak > limitBytes) {
-    throw new Error(`the server on port ${port} held ${megabytes(peak)}; its memoryLimit is ${megabytes(limitBytes)}`);
+    throw new Error(`the server on port ${port} used ${megabytes(peak)}; its memoryLimit is ${megabytes(limitBytes)}`);
   }
   return peak;
 }
 
-/** Asks until the server has worked off the connections that the last rounds left. */
+/** Returns the output of `mntr`. Retries while the server is still closing the attackers' connections. */
 async function metricsOf({ port }: Target, deadlineMs: number): Promise<string> {
   const untilMs = performance.now() + deadlineMs;
   for (;;) {
@@ -325,7 +336,7 @@ function purge(directory: string): void {
   }
 }
 
-/** Waits for this long, or until the test is over. */
+/** Waits for the delay, or until the test ends. */
 function pause(delayMs: number, over: AbortSignal): Promise<void> {
   // It rejects only when it is aborted.
   return sleep(delayMs, undefined, { signal: over }).catch(() => {});

@@ -1,4 +1,4 @@
-/** The abuses of the abuse test. Each is one round of an attacker, which the test repeats until its time is over. */
+/** The attacks of the abuse test. Each defines one round, which is repeated until the test ends. */
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { encode } from "@vivarium/core/jute";
@@ -11,18 +11,18 @@ export interface Target {
   readonly gatewayPort: number;
 }
 
-/** Nodes that exist before the tree is filled. */
+/** The znodes that are created before the tree is filled. */
 export const LARGE_NODE = "/abuse/large";
 export const LARGE_BYTES = 1_000_000;
-/** Every change of it sends its watchers an event of this size. */
+/** A znode with a very long path, so that every watch event for it is large. */
 export const LONG_NODE = `/abuse/events/${"e".repeat(100_000)}`;
 export const DEEP_LEVELS = 400;
 export const deepNode = (levels: number): string => `/abuse${"/a".repeat(levels)}`;
 export const DEEP_BYTES = 65_536;
 
-/** The connections of one round. They all come from one address, and end with the round. */
+/** Holds the connections of one attack round. They come from one address and are closed when the round ends. */
 export class Attacker {
-  /** Connections that the server has accepted, in all rounds. */
+  /** Total number of connections that the server has accepted. */
   connections = 0;
   readonly target: Target;
   readonly #address: string;
@@ -43,7 +43,7 @@ export class Attacker {
     return socket;
   }
 
-  /** As `send`, in a new session on the client port. */
+  /** Like `send`, but first opens a new session on the client port. */
   session(...chunks: Uint8Array[]): Socket {
     return this.send(this.target.port, hello(0n), ...chunks);
   }
@@ -57,7 +57,10 @@ export interface Abuse {
   readonly name: string;
   /** How long the connections of a round stay open. */
   readonly holdMs: number;
-  /** True: it comes from 127.0.0.1, as the well-behaved clients do. Otherwise it has a loopback address of its own. */
+  /**
+   * If true, the attack comes from 127.0.0.1 like the well-behaved clients. Otherwise it uses a separate loopback
+   * address.
+   */
   readonly sharesAddress?: boolean;
   round(attacker: Attacker): unknown;
 }
@@ -139,7 +142,7 @@ export function allAbuses(): Abuse[] {
       round: (a) => times(10, () => a.send(a.target.adminPort, http("GET", "/commands/watches"))),
     },
     {
-      name: "made-up digest logins",
+      name: "digest logins with unique users",
       holdMs: 3000,
       round: (a) =>
         times(50, () => {

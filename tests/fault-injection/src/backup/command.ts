@@ -1,4 +1,4 @@
-/** `vivarium backup` and `vivarium restore` as processes, and what their folders say of themselves. */
+/** Runs `vivarium` commands as child processes, and reads backup manifests. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { COMMAND } from "../server-process.ts";
 
 export interface Run {
   readonly child: ChildProcess;
-  /** Exit code or signal, and what it said. */
+  /** Resolves with the exit status ("exit code 0" or a signal name) and the output. */
   readonly ended: Promise<{ readonly how: string; readonly said: string }>;
 }
 
@@ -25,10 +25,10 @@ export function runVivarium(...words: string[]): Run {
   return { child, ended };
 }
 
-/** What a backup.json says. */
+/** The guarantees in a backup's manifest, backup.json. */
 export interface Promised {
   readonly directory: string;
-  /** Everything acknowledged before this time must be there. */
+  /** The backup must contain every write acknowledged before this time. */
   readonly checkedMs: number;
   /** The first and last transaction that can be restored. */
   readonly first: number;
@@ -41,7 +41,7 @@ interface Manifest {
   logs: { name: string; bytes: number; through: string }[];
 }
 
-/** The newest backup in a folder; null: there is none yet. */
+/** Returns the newest backup in a folder, or null if there is none. */
 export function newestBackup(folder: string): Promised | null {
   const names = existsSync(folder) ? readdirSync(folder).sort().reverse() : [];
   const directory = names.map((name) => join(folder, name)).find((path) => existsSync(join(path, "backup.json")));
@@ -53,7 +53,7 @@ export function newestBackup(folder: string): Promised | null {
 
 const manifestOf = (directory: string) => JSON.parse(readFileSync(join(directory, "backup.json"), "utf8")) as Manifest;
 
-/** Whether somebody was killed while writing there: it holds more than its manifests say. */
+/** Returns whether a backup was interrupted, which leaves data that the manifests do not list. */
 export function isInterrupted(folder: string): boolean {
   if (!existsSync(folder)) return false;
   const directories = readdirSync(folder, { withFileTypes: true }).filter((entry) => entry.isDirectory());

@@ -7,7 +7,7 @@ import { History } from "./history.ts";
 
 const data = (text: string) => new Uint8Array(Buffer.from(text));
 
-/** What a restored server shows when the root was last set at `zxid`, to `text`. */
+/** Returns the tree of a restored server whose root was last set to `text` at `zxid`. */
 function seen(text: string, { zxid, version }: { zxid: number; version: number }): Observation {
   const stat = {
     czxid: 1,
@@ -25,7 +25,7 @@ function seen(text: string, { zxid, version }: { zxid: number; version: number }
   return new Map([["/w", { data: data(text), stat }]]);
 }
 
-test("a restored tree is held against what there was after that very transaction", () => {
+test("a restored tree is compared with the state right after the restored transaction", () => {
   const history = new History("/w", 1);
   const set = (text: string, zxid: number | undefined): Operation => {
     const action: Action = { kind: "setData", path: "/w", data: data(text), version: -1 };

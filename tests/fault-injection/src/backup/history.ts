@@ -1,38 +1,41 @@
-/**
- * One writer's operations in their order, so that its part of the tree is known as it was after each transaction. What has no
- * known zxid left no trace in the tree, and may stand on either side of a moment between its neighbours.
- */
 import { Model } from "../crash/model.ts";
 import type { Observation } from "../crash/observation.ts";
 import type { Operation } from "../crash/operation.ts";
 import { BrokenPromise, reconcile } from "../crash/reconcile.ts";
 
 interface Landmark {
-  /** So many operations are in the model. */
+  /** Number of operations applied to the model. */
   readonly count: number;
-  /** None of them is later. */
+  /** The highest zxid of those operations. */
   readonly zxid: number;
   readonly model: Model;
 }
 
+/**
+ * One writer's operations in order, from which its subtree can be reconstructed as of any transaction. An operation
+ * with an unknown zxid left no trace in the tree, so it may have happened at any time between its neighbors.
+ */
 export class History {
   readonly #done: Operation[] = [];
   readonly #landmarks: Landmark[];
-  /** The last zxid of what was acknowledged by a time, newest last. */
+  /** The time and zxid of each acknowledged write, oldest first. */
   readonly #acknowledged: { readonly ms: number; readonly zxid: number }[] = [];
 
   constructor(root: string, createdZxid: number) {
     this.#landmarks = [{ count: 0, zxid: createdZxid, model: new Model(root, { zxid: createdZxid }) }];
   }
 
-  /** @param acknowledgedMs on the wall's clock; null: a crash left it in doubt, and it was carried out */
+  /**
+   * @param acknowledgedMs The wall-clock time of the acknowledgement, or null if the operation was applied but a crash
+   *   prevented the reply.
+   */
   add(operation: Operation, acknowledgedMs: number | null): void {
     this.#done.push(operation);
     const { zxid } = operation.stamp;
     if (acknowledgedMs !== null && zxid !== undefined) this.#acknowledged.push({ ms: acknowledgedMs, zxid });
   }
 
-  /** Spares going through all that was before. */
+  /** Saves a checkpoint, so that `check` does not have to replay the earlier operations. */
   mark(): void {
     const { count, zxid, model } = this.#landmarks.at(-1) as Landmark;
     const next = { count: this.#done.length, zxid: this.#lastKnown() ?? zxid, model: model.clone() };
@@ -44,15 +47,15 @@ export class History {
     return this.#done.findLast(({ stamp }) => stamp.zxid !== undefined)?.stamp.zxid;
   }
 
-  /** The last transaction that must be in a backup of that time. */
+  /** Returns the last zxid that a backup taken at this time must contain. */
   acknowledgedBefore(wallMs: number): number {
     return this.#acknowledged.findLast(({ ms }) => ms < wallMs)?.zxid ?? 0;
   }
 
-  /** @throws BrokenPromise unless this is exactly what there was after transaction `through` */
+  /** @throws InvariantViolation unless the observation equals the state after transaction `through`. */
   check(observation: Observation, through: number): void {
     const landmark = this.#landmarks.findLast(({ zxid }) => zxid <= through);
-    if (landmark === undefined) throw new BrokenPromise(`0x${through.toString(16)} is before all there was`);
+    if (landmark === undefined) throw new BrokenPromise(`zxid 0x${through.toString(16)} is before the start of the history`);
     const later = this.#done.slice(landmark.count);
     const end = later.findIndex(({ stamp }) => stamp.zxid !== undefined && stamp.zxid > through);
     const past = end === -1 ? later : later.slice(0, end);

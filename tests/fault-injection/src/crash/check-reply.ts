@@ -1,4 +1,3 @@
-/** Holds one reply against what the model says: error codes, paths, Stats, and the results of a multi one by one. */
 import { decode, record } from "@vivarium/core/jute";
 import {
   Create2Response,
@@ -16,7 +15,11 @@ import { BrokenPromise } from "./reconcile.ts";
 
 const NOTHING = record({});
 
-/** @throws BrokenPromise at the first difference */
+/**
+ * Compares a reply with the model's prediction: error codes, paths, Stats, and each result of a multi.
+ *
+ * @throws InvariantViolation at the first difference.
+ */
 export function checkReply({ action }: Operation, answer: Answer, reply: Reply): void {
   if (action.kind === "closeSession") {
     decode(NOTHING, reply.body);
@@ -24,7 +27,7 @@ export function checkReply({ action }: Operation, answer: Answer, reply: Reply):
   }
   if (action.kind === "multi") {
     const results = decode(MultiResponse, reply.body);
-    if (results.length !== action.changes.length) throw new BrokenPromise(`multi: ${results.length} results`);
+    if (results.length !== action.changes.length) throw new BrokenPromise(`multi: ${results.length} results, expected ${action.changes.length}`);
     for (const [index, result] of results.entries()) {
       checkResult(
         action.changes[index] as Change,

@@ -27,7 +27,7 @@ const model = (...actions: Action[]) => {
   return result;
 };
 
-/** What a client would see of exactly this state. */
+/** Returns the tree that a client would observe in this state. */
 function seen(state: Model): Map<string, SeenNode> {
   const unknown = 99;
   const entries = [...state.nodes].map(([path, node]): [string, SeenNode] => {
@@ -57,13 +57,13 @@ const both: Action = { kind: "multi", changes: [create("/w/b"), create("/w/c")] 
 
 const explained: { name: string; kept: Action[]; inDoubt: Action[]; carriedOut: Action[] }[] = [
   { name: "nothing in doubt", kept: [a], inDoubt: [], carriedOut: [] },
-  { name: "none carried out", kept: [a], inDoubt: [setA, deleteA], carriedOut: [] },
-  { name: "a prefix carried out", kept: [a], inDoubt: [setA, deleteA], carriedOut: [setA] },
-  { name: "all carried out", kept: [a], inDoubt: [setA, deleteA], carriedOut: [setA, deleteA] },
-  { name: "a whole multi", kept: [a], inDoubt: [both], carriedOut: [both] },
+  { name: "none applied", kept: [a], inDoubt: [setA, deleteA], carriedOut: [] },
+  { name: "a prefix applied", kept: [a], inDoubt: [setA, deleteA], carriedOut: [setA] },
+  { name: "all applied", kept: [a], inDoubt: [setA, deleteA], carriedOut: [setA, deleteA] },
+  { name: "a complete multi", kept: [a], inDoubt: [both], carriedOut: [both] },
 ];
 for (const { name, kept, inDoubt, carriedOut } of explained) {
-  test(`a crash is explained: ${name}`, () => {
+  test(`reconcile accepts the state after a crash: ${name}`, () => {
     const observation = seen(model(...kept, ...carriedOut));
     const found = reconcile(
       observation,
@@ -88,15 +88,15 @@ const broken: { name: string; kept: Action[]; inDoubt: Action[]; observation: Ob
   },
 ];
 for (const { name, kept, inDoubt, observation } of broken) {
-  test(`a crash is not explained: ${name}`, () => {
+  test(`reconcile rejects the state after a crash: ${name}`, () => {
     const doubts = inDoubt.map((action) => operation(action));
     assert.throws(() => reconcile(observation, model(...kept), doubts), BrokenPromise);
   });
 }
 
 const answers: { name: string; before: Action[]; action: Action; errs: number[] }[] = [
-  { name: "a create below nothing", before: [], action: create("/w/x/y"), errs: [ErrorCode.NONODE] },
-  { name: "a create of what exists", before: [a], action: a, errs: [ErrorCode.NODEEXISTS] },
+  { name: "a create without a parent", before: [], action: create("/w/x/y"), errs: [ErrorCode.NONODE] },
+  { name: "a create of an existing znode", before: [a], action: a, errs: [ErrorCode.NODEEXISTS] },
   {
     name: "a create below an ephemeral node",
     before: [create("/w/e", { ephemeral: true })],
@@ -104,16 +104,16 @@ const answers: { name: string; before: Action[]; action: Action; errs: number[] 
     errs: [ErrorCode.NOCHILDRENFOREPHEMERALS],
   },
   { name: "a delete of a parent", before: [a, create("/w/a/b")], action: deleteA, errs: [ErrorCode.NOTEMPTY] },
-  { name: "a set of another version", before: [a], action: { ...setA, version: 3 }, errs: [ErrorCode.BADVERSION] },
+  { name: "a set with the wrong version", before: [a], action: { ...setA, version: 3 }, errs: [ErrorCode.BADVERSION] },
   {
-    name: "a multi of which one part fails",
+    name: "a multi in which one operation fails",
     before: [a],
     action: { kind: "multi", changes: [create("/w/b"), a, create("/w/c")] },
     errs: [ErrorCode.OK, ErrorCode.NODEEXISTS, ErrorCode.RUNTIMEINCONSISTENCY],
   },
 ];
 for (const { name, before, action, errs } of answers) {
-  test(`the model refuses ${name}`, () => {
+  test(`the model rejects ${name}`, () => {
     const state = model(...before);
     const paths = [...state.nodes.keys()];
     const answer = state.apply(operation(action));
@@ -125,13 +125,13 @@ for (const { name, before, action, errs } of answers) {
   });
 }
 
-test("sequential names count the creates of a parent", () => {
+test("sequence numbers count the creates under a parent", () => {
   const sequential = create("/w/s-", { sequential: true });
   const state = model(sequential, a, deleteA, sequential);
   assert.deepEqual([...state.nodes.keys()], ["/w", "/w/s-0000000000", "/w/s-0000000002"]);
 });
 
-test("a server that is killed again and again keeps its word", { timeout: 60_000 }, async () => {
+test("a server that is killed repeatedly loses no acknowledged write", { timeout: 60_000 }, async () => {
   const report = await crashTrial({ rounds: 4, seed: 11, secondsPerRound: 0.3 });
   assert.equal(report.rounds, 4);
   assert.ok(report.acknowledged > 0);

@@ -1,4 +1,6 @@
-/** The last step of every crash test: a server's files alone, without peers, must hold the acknowledged history. */
+/**
+ * The last step of a crash test: each server's files must contain the acknowledged history without help from its peers.
+ */
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,19 +9,21 @@ import { freePort, ServerProcess } from "../server-process.ts";
 import { BrokenPromise } from "./reconcile.ts";
 
 export interface FilesAloneOptions {
-  /** For messages: "server 2". */
+  /** The server's name in messages, such as "server 2". */
   readonly name: string;
   /** The data directory of a stopped server. It is not changed. */
   readonly dataDir: string;
-  /** Compares what is served at that port with the acknowledged history. @throws BrokenPromise */
+  /**
+   * Compares the tree served on this port with the acknowledged history, and throws InvariantViolation if they differ.
+   */
   compare(port: number): Promise<void>;
 }
 
 /**
- * Verifies all log files, then starts a standalone server on a copy of the files and compares what it serves. Both are
- * needed: recovery reads only the logs after the newest snapshot.
+ * Verifies all log files, then starts a standalone server on a copy of the files and checks its tree. Both steps are
+ * needed, because recovery reads only the logs after the newest snapshot.
  *
- * @throws BrokenPromise
+ * @throws InvariantViolation
  */
 export async function checkFilesAlone({ name, dataDir, compare }: FilesAloneOptions): Promise<void> {
   await verifyLogs(name, dataDir);
@@ -32,25 +36,31 @@ export async function checkFilesAlone({ name, dataDir, compare }: FilesAloneOpti
     await compare(server.port);
     // A digest mismatch during the replay, for example.
     const complaint = / ERROR .*/.exec(server.output);
-    if (complaint !== null) throw new BrokenPromise(`recovery logs an error:${complaint[0]}`);
+    if (complaint !== null) throw new BrokenPromise(`recovery logged an error:${complaint[0]}`);
   } catch (error) {
-    throw new BrokenPromise(`the files of ${name} do not recover alone: ${(error as Error).message}`, { cause: error });
+    throw new BrokenPromise(`standalone recovery from the files of ${name} failed: ${(error as Error).message}`, { cause: error });
   } finally {
     await server?.kill();
     rmSync(copy, { recursive: true, force: true });
   }
 }
 
-/** @throws BrokenPromise if a log file of that stopped server is damaged, or transactions are missing between them */
+/**
+ * @throws InvariantViolation if a log file of the stopped server is corrupt, or transactions are missing between files.
+ */
 export async function verifyLogs(name: string, dataDir: string): Promise<void> {
   const { how, said } = await runVivarium("log", "verify", dataDir).ended;
   if (how === "exit code 0") return;
   const problems = said.split("\n").filter((line) => !line.endsWith("whole to its end"));
-  throw new BrokenPromise(`log verify of ${name} ends with ${how}:\n${problems.slice(0, 30).join("\n")}`);
+  throw new BrokenPromise(`vivarium log verify failed for ${name} (${how}):\n${problems.slice(0, 30).join("\n")}`);
 }
 
-/** Stops a server with SIGTERM, so that it flushes what it has applied. @throws BrokenPromise if it fails */
+/**
+ * Stops a server with SIGTERM, so that it flushes its log.
+ *
+ * @throws InvariantViolation if the exit code is not 0.
+ */
 export async function stopCleanly(name: string, server: ServerProcess | null): Promise<void> {
   const ended = await server?.stop();
-  if (ended !== "exit code 0") throw new BrokenPromise(`SIGTERM ended ${name} with ${ended}`);
+  if (ended !== "exit code 0") throw new BrokenPromise(`${name} did not exit cleanly on SIGTERM: ${ended}`);
 }

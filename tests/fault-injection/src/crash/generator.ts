@@ -1,4 +1,3 @@
-/** Operations drawn from one seed: mostly ones that succeed on the present state, now and then one that must be refused. */
 import type { SeededRandom } from "@vivarium/core/runtime";
 import type { Model } from "./model.ts";
 import type { Action, Change } from "./operation.ts";
@@ -8,6 +7,7 @@ const NAMES = 12;
 const MAX_DEPTH = 4;
 const MAX_CHANGES = 6;
 
+/** Generates random operations from a seed. Most succeed in the current state, and a few must be rejected. */
 export class Generator {
   readonly #random: SeededRandom;
 
@@ -15,7 +15,7 @@ export class Generator {
     this.#random = random;
   }
 
-  /** True once in `times` on average. */
+  /** Returns true with probability 1 / `times`. */
   oneIn(times: number): boolean {
     return this.#random.int(times) === 0;
   }
@@ -54,7 +54,7 @@ export class Generator {
     return { kind: "setData", path, data: this.#data(), version: this.#version(model, path) };
   }
 
-  /** Deletes a leaf; sometimes what has children, or what is not there. */
+  /** Usually deletes a leaf, but sometimes a znode that has children or does not exist. */
   #delete(model: Model, paths: string[]): Change {
     const candidates = Array.from({ length: 4 }, () => this.#pick(paths));
     const leaf = candidates.find((path) => model.nodes.get(path)?.children.size === 0 && path !== model.root);
@@ -62,13 +62,13 @@ export class Generator {
     return { kind: "delete", path, version: this.#version(model, path) };
   }
 
-  /** Any, the right one, or rarely a wrong one. */
+  /** Returns -1 (any version), the current version, or rarely a wrong one. */
   #version(model: Model, path: string): number {
     if (this.oneIn(2)) return -1;
     return (model.nodes.get(path)?.version ?? 0) + (this.oneIn(12) ? 1 : 0);
   }
 
-  /** Mostly small; sometimes large enough to fill a preallocated log quickly. */
+  /** Returns data that is usually small, but sometimes large enough to fill a preallocated log quickly. */
   #data(): Uint8Array {
     const size = this.oneIn(40) ? this.#random.int(20_000) : this.#random.int(200);
     return this.#random.bytes(size);

@@ -1,17 +1,14 @@
-/**
- * Chooses the moment of each SIGKILL: at any time, just after a new log or snapshot file was begun, or while the server
- * is still recovering from the last one.
- */
 import { type FSWatcher, watch } from "node:fs";
 import type { SeededRandom } from "@vivarium/core/runtime";
 
+/** When to send SIGKILL: at a random time, just after a snapshot or log file is created, or during recovery. */
 export type KillMoment = "any time" | "snapshot" | "log roll" | "recovery";
 
-/** Files whose appearance marks a moment. */
+/** The file names whose creation triggers a kill. */
 const patterns = { snapshot: /^snapshot\./, "log roll": /^log\./ } as const;
-/** How long to wait for such a file before killing anyway, in rounds' worth of time. */
+/** How long to wait for such a file before killing anyway, as a multiple of `withinMs`. */
 const PATIENCE = 4;
-/** A snapshot of a small tree takes a few milliseconds: the kill comes within so many of its beginning. */
+/** The maximum delay between the file's creation and the kill. A small snapshot takes only a few milliseconds. */
 const SPREAD_MS = 4;
 
 export function chooseMoment(random: SeededRandom): KillMoment {
@@ -26,11 +23,11 @@ export interface KillOptions {
   readonly random: SeededRandom;
   /** The version-2 directory. */
   readonly directory: string;
-  /** Longest time to a kill at any time. */
+  /** The maximum delay of a kill at a random time. */
   readonly withinMs: number;
 }
 
-/** Resolves when it is time; with false if the file waited for did not come. */
+/** Resolves when it is time to kill the server. The result is false if the expected file was never created. */
 export async function killTime({ moment, random, directory, withinMs }: KillOptions): Promise<boolean> {
   if (moment === "any time" || moment === "recovery") {
     await delay(random.int(withinMs));

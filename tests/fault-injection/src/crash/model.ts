@@ -1,18 +1,12 @@
-/**
- * What one writer's part of the tree must look like after a given list of its operations: the rules of ZooKeeper for
- * creates, sets, deletes, multis, sequential names and ephemeral nodes, said once more in the plainest way. Writers do
- * not touch each other's parts, so a crash may leave each part only in a state that some prefix of its writer's
- * operations gives, and that prefix holds everything that was acknowledged.
- *
- * Rules: zookeeper-features.md 1.1 and 1.4; Stat.cversion counts creates and deletes of children.
- */
 import { ErrorCode, type Stat } from "@vivarium/core/protocol";
 import type { Action, Change, Operation, Stamp } from "./operation.ts";
 
 export interface ModelNode {
   data: Uint8Array;
   version: number;
-  /** Creates of children so far: the next sequential name, and half of cversion. */
+  /**
+   * Number of children created so far. It gives the next sequence number. `Stat.cversion` counts creates and deletes.
+   */
   creates: number;
   readonly children: Set<string>;
   readonly owner: bigint;
@@ -21,10 +15,10 @@ export interface ModelNode {
   childrenChanged: Stamp;
 }
 
-/** What one change must be answered with. */
+/** The expected result of one change. */
 export type Outcome = { err: number } | { err: 0; path: string; node: ModelNode; numChildren: number };
 
-/** What the reply to a whole operation must say: one outcome per change, in order. */
+/** The expected reply to an operation, with one outcome per change. */
 export interface Answer {
   /** The first error, or OK. */
   readonly err: number;
@@ -35,11 +29,18 @@ const OK: Outcome = { err: ErrorCode.OK };
 const parentOf = (path: string) => path.slice(0, path.lastIndexOf("/"));
 const nameOf = (path: string) => path.slice(path.lastIndexOf("/") + 1);
 
+/**
+ * A reference model of one writer's subtree. It reimplements ZooKeeper's rules for create, setData, delete, multi,
+ * sequential names and ephemeral znodes as simply as possible (see Apache's `PrepRequestProcessor` and `DataTree`).
+ *
+ * Writers use disjoint subtrees. After a crash, each subtree must therefore equal the result of a prefix of its
+ * writer's operations, and that prefix must include every acknowledged operation.
+ */
 export class Model {
   readonly root: string;
   #nodes = new Map<string, ModelNode>();
 
-  /** @param root path of the writer's part, which exists already */
+  /** @param root The root of the writer's subtree, which already exists. */
   constructor(root: string, stamp: Stamp) {
     this.root = root;
     this.#nodes.set(root, newNode(new Uint8Array(0), 0n, stamp));
@@ -145,17 +146,18 @@ function newNode(data: Uint8Array, owner: bigint, stamp: Stamp): ModelNode {
   };
 }
 
-/** The node as it was at this moment: later operations go on changing the model's own. */
+/** Returns a successful outcome with a copy of the node, because later operations mutate the original. */
 function done(path: string, node: ModelNode): Outcome {
   return { err: ErrorCode.OK, path, node: { ...node }, numChildren: node.children.size };
 }
 
-/** Stamps learnt from a Stat; they count only if everything else agrees too. */
+/** The zxids inferred from observed Stats. They are valid only if the rest of the observation matches too. */
 export type Learnt = Map<Stamp, number>;
 
 /**
- * Compares a Stat with what a node must have.
- * @returns the first difference in words, or undefined; `learnt` takes the zxids that were not known before
+ * Compares a Stat with the model's node, and adds previously unknown zxids to `inferred`.
+ *
+ * @returns A description of the first difference, or undefined if there is none.
  */
 export function statDifference(stat: Stat, node: ModelNode, numChildren: number, learnt: Learnt): string | undefined {
   const expected = {

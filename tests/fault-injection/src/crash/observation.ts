@@ -1,4 +1,4 @@
-/** One part of the tree as a client sees it after a restart, and how it differs from what a model says. */
+/** Reads a subtree from a server and compares it with a model. */
 import { decode } from "@vivarium/core/jute";
 import {
   ErrorCode,
@@ -17,7 +17,7 @@ export interface SeenNode {
 }
 export type Observation = ReadonlyMap<string, SeenNode>;
 
-/** Reads a node and all below it. */
+/** Reads a znode and all its descendants. */
 export async function observe(client: Caller, root: string): Promise<Observation> {
   const seen = new Map<string, SeenNode>();
   let level = [root];
@@ -39,22 +39,22 @@ async function observeNode(client: Caller, path: string) {
     client.request(OpCode.getChildren2, WatchedPathRequest, asking),
   ]);
   if (got.err !== ErrorCode.OK || listed.err !== ErrorCode.OK) {
-    throw new Error(`${path} is listed by its parent, but reading it gives ${got.err} and ${listed.err}`);
+    throw new Error(`${path} is listed by its parent, but getData returned ${got.err} and getChildren returned ${listed.err}`);
   }
   const { data, stat } = decode(GetDataResponse, got.body);
   const { children } = decode(GetChildren2Response, listed.body);
   return { path, data: data ?? new Uint8Array(0), stat, children };
 }
 
-/** @returns the first difference in words, or undefined if this is exactly the model's state */
+/** Returns a description of the first difference from the model, or undefined if there is none. */
 export function difference(observation: Observation, model: Model, learnt: Learnt): string | undefined {
   for (const [path, node] of model.nodes) {
     const seen = observation.get(path);
     if (seen === undefined) return `${path} is missing`;
     const wrong = statDifference(seen.stat, node, node.children.size, learnt);
     if (wrong !== undefined) return `${path}: ${wrong}`;
-    if (Buffer.compare(seen.data, node.data) !== 0) return `${path}: the data differ, ${seen.data.length} bytes`;
+    if (Buffer.compare(seen.data, node.data) !== 0) return `${path}: the data differs (${seen.data.length} bytes)`;
   }
-  for (const path of observation.keys()) if (!model.nodes.has(path)) return `${path} should not be there`;
+  for (const path of observation.keys()) if (!model.nodes.has(path)) return `${path} should not exist`;
   return undefined;
 }

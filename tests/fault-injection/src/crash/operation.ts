@@ -1,4 +1,4 @@
-/** What a writer asks for, and how that goes over the wire. Every operation has one stamp: the zxid that it turns out to get. */
+/** The operations that writers send, and their wire encoding. */
 import { type Codec, record } from "@vivarium/core/jute";
 import {
   CheckVersionRequest,
@@ -18,7 +18,7 @@ export type Change =
 
 export type Action = Change | { kind: "multi"; changes: Change[] } | { kind: "closeSession" };
 
-/** The zxid of an operation: known once it was acknowledged, or seen in a Stat after a crash. */
+/** An operation's zxid. It becomes known from the reply, or from a Stat observed after a crash. */
 export interface Stamp {
   zxid: number | undefined;
 }
@@ -26,7 +26,7 @@ export interface Stamp {
 export interface Operation {
   readonly action: Action;
   readonly stamp: Stamp;
-  /** The session that asks, and owns the ephemeral nodes that this creates. */
+  /** The session that sends the operation and owns any ephemeral znodes that it creates. */
   readonly sessionId: bigint;
 }
 
@@ -65,7 +65,7 @@ const codecs: Record<number, Codec<any>> = {
   [OpCode.check]: CheckVersionRequest,
 };
 
-/** `check` alone is no request of the protocol; writers use it inside a multi. */
+/** Returns the request for an action. `check` is valid only inside a multi, and writers use it only there. */
 export function wireRequest(action: Action): WireRequest<unknown> {
   if (action.kind === "closeSession") return { type: OpCode.closeSession, codec: EMPTY as Codec<unknown>, body: {} };
   if (action.kind === "multi") {

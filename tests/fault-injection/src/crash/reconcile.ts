@@ -1,20 +1,19 @@
-/**
- * What happened to the operations that had no answer when the server was killed: the tree must be what the acknowledged
- * operations and a prefix of these give, because one session's writes are carried out in order and each one wholly.
- */
 import type { Learnt, Model } from "./model.ts";
 import { difference, type Observation } from "./observation.ts";
 import type { Operation } from "./operation.ts";
 
-/** The server broke its word. */
+/** The server violated a guarantee, such as durability or ordering. */
 export class BrokenPromise extends Error {
   override readonly name = "BrokenPromise";
 }
 
 /**
- * Brings `kept`, the state after all that was acknowledged, to the state observed.
- * @returns how many of `inDoubt` were carried out; the zxids that the observation shows are then in their stamps
- * @throws BrokenPromise if no prefix explains what is observed; the message has the difference for each
+ * Determines which in-doubt operations (sent but not acknowledged before a crash) were applied. A session's writes are
+ * applied atomically and in order, so the tree must reflect the acknowledged operations plus a prefix of `inDoubt`.
+ *
+ * @param kept The state after all acknowledged operations. It is advanced to the observed state.
+ * @returns The length of the prefix. The observed zxids are stored in the operations' stamps.
+ * @throws InvariantViolation if no prefix matches. The message lists the difference for each prefix.
  */
 export function reconcile(observation: Observation, kept: Model, inDoubt: readonly Operation[]): number {
   const differences: string[] = [];
@@ -25,8 +24,8 @@ export function reconcile(observation: Observation, kept: Model, inDoubt: readon
       for (const [stamp, zxid] of learnt) stamp.zxid = zxid;
       return differences.length;
     }
-    differences.push(`with ${differences.length} of ${inDoubt.length} in doubt carried out: ${wrong}`);
+    differences.push(`with ${differences.length} of ${inDoubt.length} in-doubt operations applied: ${wrong}`);
     if (next !== undefined) kept.apply(next);
   }
-  throw new BrokenPromise(`${kept.root} is in no state that its writes explain\n${differences.join("\n")}`);
+  throw new BrokenPromise(`${kept.root} does not match any prefix of its writes\n${differences.join("\n")}`);
 }

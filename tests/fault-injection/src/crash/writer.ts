@@ -1,10 +1,3 @@
-/**
- * One writer: keeps a window of operations in flight, holds every acknowledgement against its model, and after a crash
- * finds the one prefix of its operations that the tree shows.
- *
- *   #predicted  the state after all that was sent: what the next operations are drawn for
- *   #kept       the state after all that was acknowledged; #inDoubt holds what was sent since, in order
- */
 
 import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, PathRequest } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
@@ -21,6 +14,14 @@ const WINDOW = 16;
 const SESSION_TIMEOUT_MS = 40_000;
 const isClose = ({ action }: Operation) => action.kind === "closeSession";
 
+/**
+ * A client that keeps a window of operations in flight and checks every reply against its model. After a crash, it
+ * determines which prefix of its in-doubt operations was applied.
+ *
+ *   #predicted  the state after all sent operations; used to generate the next ones
+ *   #kept       the state after all acknowledged operations
+ *   #inDoubt    the operations sent but not yet acknowledged, in order
+ */
 export class Writer {
   readonly root: string;
   readonly #generator: Generator;
@@ -32,16 +33,16 @@ export class Writer {
   #closing = false;
   #resting = false;
   #lost: () => void = () => {};
-  /** The first promise that was seen broken. */
+  /** The first violation detected. */
   #broken: Error | null = null;
-  /** Writes acknowledged so far, refusals included. */
+  /** Number of replies received, including errors. */
   acknowledged = 0;
-  /** In doubt after a crash, and of these, carried out. */
+  /** Number of operations that were in doubt after a crash, and how many of them were applied. */
   readonly doubts = { total: 0, carriedOut: 0 };
   highestZxid = 0;
-  /** When this part of the tree was made. */
+  /** The zxid at which the root of this subtree was created. */
   readonly createdZxid: number;
-  /** Told of each operation that was carried out, in their order, by an answer or by what a crash has left. */
+  /** Called in order for each applied operation, whether it was acknowledged or found after a crash. */
   onDone: (operation: Operation, isAcknowledged: boolean) => void = () => {};
 
   private constructor(root: string, random: SeededRandom, createdZxid: number) {
@@ -52,15 +53,19 @@ export class Writer {
     this.#predicted = this.#kept.clone();
   }
 
-  /** Makes the writer's part of the tree. */
+  /** Creates the root of the writer's subtree. */
   static async create(client: Caller, root: string, random: SeededRandom): Promise<Writer> {
     const body = { path: root, data: new Uint8Array(0), acl: OPEN_ACL_UNSAFE, flags: 0 };
     const reply = await client.request(OpCode.create, CreateRequest, body);
-    if (reply.err !== ErrorCode.OK) throw new BrokenPromise(`creating ${root} gives error ${reply.err}`);
+    if (reply.err !== ErrorCode.OK) throw new BrokenPromise(`creating ${root} failed with error ${reply.err}`);
     return new Writer(root, random, reply.zxid);
   }
 
-  /** Takes up the session again, or a new one, and writes until the connection is lost. @throws BrokenPromise */
+  /**
+   * Resumes the session or opens a new one, and writes until the connection is lost.
+   *
+   * @throws InvariantViolation
+   */
   async write(port: number): Promise<void> {
     try {
       await this.#connect(port);
@@ -74,20 +79,21 @@ export class Writer {
     if (this.#broken !== null) throw this.#broken;
   }
 
-  /** Asks for nothing more from now on; what was asked for is still answered. */
+  /** Stops sending new operations. Those in flight still complete. */
   rest(): void {
     this.#resting = true;
   }
 
-  /** Everything asked for was answered. */
+  /** Whether every operation has been acknowledged. */
   get isIdle(): boolean {
     return this.#inDoubt.length === 0;
   }
 
   /**
-   * After the connection to one server of an ensemble was lost: finds out at another what became of the operations in
-   * doubt. The session moves there first, so that none that is still under way can be carried out after the look.
-   * @throws BrokenPromise, or ConnectionLost if this server is of no use either
+   * Resolves the in-doubt operations on another ensemble member after a connection loss. The session is moved to that
+   * server first, so that no operation still in flight can be applied after the tree is read.
+   *
+   * @throws InvariantViolation, or ConnectionLost if this server is unavailable too.
    */
   async recover(port: number): Promise<void> {
     this.disconnect();
@@ -106,19 +112,23 @@ export class Writer {
       return await Caller.connect({ port, session: this.#session, sessionTimeoutMs: SESSION_TIMEOUT_MS });
     } catch (error) {
       if (!(error instanceof SessionExpired)) throw error;
-      if (!this.#inDoubt.some(isClose)) throw new BrokenPromise(`${this.root}: a living session cannot be resumed`);
+      if (!this.#inDoubt.some(isClose)) throw new BrokenPromise(`${this.root}: a live session could not be resumed`);
       return Caller.connect({ port });
     }
   }
 
-  /** After the server was killed: nothing more will come. */
+  /** Drops the connection after the server was killed. */
   disconnect(): void {
     this.#client?.destroy();
     this.#client = null;
     this.#lost();
   }
 
-  /** Finds out which operations in doubt were carried out. @throws BrokenPromise */
+  /**
+   * Determines which in-doubt operations were applied.
+   *
+   * @throws InvariantViolation
+   */
   reconcile(observation: Observation): void {
     const carriedOut = reconcile(observation, this.#kept, this.#inDoubt);
     this.doubts.total += this.#inDoubt.length;
@@ -136,22 +146,22 @@ export class Writer {
       this.#client = await Caller.connect(options);
     } catch (error) {
       if (!(error instanceof SessionExpired)) throw error;
-      // A close that was in doubt may have been carried out without a trace, if there was no ephemeral node.
-      if (this.#inDoubt.length === 0) throw new BrokenPromise(`${this.root}: a living session cannot be resumed`);
+      // An in-doubt closeSession leaves no trace in the tree if the session had no ephemeral znodes.
+      if (this.#inDoubt.length === 0) throw new BrokenPromise(`${this.root}: a live session could not be resumed`);
       this.#session = null;
       this.#inDoubt = [];
       await this.#connect(port);
       return;
     }
     if (session !== null && this.#client.session.id !== session.id) {
-      throw new BrokenPromise(`${this.root}: resumed session 0x${session.id.toString(16)}, got another one`);
+      throw new BrokenPromise(`${this.root}: tried to resume session 0x${session.id.toString(16)}, but got a different session`);
     }
     this.#session = this.#client.session;
     this.#closing = false;
     this.#inDoubt = [];
   }
 
-  /** Writes until the session was closed on purpose (false) or the connection was lost (true). */
+  /** Writes until the writer closes its session (false) or the connection is lost (true). */
   #untilLost(): Promise<boolean> {
     return new Promise<boolean>((resolve) => {
       this.#lost = () => resolve(true);
@@ -189,7 +199,7 @@ export class Writer {
     try {
       if (this.#inDoubt.shift() !== operation) throw new BrokenPromise("replies out of order");
       if (reply.zxid <= this.highestZxid) {
-        throw new BrokenPromise(`zxid 0x${reply.zxid.toString(16)} was given twice`);
+        throw new BrokenPromise(`zxid 0x${reply.zxid.toString(16)} was assigned twice`);
       }
       this.highestZxid = reply.zxid;
       operation.stamp.zxid = reply.zxid;

@@ -1,16 +1,10 @@
-/**
- * `vivarium server` processes on loopback that come to and go from one ensemble, each with a zoo.cfg that it writes itself
- * when the members change. Each has two doors of every kind, between which it can move.
- *
- *   1, 2 and 3 are the first members ─► one is removed ─► it is emptied, and starts anew as one that others may add
- */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { formatServerLine, type Member, Role, type VersionedMembership } from "@vivarium/core/protocol";
 import { freePort, ServerProcess } from "../server-process.ts";
 import type { Settings } from "./ensemble-processes.ts";
 
-/** What a server listens at: for its clients, for other servers, and for elections. */
+/** A server's client, quorum and election ports. */
 export interface Doors {
   readonly client: number;
   readonly quorum: number;
@@ -38,11 +32,17 @@ const SETTINGS = [
   "reconfigEnabled=true",
   "standaloneEnabled=false",
   "skipACL=yes",
-  // On a machine that does much else nobody may be served for longer than sessions live otherwise.
+  // On a heavily loaded machine, an outage can last longer than a typical session timeout.
   "minSessionTimeout=120000",
   "maxSessionTimeout=240000",
 ];
 
+/**
+ * Five `vivarium server` processes on loopback that join and leave one ensemble. Each rewrites its zoo.cfg when the
+ * membership changes, and has two sets of ports between which it can be moved.
+ *
+ * Servers 1, 2 and 3 are the initial members. A removed server is wiped and restarted, so that it can be added again.
+ */
 export class ChangingMembers {
   readonly all: readonly ChangingMember[];
 
@@ -50,7 +50,7 @@ export class ChangingMembers {
     this.all = all;
   }
 
-  /** Makes the directories below `home`; nothing is started. */
+  /** Creates the server directories under `home`, without starting any server. */
   static async create(home: string): Promise<ChangingMembers> {
     const all: ChangingMember[] = [];
     const ports = new Set<number>();
@@ -71,7 +71,7 @@ export class ChangingMembers {
     return this.all.filter(({ process }) => process !== null);
   }
 
-  /** Where clients may be served: at one of each server's two, if it runs. */
+  /** Both client ports of every server. A running server listens on one of its two. */
   get clientPorts(): readonly number[] {
     return this.all.flatMap(clientPorts);
   }
@@ -82,7 +82,7 @@ export class ChangingMembers {
     return member;
   }
 
-  /** A directory without data, and the zoo.cfg of a server that is one of these, or is to join them. */
+  /** Wipes a server's data and writes a zoo.cfg in which it is one of `others`, or is ready to join them. */
   empty(member: ChangingMember, others: VersionedMembership["members"]): void {
     const { home, dataDir, id, doors } = member;
     rmSync(home, { recursive: true, force: true });
@@ -99,14 +99,14 @@ export class ChangingMembers {
     member.process = new ServerProcess({ port, configFile: join(member.home, "zoo.cfg"), settings, preload: STALL });
   }
 
-  /** That server cannot finish storing a proposed membership until the returned function is called. */
+  /** Prevents the server from persisting a proposed membership until the returned function is called. */
   stall({ home }: ChangingMember): () => void {
     const flag = join(home, "zoo.cfg.dynamic.next.stalled");
     writeFileSync(flag, "");
     return () => rmSync(flag);
   }
 
-  /** SIGKILL. */
+  /** Kills the server with SIGKILL. */
   async kill(member: ChangingMember): Promise<void> {
     const { process } = member;
     member.process = null;
@@ -122,7 +122,7 @@ export function clientPorts({ doors }: ChangingMember): number[] {
   return doors.map(({ client }) => client);
 }
 
-/** As the members know it. */
+/** Returns the server's entry in the membership. */
 export function lineOf(
   { id, doors: [first] }: Pick<ChangingMember, "id" | "doors">,
   { role = Role.participant, doors = first }: { role?: Role; doors?: Doors } = {},

@@ -1,5 +1,6 @@
-// One session sits on two servers at a time, and both connections count their xids from 1. kazoo does so whenever its
-// connection breaks with requests on their way. Nobody may get another's answer, and no server may end by it.
+// One session is connected to two servers at once, and both connections number their xids from 1. kazoo does this when
+// its connection breaks with requests in flight. Neither connection may receive the other's reply, and no server may
+// crash.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,7 +20,7 @@ import type { Reply } from "@vivarium/test-support";
 import { Caller, ConnectionLost } from "../caller.ts";
 import { EnsembleProcesses } from "./ensemble-processes.ts";
 
-/** Of two hundred, as the fault was first looked for, one in ten is enough: each used to end a server. */
+/** The original bug crashed a server in about one round in ten. */
 const ROUNDS = 20;
 const DELETES = 400;
 const SETTINGS = { tickTime: 500, preAllocSize: 0 };
@@ -29,14 +30,17 @@ const create = (client: Caller, path: string, xid?: number): Promise<Reply> => {
   return client.request(OpCode.create2, CreateRequest, body, xid);
 };
 
-/** The replies that came before the connection was closed, which is what happens to a session that has moved. */
+/**
+ * Returns the replies received before the connection closed. A server closes the connection of a session that has
+ * moved.
+ */
 async function answers(requests: readonly Promise<Reply>[]): Promise<Reply[]> {
   const settled = await Promise.allSettled(requests);
   for (const one of settled) if (one.status === "rejected") assert.ok(one.reason instanceof ConnectionLost, one.reason);
   return settled.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
 }
 
-test("a session on two servers, with equal xids on both, never gets a wrong answer", { timeout: 240_000 }, async () => {
+test("a session connected to two servers with the same xids never receives the wrong reply", { timeout: 240_000 }, async () => {
   const home = mkdtempSync(join(tmpdir(), "vivarium-doubled-session-"));
   const ensemble = await EnsembleProcesses.create(home);
   try {

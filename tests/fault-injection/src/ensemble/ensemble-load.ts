@@ -1,7 +1,3 @@
-/**
- * Writers who remember what was acknowledged, on whatever servers of an ensemble there are. When one is lost they go on at
- * another, and find there what their operations explain; in the end all servers show one and the same tree.
- */
 import assert from "node:assert/strict";
 import { OpCode, PathRequest } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
@@ -16,33 +12,37 @@ import { Pulse } from "./pulse.ts";
 
 const WRITERS = 3;
 const RETRY_MS = 5;
-/** Longest time that nobody may be able to write. */
+/** The longest allowed period without a successful write. */
 const GAP_DEADLINE_MS = 60_000;
 const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 export interface FinishingServer {
   readonly id: number;
-  /** Where it serves clients now. */
+  /** The current client port. */
   readonly port: number;
   readonly dataDir: string;
   readonly process: ServerProcess | null;
 }
 
+/**
+ * The workload of the ensemble crash tests. Writers record acknowledged operations. After a connection loss, they move
+ * to another server and check its tree against their history. At the end, all servers must have the same tree.
+ */
 export class EnsembleLoad {
-  /** Writes only when a trial asks it to. */
+  /** Writes only when the test starts it. */
   readonly flood = new Flood();
   readonly #ports: () => readonly number[];
   readonly #writers: Writer[] = [];
   readonly #pulse: Pulse;
   #isOver = false;
 
-  /** @param ports where clients may be served just now, asked at each connection */
+  /** @param ports Returns the current client ports. It is called before each connection attempt. */
   constructor(ports: () => readonly number[]) {
     this.#ports = ports;
     this.#pulse = new Pulse(ports);
   }
 
-  /** Makes each writer's part of the tree. */
+  /** Creates each writer's subtree. */
   async prepare(random: SeededRandom): Promise<void> {
     const client = await Caller.connect({ port: this.#ports()[0] ?? 0 });
     for (let i = 0; i < WRITERS; i++) {
@@ -52,12 +52,16 @@ export class EnsembleLoad {
     client.destroy();
   }
 
-  /** Writes until it is to rest. @throws BrokenPromise */
+  /**
+   * Writes until `drain` or `end` is called.
+   *
+   * @throws InvariantViolation
+   */
   async run(): Promise<void> {
     await Promise.all([this.#pulse.run(), ...this.#writers.map((writer, index) => this.#keepWriting(writer, index))]);
   }
 
-  /** Writes at one server after the other, and looks at each what has become of what was asked for before. */
+  /** Writes to each server in rotation, resolving the in-doubt operations after every reconnect. */
   async #keepWriting(writer: Writer, index: number): Promise<void> {
     for (let turn = index; !this.#isOver; turn++) {
       const ports = this.#ports();
@@ -77,7 +81,11 @@ export class EnsembleLoad {
     return this.#pulse.lastMs;
   }
 
-  /** Resolves when the next write is acknowledged, with its time. @throws BrokenPromise when that takes too long */
+  /**
+   * Resolves with the time of the next acknowledged write.
+   *
+   * @throws InvariantViolation if no write succeeds within the deadline.
+   */
   async next(after: string): Promise<number> {
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<never>((_, reject) => {
@@ -87,12 +95,16 @@ export class EnsembleLoad {
     return Promise.race([this.#pulse.next(), late]).finally(() => clearTimeout(timer));
   }
 
-  /** Lets all requests be answered, and asks for nothing more. @throws BrokenPromise when some never are */
+  /**
+   * Stops sending requests and waits for the outstanding replies.
+   *
+   * @throws InvariantViolation if they do not arrive within the deadline.
+   */
   async rest(): Promise<void> {
     for (const writer of this.#writers) writer.rest();
     const deadline = performance.now() + GAP_DEADLINE_MS;
     while (!this.#writers.every((writer) => writer.isIdle)) {
-      if (performance.now() > deadline) throw new BrokenPromise("requests were never answered");
+      if (performance.now() > deadline) throw new BrokenPromise("some requests never received a reply");
       await delay(RETRY_MS);
     }
     this.end();
@@ -104,7 +116,7 @@ export class EnsembleLoad {
     for (const writer of this.#writers) writer.disconnect();
   }
 
-  /** Writes acknowledged, and what became of those that were in doubt. */
+  /** Counts of acknowledged operations, in-doubt operations, and in-doubt operations that were applied. */
   get counts(): { acknowledged: number; inDoubt: number; carriedOut: number } {
     const sum = (value: (writer: Writer) => number) =>
       this.#writers.reduce((total, writer) => total + value(writer), 0);
@@ -116,11 +128,11 @@ export class EnsembleLoad {
   }
 
   /**
-   * The end of a trial. All servers must serve the acknowledged history. Then they are stopped, and the files of each
-   * alone must recover the same tree.
+   * The final check. All servers must serve the acknowledged history. They are then stopped, and each server's files
+   * must recover the same tree in standalone mode.
    *
-   * @returns how many znodes all of them have
-   * @throws BrokenPromise
+   * @returns The number of znodes in the tree.
+   * @throws InvariantViolation
    */
   async finish(servers: readonly FinishingServer[]): Promise<number> {
     const trees = await Promise.all(servers.map(({ port }) => this.#treeAt(port)));

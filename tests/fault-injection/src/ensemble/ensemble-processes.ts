@@ -1,4 +1,3 @@
-/** Three `vivarium server` processes that are one ensemble on loopback, each with a directory of its own. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fourLetterWord } from "../four-letter-word.ts";
@@ -9,7 +8,7 @@ export type Settings = Readonly<Record<string, string | number>>;
 interface Member {
   readonly id: number;
   readonly port: number;
-  /** Where other servers find it. */
+  /** The port on which it accepts learners. */
   readonly quorumPort: number;
   readonly electionPort: number;
   readonly dataDir: string;
@@ -21,6 +20,7 @@ const SIZE = 3;
 const CONFIG = ["tickTime=2000", "initLimit=10", "syncLimit=5", "4lw.commands.whitelist=*", "maxClientCnxns=0"];
 const LEADER_DEADLINE_MS = 20_000;
 
+/** An ensemble of three `vivarium server` processes on loopback, each with a separate data directory. */
 export class EnsembleProcesses {
   readonly members: readonly Member[];
 
@@ -28,7 +28,7 @@ export class EnsembleProcesses {
     this.members = members;
   }
 
-  /** Makes the directories below `home`; nothing is started. */
+  /** Creates the server directories under `home`, without starting any server. */
   static async create(home: string): Promise<EnsembleProcesses> {
     const members: Member[] = [];
     const lines = [...CONFIG];
@@ -51,7 +51,7 @@ export class EnsembleProcesses {
     return this.members.filter(({ process }) => process !== null);
   }
 
-  /** The last words of each member. */
+  /** The most relevant part of each member's log, for failure messages. */
   get lastWords(): string {
     return this.members.map(({ id, process }) => `server ${id}:\n${lastWordsOf(process?.output ?? "")}`).join("\n");
   }
@@ -61,13 +61,17 @@ export class EnsembleProcesses {
     member.process = new ServerProcess({ dataDir, port, configFile, settings, ...limits });
   }
 
-  /** SIGKILL. */
+  /** Kills the member with SIGKILL. */
   async kill(member: Member): Promise<void> {
     await member.process?.kill();
     member.process = null;
   }
 
-  /** The member that says it leads, once there is one. @throws Error when nobody does for long */
+  /**
+   * Waits until a member reports that it is the leader.
+   *
+   * @throws Error if no leader is elected within the deadline.
+   */
   async leader(): Promise<Member> {
     const deadline = performance.now() + LEADER_DEADLINE_MS;
     while (performance.now() < deadline) {
@@ -77,13 +81,13 @@ export class EnsembleProcesses {
       }
       await new Promise((resolve) => setTimeout(resolve, 5));
     }
-    throw new Error(`no member leads within ${LEADER_DEADLINE_MS} ms`);
+    throw new Error(`no leader was elected within ${LEADER_DEADLINE_MS} ms`);
   }
 }
 
 export type { Member };
 
-/** The end of what was said; but with the first complaint, what led to it. */
+/** Returns the output around the first error, or the end of the output if there is no error. */
 function lastWordsOf(output: string): string {
   const complaint = output.indexOf(" ERROR ");
   return complaint < 0 ? output.slice(-2000) : output.slice(Math.max(0, complaint - 2000), complaint + 500);

@@ -1,9 +1,3 @@
-/**
- * The crash trial of an ensemble: three real servers under writers who remember what was acknowledged; in every round
- * one of them gets SIGKILL, the leader in half of them, and comes back on the same directory. Each writer goes on at
- * another server and finds there what its operations explain, with everything acknowledged in it. In the end all three
- * servers show the same tree, and the files of each one alone recover it.
- */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,7 +9,7 @@ import { EnsembleProcesses, type Member } from "./ensemble-processes.ts";
 export interface EnsembleCrashOptions {
   readonly rounds: number;
   readonly seed: number;
-  /** Longest time under load before a kill. */
+  /** The maximum time under load before a kill. */
   readonly secondsPerRound: number;
   /** Called after each round. */
   readonly onRound?: (report: EnsembleCrashReport) => void;
@@ -24,10 +18,10 @@ export interface EnsembleCrashOptions {
 export interface EnsembleCrashReport {
   rounds: number;
   acknowledged: number;
-  /** Operations without an answer when a connection was lost, and how many of these were carried out. */
+  /** Number of operations without a reply when a connection was lost. */
   inDoubt: number;
   carriedOut: number;
-  /** Znodes that all members show alike in the end. */
+  /** Number of znodes in the final tree, which is identical on all members. */
   znodes: number;
   /** From the last write acknowledged before a kill to the first one after it, in milliseconds. */
   readonly gapsMs: Record<Role, number[]>;
@@ -39,7 +33,14 @@ type Role = "leader" | "follower";
 
 const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** @throws BrokenPromise with the seed, the round and the directories, which then stay */
+/**
+ * The ensemble crash test. Three real servers run under load. In each round, one is killed with SIGKILL (the leader in
+ * half of the rounds) and restarted on the same directory. Each writer moves to another server, whose tree must include
+ * all its acknowledged operations. At the end, all servers must have the same tree, and each server's files must
+ * recover it in standalone mode.
+ *
+ * @throws InvariantViolation with the seed, the round and the data directory, which is kept.
+ */
 export async function ensembleCrashTrial(options: EnsembleCrashOptions): Promise<EnsembleCrashReport> {
   const home = mkdtempSync(join(tmpdir(), "vivarium-ensemble-crash-"));
   const trial = new EnsembleTrial(options, await EnsembleProcesses.create(home));
@@ -86,7 +87,7 @@ class EnsembleTrial {
     for (const member of this.#ensemble.members) this.#ensemble.start(member, this.#settings());
     await Promise.all(this.#ensemble.members.map(({ process }) => process?.serving()));
     await this.#load.prepare(this.#random);
-    // What breaks a promise ends the trial at once, whichever round it is in.
+    // A violation in the workload fails the test immediately, even in the middle of a round.
     await Promise.all([this.#rounds(), this.#load.run()]);
     this.report.znodes = await this.#load.finish(this.#ensemble.members);
   }
@@ -119,13 +120,13 @@ class EnsembleTrial {
     this.#ensemble.start(victim, this.#settings());
     this.report.rejoinMs.push((await victim.process?.serving()) ?? 0);
     for (const { process, id } of this.#ensemble.members) {
-      if (process?.ended === true) throw new BrokenPromise(`server ${id} has ended by itself`);
+      if (process?.ended === true) throw new BrokenPromise(`server ${id} exited unexpectedly`);
       const complaint = / ERROR .*/.exec(process?.output ?? "");
-      if (complaint !== null) throw new BrokenPromise(`server ${id} says: ${complaint[0]}`);
+      if (complaint !== null) throw new BrokenPromise(`server ${id} logged an error: ${complaint[0]}`);
     }
   }
 
-  /** Small numbers, so that logs roll and snapshots happen all the time, and not everything is sent from memory. */
+  /** Small values cause frequent log rolls and snapshots, and make the leader sync followers from disk too. */
   #settings(): Record<string, string | number> {
     const pick = <T>(...values: T[]) => values[this.#random.int(values.length)] as T;
     return { snapCount: pick(60, 200, 1000, 100_000), preAllocSize: pick(64, 1024) };

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ensembleCrashTrial } from "./ensemble-trial.ts";
 import { reconfigCrashTrial } from "./reconfig-trial.ts";
 
-test("three servers keep what they acknowledged when one after the other is killed", { timeout: 120_000 }, async () => {
+test("a three-server ensemble loses no acknowledged write when its members are killed one at a time", { timeout: 120_000 }, async () => {
   const report = await ensembleCrashTrial({ rounds: 3, seed: 5, secondsPerRound: 0.4 });
   assert.equal(report.rounds, 3);
   assert.ok(report.acknowledged > 0);
@@ -11,7 +11,7 @@ test("three servers keep what they acknowledged when one after the other is kill
   assert.equal(report.gapsMs.leader.length + report.gapsMs.follower.length, 3);
 });
 
-test("servers that come, go and move keep what they acknowledged when some are killed on the way", {
+test("no acknowledged write is lost when servers are killed during reconfiguration", {
   timeout: 240_000,
 }, async () => {
   const report = await reconfigCrashTrial({ rounds: 2, seed: 5, secondsPerRound: 0.4 });

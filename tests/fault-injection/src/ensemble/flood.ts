@@ -1,4 +1,3 @@
-/** The full-speed writer of the reconfig crash trial. */
 import { decode } from "@vivarium/core/jute";
 import {
   CreateRequest,
@@ -12,14 +11,15 @@ import { type Caller, ConnectionLost } from "../caller.ts";
 import type { Observation } from "../crash/observation.ts";
 import { BrokenPromise } from "../crash/reconcile.ts";
 
+/** The znode that the full-speed writer updates. */
 export const FLOOD_PATH = "/flood";
 /** Writes in flight. */
 const WINDOW = 1000;
 const WRITE = { path: FLOOD_PATH, data: new Uint8Array(200).fill(0x66), version: -1 };
 
 /**
- * Pipelined writes at full speed, all to one znode. Its version counts them, so an acknowledged write that is lost shows
- * as a version that is given twice, or as a final version that is too low.
+ * Sends pipelined writes to one znode at full speed. Its version counts the writes, so a lost acknowledged write
+ * appears as a repeated version or as a final version that is too low.
  */
 export class Flood {
   acknowledged = 0;
@@ -29,19 +29,19 @@ export class Flood {
   async prepare(client: Caller): Promise<void> {
     const body = { path: FLOOD_PATH, data: new Uint8Array(0), acl: OPEN_ACL_UNSAFE, flags: 0 };
     const { err } = await client.request(OpCode.create, CreateRequest, body);
-    if (err !== ErrorCode.OK) throw new BrokenPromise(`creating ${FLOOD_PATH} gives error ${err}`);
+    if (err !== ErrorCode.OK) throw new BrokenPromise(`creating ${FLOOD_PATH} failed with error ${err}`);
   }
 
   /**
-   * Keeps the window full until `isOver`, or until the connection is lost. Only one call may run at a time.
+   * Keeps the window full until `isDone` returns true or the connection is lost. Only one call may run at a time.
    *
-   * @throws BrokenPromise
+   * @throws InvariantViolation
    */
   async write(client: Caller, isOver: () => boolean): Promise<void> {
     const slot = async (): Promise<void> => {
       do {
         const { err, body } = await client.request(OpCode.setData, SetDataRequest, WRITE);
-        if (err !== ErrorCode.OK) throw new BrokenPromise(`setting ${FLOOD_PATH} gives error ${err}`);
+        if (err !== ErrorCode.OK) throw new BrokenPromise(`setting ${FLOOD_PATH} failed with error ${err}`);
         const { version } = decode(StatResponse, body).stat;
         if (version <= this.#version) throw this.#lost(version);
         this.#version = version;
@@ -53,7 +53,7 @@ export class Flood {
     }
   }
 
-  /** @throws BrokenPromise if that tree lacks an acknowledged write */
+  /** @throws InvariantViolation if the tree lacks an acknowledged write. */
   check(tree: Observation): void {
     const version = tree.get(FLOOD_PATH)?.stat.version ?? -1;
     if (version < this.#version) throw this.#lost(version);

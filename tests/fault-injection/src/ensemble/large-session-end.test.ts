@@ -1,5 +1,5 @@
-// A session that ends with very many ephemerals is one transaction, which every server carries out at one go. The servers
-// tell each other meanwhile that they live, so nobody loses the leader by it.
+// Closing a session with many ephemeral znodes is one transaction, which each server applies without yielding. The
+// servers must keep sending heartbeats meanwhile, so that the followers do not abandon the leader.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,10 +12,10 @@ import { EnsembleProcesses } from "./ensemble-processes.ts";
 
 const EPHEMERALS = 100_000;
 const TOGETHER = 2000;
-/** Who is silent for five ticks is given up. Nobody waits for a disk, which may be slow for reasons of its own. */
+/** A peer times out after five ticks. fsync is off, so that a slow disk cannot cause a timeout. */
 const SETTINGS = { tickTime: 2000, preAllocSize: 0, forceSync: "no" };
 
-test("nobody loses the leader when a session with 100,000 ephemerals ends", { timeout: 240_000 }, async () => {
+test("closing a session with 100,000 ephemeral znodes does not trigger a leader election", { timeout: 240_000 }, async () => {
   const home = mkdtempSync(join(tmpdir(), "vivarium-session-end-"));
   const ensemble = await EnsembleProcesses.create(home);
   try {

@@ -1,4 +1,3 @@
-/** What an operator may want of the members of an ensemble just now, drawn at random. */
 import {
   formatServerLine,
   type Member,
@@ -11,7 +10,7 @@ import { type ChangingMember, lineOf } from "./changing-members.ts";
 
 export interface Change {
   readonly kind: ChangeKind;
-  /** The server that it is about. */
+  /** The server that the change affects. */
   readonly id: number;
   readonly request: ReconfigRequest;
 }
@@ -19,7 +18,7 @@ export interface Change {
 export interface Situation {
   readonly membership: VersionedMembership;
   readonly leaderId: number;
-  /** All that run, members or not. */
+  /** All running servers, including non-members. */
   readonly servers: readonly ChangingMember[];
 }
 
@@ -32,7 +31,7 @@ const request = (part: Partial<ReconfigRequest>): ReconfigRequest => ({
   curConfigId: -1,
   ...part,
 });
-/** Removes a server that does not exist: the members stay, but every server stores a new version of them. */
+/** Removes a server that does not exist. The members stay the same, but every server persists a new config version. */
 export const NO_CHANGE = request({ leavingServers: "99" });
 const joining = (member: Member) => request({ joiningServers: `server.${member.id}=${formatServerLine(member)}` });
 
@@ -41,13 +40,13 @@ const observersOf = ({ membership }: Situation) => membership.members.filter(({ 
 const strangersOf = ({ membership, servers }: Situation) =>
   servers.filter(({ id }) => !membership.members.some((member) => member.id === id));
 
-/** The servers of which any one may stop logging without stopping writes. */
+/** Returns the servers that can each stop logging without blocking writes. */
 export function dispensableIn(situation: Situation): ChangingMember[] {
   const voters = votersOf(situation).map(({ id }) => id);
   return situation.servers.filter(({ id }) => voters.length > 2 || !voters.includes(id));
 }
 
-/** The ports that a member does not use now. */
+/** Returns the ports that a member is not currently using. */
 function elsewhere({ servers }: Situation, member: Member) {
   const place = servers.find(({ id }) => id === member.id);
   if (place === undefined) return null;
@@ -108,6 +107,7 @@ const CHANGES = {
 export type ChangeKind = keyof typeof CHANGES;
 const KINDS = Object.keys(CHANGES) as ChangeKind[];
 
+/** Returns a random membership change that is valid in the current state of the ensemble. */
 export function drawChange(situation: Situation, random: SeededRandom): Change {
   const pick = <T>(all: readonly T[]): T | undefined => all[random.int(Math.max(1, all.length))];
   for (;;) {

@@ -1,7 +1,3 @@
-/**
- * One write at a time over one session, on whatever server of the ensemble gives service: how long nobody could write
- * is the longest time between two of its answers. What was acknowledged is never seen undone.
- */
 import { decode } from "@vivarium/core/jute";
 import {
   CreateRequest,
@@ -20,6 +16,10 @@ const RETRY_MS = 2;
 const BETWEEN_WRITES_MS = 1;
 const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
+/**
+ * Measures write availability. It sends one write at a time in one session, to any available server, so the longest gap
+ * between two replies is the length of an outage. It also checks that no acknowledged write is rolled back.
+ */
 export class Pulse {
   readonly #ports: () => readonly number[];
   #session: Session | null = null;
@@ -29,12 +29,16 @@ export class Pulse {
   #next: ((atMs: number) => void)[] = [];
   lastMs = 0;
 
-  /** @param ports of the servers that run, asked at each connection */
+  /** @param ports Returns the client ports of the running servers. It is called before each connection attempt. */
   constructor(ports: () => readonly number[]) {
     this.#ports = ports;
   }
 
-  /** Writes until stopped. @throws BrokenPromise */
+  /**
+   * Writes until stopped.
+   *
+   * @throws InvariantViolation
+   */
   async run(): Promise<void> {
     while (!this.#stopped) {
       try {
@@ -50,7 +54,7 @@ export class Pulse {
     this.#stopped = true;
   }
 
-  /** Resolves with the time of the next answer. */
+  /** Resolves with the time of the next acknowledged write. */
   next(): Promise<number> {
     return new Promise((resolve) => this.#next.push(resolve));
   }

@@ -1,12 +1,3 @@
-/**
- * The crash trial of an ensemble whose members change: in every round somebody asks for a change, under writers who
- * remember what was acknowledged, and at a random moment of it one server gets SIGKILL, or all of them do. They come back on
- * the same files. Then everybody must be served again, and all servers go by one membership: the new one, if it was
- * acknowledged.
- *
- * One more client writes at full speed from before each change until the kill. In the end the files of each server alone
- * must recover the acknowledged history.
- */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -39,11 +30,11 @@ export interface ReconfigCrashReport {
   inDoubt: number;
   carriedOut: number;
   znodes: number;
-  /** Writes at full speed that were acknowledged around the changes; not included in `acknowledged`. */
+  /** Number of full-speed writes acknowledged during the changes. They are not included in `acknowledged`. */
   floodWrites: number;
-  /** How often each kind of change was asked for. */
+  /** How often each kind of change was requested. */
   readonly changes: Record<string, number>;
-  /** What became of them. */
+  /** How often each outcome occurred. */
   readonly outcomes: Record<Outcome, number>;
   /** How often one server was killed, and how often all were. */
   readonly kills: { one: number; all: number };
@@ -53,18 +44,27 @@ export interface ReconfigCrashReport {
 
 type Outcome = "acknowledged" | "refused" | "in doubt";
 
-/** Until all serve again. It is for machines that do much else; an idle one needs a second or two. */
+/** The time allowed for recovery. It is sized for a heavily loaded machine; an idle one needs a second or two. */
 const DEADLINE_MS = 120_000;
 const RETRY_MS = 10;
-/** After the change was asked for: when somebody is killed, at the latest. */
+/** The possible upper bounds for the delay between requesting a change and the kill. */
 const MOMENTS_MS = [5, 30, 100, 400];
-/** Writes at full speed before the change of a round: several times what the committed log holds. */
+/** Number of full-speed writes before each change. It is several times the size of the in-memory committed log. */
 const FLOOD_HEAD_START = 2000;
 const ALL_SHARE = 5;
 const REFUSALS: readonly number[] = [ErrorCode.NEWCONFIGNOQUORUM, ErrorCode.RECONFIGINPROGRESS];
 const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** @throws BrokenPromise with the seed, the round and the directories, which then stay */
+/**
+ * The reconfiguration crash test. In each round, a client requests a membership change under load, and one or all
+ * servers are killed with SIGKILL at a random point. After they restart, all servers must serve clients again and agree
+ * on the membership, which must be the new one if the change was acknowledged.
+ *
+ * An additional client writes at full speed from before each change until the kill. At the end, each server's files
+ * must recover the acknowledged history in standalone mode.
+ *
+ * @throws InvariantViolation with the seed, the round and the data directory, which is kept.
+ */
 export async function reconfigCrashTrial(
   options: Omit<EnsembleCrashOptions, "onRound"> & { onRound?: (report: ReconfigCrashReport) => void },
 ): Promise<ReconfigCrashReport> {
@@ -87,8 +87,8 @@ class ReconfigTrial {
   readonly members: ChangingMembers;
   readonly #random: SeededRandom;
   readonly #load: EnsembleLoad;
-  /** What the last round did. */
-  story = "the start";
+  /** Describes the latest round, for failure messages. */
+  story = "startup";
   readonly report: ReconfigCrashReport = {
     rounds: 0,
     acknowledged: 0,
@@ -150,7 +150,7 @@ class ReconfigTrial {
     this.story = `${change.kind} server ${change.id}, led by ${situation.leaderId}, ${names} killed after ${momentMs} ms`;
     const flood = await this.#beginFlood(situation);
     const answer = this.#ask(change, running[random.int(running.length)] as ChangingMember);
-    // Whoever fails first is heard; the round comes to the answer later.
+    // Prevent an unhandled rejection. The promise is awaited at the end of the round.
     answer.catch(() => {});
     await delay(momentMs);
     const beforeMs = this.#load.lastMs;
@@ -168,9 +168,9 @@ class ReconfigTrial {
   }
 
   /**
-   * Starts writes at full speed, behind a reconfig that changes nothing: the kill often interrupts the round's own change,
-   * and this way every round completes one under load. One server that the quorum does not need, which may be the leader,
-   * takes as long to store that reconfig as the first writes take to commit.
+   * Sends a no-op reconfig and starts the full-speed writes behind it. The kill often interrupts the round's real
+   * change, so this ensures that every round completes one reconfig under load. One server that the quorum does not
+   * need, possibly the leader, is prevented from persisting the reconfig until the first writes have committed.
    */
   async #beginFlood(situation: Situation): Promise<{ end(): Promise<void> }> {
     const { flood } = this.#load;
@@ -182,11 +182,11 @@ class ReconfigTrial {
     let isOver = false;
     const reconfig = client.request(OpCode.reconfig, ReconfigRequest, NO_CHANGE).then(
       ({ err }) => err,
-      // The flood uses the same connection, and reports why it ended.
+      // The flood uses the same connection and reports the failure.
       () => ErrorCode.OK,
     );
     const writing = flood.write(client, () => isOver);
-    // `end` throws what it rejects with.
+    // If the flood fails, `end` rethrows the error.
     void Promise.allSettled([writing]).then(() => {
       isOver = true;
     });
@@ -194,7 +194,7 @@ class ReconfigTrial {
     while (!isOver && flood.acknowledged < enough) await delay(RETRY_MS);
     endStall?.();
     const err = await reconfig;
-    if (err !== ErrorCode.OK && !REFUSALS.includes(err)) throw new BrokenPromise(`reconfig gives error ${err}`);
+    if (err !== ErrorCode.OK && !REFUSALS.includes(err)) throw new BrokenPromise(`reconfig failed with error ${err}`);
     return {
       end: async () => {
         isOver = true;
@@ -205,22 +205,24 @@ class ReconfigTrial {
     };
   }
 
-  /** @throws BrokenPromise if a running server has logged an error */
+  /** @throws InvariantViolation if a running server has logged an error. */
   #checkOutput(): void {
     for (const { id, process } of this.members.all) {
       const complaint = / ERROR .*/.exec(process?.output ?? "");
-      if (complaint !== null) throw new BrokenPromise(`server ${id} says: ${complaint[0]}`);
+      if (complaint !== null) throw new BrokenPromise(`server ${id} logged an error: ${complaint[0]}`);
     }
   }
 
-  /** Mostly somebody whom the change has to do with. */
+  /** Picks the server to kill: the leader, the server affected by the change, or a random one. */
   #victim({ leaderId }: Situation, { id }: Change): ChangingMember {
     const { running } = this.members;
     const anybody = running[this.#random.int(running.length)] as ChangingMember;
     return [this.members.of(leaderId), this.members.of(id), anybody][this.#random.int(3)] ?? anybody;
   }
 
-  /** @returns the version that was acknowledged; null if it was refused, or is in doubt */
+  /**
+   * Requests the change. Returns the acknowledged config version, or null if the change was rejected or is in doubt.
+   */
   async #ask({ request }: Change, server: ChangingMember): Promise<number | null> {
     const { outcomes } = this.report;
     let client: Caller | undefined;
@@ -231,7 +233,7 @@ class ReconfigTrial {
         outcomes.acknowledged++;
         return membershipOf(reply).version;
       }
-      if (!REFUSALS.includes(reply.err)) throw new BrokenPromise(`reconfig gives error ${reply.err}`);
+      if (!REFUSALS.includes(reply.err)) throw new BrokenPromise(`reconfig failed with error ${reply.err}`);
       outcomes.refused++;
     } catch (error) {
       if (!(error instanceof ConnectionLost)) throw error;
@@ -242,11 +244,14 @@ class ReconfigTrial {
     return null;
   }
 
-  /** Whoever is no member any more is taken down, and comes back empty, to be added again. */
+  /**
+   * Waits until all servers agree on the membership. Removed servers are wiped and restarted, so they can be added
+   * again.
+   */
   async #settle(before: VersionedMembership, acknowledged: number | null): Promise<void> {
     const { membership } = await this.#situation();
     if (membership.version < Math.max(before.version, acknowledged ?? 0)) {
-      throw new BrokenPromise(`the members are those of ${membership.version.toString(16)} again`);
+      throw new BrokenPromise(`the membership was rolled back to version ${membership.version.toString(16)}`);
     }
     const isMember = (id: number, { members }: VersionedMembership) => members.some((member) => member.id === id);
     for (const member of this.members.all) {
@@ -258,19 +263,19 @@ class ReconfigTrial {
       this.#start(member);
     }
     await this.#allServe();
-    await this.#until("all servers go by one membership", async () => {
+    await this.#until("all servers agree on the membership", async () => {
       const versions = await Promise.all(this.members.running.map(async (member) => (await read(member)).version));
       return new Set(versions).size === 1 ? true : undefined;
     });
     this.#checkOutput();
   }
 
-  /** @returns a port of each, at which it is reached */
+  /** Waits until all running servers serve clients, and returns their current client ports. */
   async #allServe(): Promise<number[]> {
     return Promise.all(
       this.members.running.map((member) =>
-        this.#until(`server ${member.id} serves`, async () => {
-          if (member.process?.ended === true) throw new BrokenPromise(`server ${member.id} has ended by itself`);
+        this.#until(`server ${member.id} serves clients`, async () => {
+          if (member.process?.ended === true) throw new BrokenPromise(`server ${member.id} exited unexpectedly`);
           return await reachedAt(member);
         }),
       ),
@@ -278,7 +283,7 @@ class ReconfigTrial {
   }
 
   async #situation(): Promise<Situation> {
-    return this.#until("somebody leads, and tells who the members are", async () => {
+    return this.#until("a leader reports the membership", async () => {
       const { running } = this.members;
       const leading = await Promise.all(running.map((member) => leads(member).catch(() => false)));
       const leader = running[leading.indexOf(true)];
@@ -286,7 +291,7 @@ class ReconfigTrial {
     });
   }
 
-  /** Tries until there is something, or for too long. */
+  /** Retries `attempt` until it returns a value or the deadline passes. */
   async #until<T>(what: string, tried: () => Promise<T | undefined>): Promise<T> {
     const deadline = performance.now() + DEADLINE_MS;
     while (performance.now() < deadline) {
@@ -298,13 +303,17 @@ class ReconfigTrial {
       }
       await delay(RETRY_MS);
     }
-    throw new BrokenPromise(`${what}: not within ${DEADLINE_MS} ms`);
+    throw new BrokenPromise(`timed out after ${DEADLINE_MS} ms waiting until ${what}`);
   }
 }
 
 const connectAt = async (port: number) => ({ port, client: await Caller.connect({ port }) });
 
-/** At whichever of its two ports it serves clients now. @throws ConnectionLost */
+/**
+ * Connects to whichever of its two client ports the server is using.
+ *
+ * @throws ConnectionLost
+ */
 async function connect(member: ChangingMember): Promise<{ port: number; client: Caller }> {
   const [first = 0, second = 0] = clientPorts(member);
   return connectAt(first).catch(() => connectAt(second));
@@ -320,7 +329,7 @@ async function leads(member: ChangingMember): Promise<boolean> {
   return (await fourLetterWord(await reachedAt(member), "srvr")).includes("Mode: leader");
 }
 
-/** What the ensemble's members are, as that server has it when it is in step. */
+/** Reads the membership from a server, after a sync. */
 async function read(member: ChangingMember): Promise<VersionedMembership> {
   const { client } = await connect(member);
   try {
@@ -333,6 +342,6 @@ async function read(member: ChangingMember): Promise<VersionedMembership> {
 
 function membershipOf(reply: Reply): VersionedMembership {
   const membership = parseMembership(Buffer.from(decode(GetDataResponse, reply.body).data ?? []).toString());
-  if ("problem" in membership) throw new BrokenPromise(`${CONFIG_PATH} makes no sense: ${membership.problem}`);
+  if ("problem" in membership) throw new BrokenPromise(`${CONFIG_PATH} is invalid: ${membership.problem}`);
   return membership;
 }

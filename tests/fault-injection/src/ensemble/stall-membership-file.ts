@@ -1,6 +1,6 @@
 /**
- * Loaded into a server process with `node --import`. It makes one file slow: `zoo.cfg.dynamic.next` does not get its name
- * while `zoo.cfg.dynamic.next.stalled` exists. The trial decides how long that lasts, so it works on a machine of any speed.
+ * Loaded into a server process with `node --import`. It delays the rename that creates `zoo.cfg.dynamic.next` while
+ * `zoo.cfg.dynamic.next.stalled` exists. The test controls the duration, so it works on a machine of any speed.
  */
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";

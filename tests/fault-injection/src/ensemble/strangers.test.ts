@@ -1,5 +1,5 @@
-// Strangers hold all connections that they can get to the ports by which servers speak to each other, and come back at once
-// when they are thrown out. The ensemble writes on, elects another leader and takes a server back in.
+// An attacker holds as many idle connections as possible to the quorum and election ports, and reconnects when they are
+// closed. The ensemble must still commit writes, elect a new leader and let a server rejoin.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,7 @@ import { Stranger } from "../stranger.ts";
 import { EnsembleProcesses, type Member } from "./ensemble-processes.ts";
 
 const OPEN_FILES = 100;
-/** On each port of each server. */
+/** Number of idle connections to each port of each server. */
 const STRANGERS = 100;
 const SETTINGS = { tickTime: 500, preAllocSize: 64, snapCount: 20 };
 
@@ -25,7 +25,7 @@ async function write(port: number, name: string, count: number): Promise<void> {
   client.destroy();
 }
 
-test("strangers on the ports between servers keep nobody from writing, electing and coming back", {
+test("idle connections to the quorum and election ports do not block writes, elections or rejoining", {
   skip: process.platform !== "linux",
   timeout: 240_000,
 }, async () => {

@@ -1,8 +1,3 @@
-/**
- * One connection after another, each with a few malformed frames: some before any ConnectRequest, most in a session of
- * the assailant's own. Sessions are taken up again rather than made anew, so that the log is not the bottleneck.
- * On the port for TLS it is a malformed hello.
- */
 import { FrameBuffer, Reader } from "@vivarium/core/jute";
 import { ConnectResponse } from "@vivarium/core/protocol";
 import { type Connection, NodeNetwork, type SeededRandom } from "@vivarium/core/runtime";
@@ -16,9 +11,9 @@ const MAX_FRAMES = 8;
 const ANSWER_DEADLINE_MS = 20_000;
 const network = new NodeNetwork();
 
-/** Somebody who means no good. */
+/** A source of malformed input. */
 export interface Assailant {
-  /** Opens one connection and sends at most so many malformed things. @returns their names */
+  /** Opens one connection and sends at most `limit` malformed inputs. Returns their names. */
   assail(limit: number): Promise<string[]>;
 }
 
@@ -27,7 +22,7 @@ export interface Target {
   readonly random: SeededRandom;
 }
 
-/** Connections that were left in the middle of a frame: the oldest goes when there are too many. */
+/** Holds connections that were left open in the middle of a frame. The oldest is closed when the limit is exceeded. */
 export class Hanging {
   readonly #limit: number;
   readonly #connections: Connection[] = [];
@@ -46,6 +41,11 @@ export class Hanging {
   }
 }
 
+/**
+ * Sends a few malformed frames per connection. Some replace the ConnectRequest, but most are sent within a session. The
+ * session is resumed instead of recreated, so that the transaction log is not the bottleneck. On the TLS port, it sends
+ * a malformed ClientHello.
+ */
 export class FrameAssailant implements Assailant {
   readonly #port: number;
   readonly #random: SeededRandom;
@@ -60,7 +60,7 @@ export class FrameAssailant implements Assailant {
     this.#hanging = hanging;
   }
 
-  /** Resolves when the server has closed the connection, or when it hangs. */
+  /** Resolves when the server has closed the connection, or when the connection is deliberately left hanging. */
   async assail(limit: number): Promise<string[]> {
     const early = this.#isSecure ? "hello" : "new";
     const stage = this.#isSecure || this.#random.int(5) === 0 ? early : "open";
@@ -78,7 +78,7 @@ export class FrameAssailant implements Assailant {
       const connection = network.connect({ host: "127.0.0.1", port: this.#port });
       const deadline = setTimeout(() => {
         connection.destroy();
-        reject(new Error(`a connection was not closed within ${ANSWER_DEADLINE_MS} ms of its end`));
+        reject(new Error(`the server did not close a half-closed connection within ${ANSWER_DEADLINE_MS} ms`));
       }, ANSWER_DEADLINE_MS);
       const frames = new FrameBuffer(1 << 24);
       let answered = !session;

@@ -1,10 +1,10 @@
-/** What a TLS client says first (RFC 8446, 4.1.2), whole: what the damaged ones are made of. */
+/** Builds a valid TLS ClientHello (RFC 8446, section 4.1.2), from which the malformed ones are derived. */
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { join } from "./damage.ts";
 
 const bytesOf = (hex: string) => new Uint8Array(Buffer.from(hex, "hex"));
 
-/** What follows its own length, which takes so many bytes. */
+/** Concatenates the parts and adds a length prefix of `lengthBytes` bytes. */
 function counted(lengthBytes: 1 | 2 | 3, ...parts: Uint8Array[]): Uint8Array {
   const payload = join(...parts);
   const length = Buffer.alloc(lengthBytes);
@@ -14,16 +14,16 @@ function counted(lengthBytes: 1 | 2 | 3, ...parts: Uint8Array[]): Uint8Array {
 
 const HANDSHAKE = 22;
 
-/** Records are of the handshake unless another type is given. */
+/** Wraps a payload in a TLS record. The default content type is handshake. */
 export const tlsRecord = (payload: Uint8Array, type = HANDSHAKE) =>
   join(new Uint8Array([type, 3, 1]), counted(2, payload));
 
-/** A message of the handshake without its record; type 1 is the client's hello. */
+/** Builds a handshake message without the record header. Type 1 is ClientHello. */
 export const handshakeMessage = (type: number, body: Uint8Array) => join(new Uint8Array([type]), counted(3, body));
 
 const extension = (type: string, body: Uint8Array) => join(bytesOf(type), counted(2, body));
 
-/** The body of a hello for TLS 1.2, or for 1.3 and 1.2. */
+/** Builds the body of a ClientHello that offers TLS 1.2, or both 1.3 and 1.2. */
 export function helloBody(random: SeededRandom): Uint8Array {
   const knowsNew = random.int(2) === 0;
   const share = counted(2, bytesOf("001d"), counted(2, random.bytes(32)));

@@ -1,13 +1,13 @@
-/** Ways to damage any bytes, drawn from a seed. */
+/** Seeded random mutations of byte arrays. */
 import type { SeededRandom } from "@vivarium/core/runtime";
 
-/** One kind of malformed input; "hangs": more bytes are due that never come. */
+/** One kind of malformed input. "hangs" marks incomplete input, for which the server keeps waiting. */
 export type Kind = readonly [name: string, make: (random: SeededRandom) => Uint8Array, hangs?: "hangs"];
 
 export const pick = <T>(random: SeededRandom, items: readonly T[]): T => items[random.int(items.length)] as T;
 export const join = (...parts: Uint8Array[]) => new Uint8Array(Buffer.concat(parts));
 
-/** A few bits of it, one at least. */
+/** Returns a copy with one to four random bit flips. */
 export function flipped(random: SeededRandom, payload: Uint8Array): Uint8Array {
   const copy = payload.slice();
   for (let flips = 1 + random.int(4); flips > 0 && copy.length > 0; flips--) {

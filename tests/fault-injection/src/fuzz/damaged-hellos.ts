@@ -1,25 +1,24 @@
-/** What strangers may say where a TLS client says hello. Lengths are right unless they are what is wrong. */
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { clientHello, handshakeMessage, hello, helloBody, tlsRecord } from "./client-hello.ts";
 import { cut, extended, flipped, join, type Kind, pick } from "./damage.ts";
 
 const ODD_LENGTHS = [0, 1, 0x3fff, 0x4001, 0x7fff, 0xffff];
-/** Messages that nobody begins with: of the other side, of later, and unknown ones. */
+/** Handshake types that are invalid as a first message: server messages, later messages and unknown types. */
 const ODD_MESSAGES = [0, 2, 4, 8, 11, 13, 14, 15, 16, 20, 24, 99, 254];
 const MANY = 200;
-/** A record of this type says what is wrong. */
+/** The content type of an alert record. */
 const WARNING = 21;
 
 const bytes = (...values: number[]) => new Uint8Array(values);
 
-/** One 16-bit length, or what stands in its place, replaced. */
+/** Overwrites 16 bits at a random offset, which may be a length field, with a boundary value. */
 function oddLength(random: SeededRandom, from: number): Uint8Array {
   const copy = clientHello(random);
   new DataView(copy.buffer).setUint16(from + random.int(copy.length - from - 1), pick(random, ODD_LENGTHS));
   return copy;
 }
 
-/** A hello in records of a few bytes each. */
+/** Returns a ClientHello fragmented into records of a few bytes each. */
 function crumbs(random: SeededRandom): Uint8Array {
   const message = handshakeMessage(1, helloBody(random));
   const size = 1 + random.int(20);
@@ -29,19 +28,20 @@ function crumbs(random: SeededRandom): Uint8Array {
   return join(...records);
 }
 
+/** Malformed TLS ClientHello messages. Length fields are correct unless they are the target of the mutation. */
 export const damagedHellos: readonly Kind[] = [
   ["flipped bits", (r) => flipped(r, clientHello(r))],
-  ["flipped bits behind its record's head", (r) => hello(flipped(r, helloBody(r)))],
-  ["an odd length", (r) => oddLength(r, 3)],
-  ["an odd length among its extensions", (r) => oddLength(r, 90)],
+  ["flipped bits after the record header", (r) => hello(flipped(r, helloBody(r)))],
+  ["an invalid length", (r) => oddLength(r, 3)],
+  ["an invalid length in the extensions", (r) => oddLength(r, 90)],
   ["a short hello", (r) => hello(cut(r, helloBody(r)))],
   ["a long hello", (r) => hello(extended(r, helloBody(r)))],
   ["crumbs", crumbs],
   ["two hellos", (r) => join(clientHello(r), clientHello(r))],
-  ["a good hello, and then nonsense", (r) => join(clientHello(r), r.bytes(1 + r.int(2000)))],
-  ["a good hello, and then farewell", clientHello],
-  ["a message that is not due", (r) => tlsRecord(handshakeMessage(pick(r, ODD_MESSAGES), r.bytes(r.int(100))))],
-  ["a record that is not due", (r) => join(clientHello(r), tlsRecord(r.bytes(r.int(100)), 20 + r.int(6)))],
+  ["a valid hello followed by garbage", (r) => join(clientHello(r), r.bytes(1 + r.int(2000)))],
+  ["a valid hello followed by a disconnect", clientHello],
+  ["an unexpected handshake message", (r) => tlsRecord(handshakeMessage(pick(r, ODD_MESSAGES), r.bytes(r.int(100))))],
+  ["an unexpected record", (r) => join(clientHello(r), tlsRecord(r.bytes(r.int(100)), 20 + r.int(6)))],
   ["many empty records", () => join(...Array.from({ length: MANY }, () => tlsRecord(bytes())))],
   [
     "many warnings",
@@ -49,8 +49,8 @@ export const damagedHellos: readonly Kind[] = [
   ],
   ["a message of 16 MB", (r) => tlsRecord(join(bytes(1, 255, 255, 255), r.bytes(16_000)))],
   ["SSL 2", (r) => join(bytes(0x80, 46, 1, 3, 1, 0, 21, 0, 0, 0, 16), r.bytes(37))],
-  ["no TLS", (r) => join(bytes(r.int(22)), r.bytes(r.int(100)))],
-  ["random bytes behind the first", (r) => join(bytes(22), r.bytes(r.int(300)))],
+  ["not TLS", (r) => join(bytes(r.int(22)), r.bytes(r.int(100)))],
+  ["random bytes after the content type", (r) => join(bytes(22), r.bytes(r.int(300)))],
   ["half a hello", (r) => clientHello(r).slice(0, 1 + r.int(150)), "hangs"],
-  ["a hello, and then silence", clientHello, "hangs"],
+  ["a valid hello followed by silence", clientHello, "hangs"],
 ];

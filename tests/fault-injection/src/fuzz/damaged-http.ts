@@ -1,4 +1,6 @@
-/** Requests to the gateway with one part damaged: most are still HTTP and reach its pages, the others try its parser. */
+/**
+ * Gateway requests with one mutated part. Most are still valid HTTP and reach a route. The others test the HTTP parser.
+ */
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { cut, flipped, pick } from "./damage.ts";
 import { BAD_ROOT } from "./valid-requests.ts";
@@ -115,7 +117,7 @@ function bytesOf({ method, address, header, body = "" }: Request): Uint8Array {
   );
 }
 
-/** One of the parts that `pattern` finds becomes one of `others`; without any, that is added. */
+/** Replaces a random match of `pattern` with one of `others`. If there is no match, appends the replacement. */
 function swapped(random: SeededRandom, text: string, pattern: RegExp, others: readonly string[]): string {
   const parts = [...text.matchAll(pattern)];
   if (parts.length === 0) return text + pick(random, others);
@@ -135,15 +137,15 @@ const ofMeaning: Readonly<Record<string, Damage<Partial<Request>>>> = {
 
 const ofBytes: Readonly<Record<string, Damage<Uint8Array>>> = {
   "flipped bits": (random, request) => flipped(random, bytesOf(request)),
-  "a cut": (random, request) => cut(random, bytesOf(request)),
+  "truncated": (random, request) => cut(random, bytesOf(request)),
   framing: (random, request) => bytesOf({ ...request, header: pick(random, FRAMINGS) }),
   noise: (random) => random.bytes(1 + random.int(200)),
 };
 
-/** One in so many is no HTTP any more. */
+/** One in this many requests is mutated at the byte level and may no longer be valid HTTP. */
 const BROKEN = 6;
 
-/** `isHttp`: it has to be answered. */
+/** Returns a mutated request. If `isHttp` is true, it is valid HTTP and the server must respond. */
 export function damagedRequest(random: SeededRandom): { name: string; bytes: Uint8Array; isHttp: boolean } {
   const request = pick(random, good);
   if (random.int(BROKEN) === 0) {

@@ -1,7 +1,3 @@
-/**
- * The fuzz trial: a server gets malformed frames, and damaged TLS, logins and HTTP over many connections while well-behaved
- * clients work on it, by TLS and by HTTP too. Those must never see an error, and the server's memory must stay below a bound.
- */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,19 +13,19 @@ import { TlsAssailant } from "./tls-assailant.ts";
 import { BAD_ROOT } from "./valid-requests.ts";
 import { WellBehavedClient, WellBehavedHttpClient } from "./well-behaved.ts";
 
-/** What is damaged. */
+/** The kinds of input that can be fuzzed. */
 export const SUBJECTS = ["frames", "handshakes", "logins", "http"] as const;
 export type Subject = (typeof SUBJECTS)[number];
 
 export interface FuzzOptions {
-  /** How many malformed things are sent: frames, handshakes, tokens and requests. */
+  /** Total number of malformed inputs: frames, handshakes, SASL tokens and HTTP requests. */
   readonly frames: number;
-  /** Default: all, most of them frames. */
+  /** Default: all subjects, weighted towards frames. */
   readonly subjects?: readonly Subject[];
   readonly seed: number;
   /** Resident memory that the server must not exceed, in bytes. */
   readonly maxResidentBytes: number;
-  /** Called about once a second. */
+  /** Called several times per second. */
   readonly onProgress?: (report: FuzzReport) => void;
 }
 
@@ -38,7 +34,7 @@ export interface FuzzReport {
   connections: number;
   /** How many of each kind were sent. */
   readonly kinds: Map<string, number>;
-  /** Requests of the well-behaved clients, all answered as they should be, and the longest wait for one. */
+  /** Number of requests that the well-behaved clients completed. `longestMs` is the highest latency among them. */
   answered: number;
   longestMs: number;
   residentBytesAtStart: number;
@@ -47,12 +43,18 @@ export interface FuzzReport {
 }
 
 const ASSAILANTS = 24;
-/** Who they are when nothing else is said: frames are quickly sent, and there are many ways to get them wrong. */
+/** The default mix favors frames, which are fast to send and have the most kinds of mutation. */
 const MIXED: readonly Subject[] = ["frames", "frames", "handshakes", "frames", "frames", "logins", "frames", "http"];
 const HANGING = 64;
 const SAMPLE_MS = 250;
 
-/** @throws Error with the seed if the well-behaved client, the memory or the server's end is not as it should be */
+/**
+ * The fuzz test. It sends malformed frames, TLS handshakes, SASL logins and HTTP requests over many connections, while
+ * well-behaved clients use the server over TCP, TLS and HTTP.
+ *
+ * @throws Error with the seed if a well-behaved client sees an error, the server exceeds the memory limit, or it does
+ *   not exit cleanly.
+ */
 export async function fuzzTrial(options: FuzzOptions): Promise<FuzzReport> {
   const dataDir = mkdtempSync(join(tmpdir(), "vivarium-fuzz-"));
   const port = await freePort();
@@ -80,11 +82,11 @@ export async function fuzzTrial(options: FuzzOptions): Promise<FuzzReport> {
     await server.said("gateway: listening");
     const report = await assailServer(server, { port, securePort, httpPort }, options);
     const ended = await server.stop();
-    if (ended !== "exit code 0") throw new Error(`SIGTERM ended the server with ${ended}`);
+    if (ended !== "exit code 0") throw new Error(`the server did not exit cleanly on SIGTERM: ${ended}`);
     return report;
   } catch (error) {
     const cause = error as Error;
-    throw new Error(`${cause.message}\nseed ${options.seed}\nthe server's last words:\n${server.output.slice(-3000)}`, {
+    throw new Error(`${cause.message}\nseed ${options.seed}\nserver log:\n${server.output.slice(-3000)}`, {
       cause,
     });
   } finally {
@@ -127,7 +129,7 @@ async function assailServer(server: ServerProcess, ports: Ports, options: FuzzOp
     const working = Promise.all(good.map((client) => client.work()));
     await Promise.race([
       sendAll(ports, options, report),
-      working.then(() => Promise.reject(new Error("it stopped working"))),
+      working.then(() => Promise.reject(new Error("the well-behaved clients stopped early"))),
     ]);
     for (const client of good) client.stop();
     await working;
@@ -136,7 +138,7 @@ async function assailServer(server: ServerProcess, ports: Ports, options: FuzzOp
   }
   sample();
   if (report.residentBytesMax > options.maxResidentBytes) {
-    throw new Error(`the server held ${report.residentBytesMax} bytes, more than ${options.maxResidentBytes}`);
+    throw new Error(`the server used ${report.residentBytesMax} bytes, more than the limit of ${options.maxResidentBytes}`);
   }
   return report;
 }
@@ -147,7 +149,7 @@ interface Ports {
   readonly httpPort: number;
 }
 
-/** Sends everything, over several connections at a time. */
+/** Sends all malformed inputs over several concurrent connections. */
 async function sendAll(
   ports: Ports,
   { frames, seed, subjects = MIXED }: FuzzOptions,
@@ -165,7 +167,7 @@ async function sendAll(
   };
   const assailants = Array.from({ length: ASSAILANTS }, (_, i) => {
     const subject = subjects[i % subjects.length] as Subject;
-    return assailantFor(subject, ports, { random: random.fork(`assailant ${i}`), hanging });
+    return assailantFor(subject, ports, { random: random.fork(`fuzzer ${i}`), hanging });
   });
   try {
     await Promise.all(assailants.map(assail));
@@ -174,7 +176,7 @@ async function sendAll(
   }
 }
 
-/** One in so many connections by TLS has an honest client at its other end, which takes longer. */
+/** One in this many TLS connections uses a real TLS client with corrupted output, which is slower. */
 const HONEST = 8;
 
 function assailantFor(

@@ -9,7 +9,7 @@ import { clientHello } from "./client-hello.ts";
 import { fuzzTrial } from "./fuzz-trial.ts";
 import { malformed } from "./malformed.ts";
 
-test("the same seed makes the same malformed frames", () => {
+test("the same seed produces the same malformed frames", () => {
   const draw = () => {
     const random = new SeededRandom(5);
     return Array.from({ length: 600 }, (_, i) =>
@@ -19,7 +19,7 @@ test("the same seed makes the same malformed frames", () => {
   assert.deepEqual(draw(), draw());
 });
 
-test("the hello that others are made of is one that servers answer", async () => {
+test("a TLS server accepts the unmodified ClientHello", async () => {
   const server = createServer(certificates("server")).on("tlsClientError", () => {});
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
@@ -27,14 +27,14 @@ test("the hello that others are made of is one that servers answer", async () =>
   for (let count = 0; count < 10; count++) {
     const client = connect(port, "127.0.0.1", () => client.write(clientHello(random)));
     const [answer] = (await once(client, "data")) as [Buffer];
-    // A record of the handshake that begins with the server's hello.
+    // Expect a handshake record that starts with a ServerHello.
     assert.deepEqual([answer[0], answer[5]], [22, 2]);
     client.destroy();
   }
   server.close();
 });
 
-test("malformed input disturbs nobody else and fills no memory", { timeout: 120_000 }, async () => {
+test("malformed input does not affect other clients or exhaust memory", { timeout: 120_000 }, async () => {
   const report = await fuzzTrial({ frames: 6000, seed: 3, maxResidentBytes: 400 * 2 ** 20 });
   assert.ok(report.frames >= 6000);
   assert.ok(report.answered > 0);

@@ -1,10 +1,12 @@
-/** Damaged requests to the gateway, each when the one before is answered. What is HTTP must get a status, and never 500. */
 import { connect } from "node:net";
 import type { Assailant, Target } from "./assailant.ts";
 import { damagedRequest } from "./damaged-http.ts";
 
 const ANSWER_DEADLINE_MS = 30_000;
 
+/**
+ * Sends mutated requests to the gateway, one at a time. Valid HTTP must get a response, and the status is never 500.
+ */
 export class HttpAssailant implements Assailant {
   readonly #target: Target;
 
@@ -31,10 +33,10 @@ export class HttpAssailant implements Assailant {
       };
       const judge = () => {
         const status = /^HTTP\/1.1 (\d{3}) /.exec(answer)?.[1] ?? "closed";
-        if (status === "500" || (status === "closed" && request.isHttp)) fail(`the gateway's answer is ${status}`);
+        if (status === "500" || (status === "closed" && request.isHttp)) fail(`unexpected response from the gateway: ${status}`);
         names.push(`http: ${request.name}: ${status}`);
       };
-      socket.setTimeout(ANSWER_DEADLINE_MS, () => fail("no answer"));
+      socket.setTimeout(ANSWER_DEADLINE_MS, () => fail("no response"));
       socket.on("error", () => {});
       socket.on("data", (text: string) => {
         answer += text;
@@ -53,7 +55,9 @@ export class HttpAssailant implements Assailant {
   }
 }
 
-/** "last": nothing can follow it on this connection, or its end is not worth finding. */
+/**
+ * Returns how much of a response has arrived. "last" means that the connection is closing or the response is chunked.
+ */
 function stateOf(answer: string, request: Uint8Array): "coming" | "whole" | "last" {
   const end = answer.indexOf("\r\n\r\n");
   if (end === -1) return "coming";

@@ -1,7 +1,3 @@
-/**
- * Logins by SASL that go wrong: an honest client's tokens, of which one is damaged, left out, or from another conversation.
- * The server may refuse or go on, as long as nobody gets in who has not proven a password in this very conversation.
- */
 import { decode } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, SaslToken } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
@@ -10,19 +6,19 @@ import { Caller, ConnectionLost, type Session, SessionExpired } from "../caller.
 import type { Assailant, Target } from "./assailant.ts";
 import { cut, extended, flipped, pick } from "./damage.ts";
 
-/** Whom the server knows. */
+/** The user in the server's JAAS configuration. */
 export const USER = { user: "bob", password: "secret" } as const;
 
 const NOTHING: Uint8Array = new Uint8Array(0);
 const LONGEST = 900_000;
 
-/** What becomes of a token, and of the password; `earlier` is the last proof of another conversation. */
+/** A mutation of a token or of the password. `earlier` is the final token of a previous exchange. */
 interface Damage {
   readonly name: string;
   readonly password?: string;
-  /** Left out: it is the password that is wrong. */
+  /** Mutates a token. Omitted if the password is wrong instead. */
   readonly of?: (random: SeededRandom, token: Uint8Array, earlier: Uint8Array) => Uint8Array;
-  /** Whether a token so damaged can still be a proof: the bits may be those of words that prove nothing. */
+  /** The login may still succeed, because the mutation may affect only fields that are not authenticated. */
   readonly mayPass?: true;
 }
 
@@ -32,13 +28,17 @@ const damages: readonly Damage[] = [
   { name: "a long token", of: extended, mayPass: true },
   { name: "random bytes", of: (random) => random.bytes(random.int(300)) },
   { name: "an empty token", of: () => NOTHING, mayPass: true },
-  { name: "a token of another conversation", of: (_random, _token, earlier) => earlier },
-  { name: "a token twice over", of: (_random, token) => new Uint8Array(Buffer.concat([token, token])), mayPass: true },
+  { name: "a token replayed from another exchange", of: (_random, _token, earlier) => earlier },
+  { name: "a duplicated token", of: (_random, token) => new Uint8Array(Buffer.concat([token, token])), mayPass: true },
   { name: "a wrong password", password: "Secret" },
 ];
-/** So rare that it is not the load that is measured. */
+/** Used rarely, so that it does not dominate the load. */
 const long: Damage = { name: "a token of 900 kB", of: (random) => new Uint8Array(LONGEST).fill(random.int(256)) };
 
+/**
+ * Performs SASL logins in which one token is corrupted, empty or replayed from another exchange. The server may reject
+ * the token or continue, but must not authenticate a client that has not proved its password in this exchange.
+ */
 export class LoginAssailant implements Assailant {
   readonly #port: number;
   readonly #random: SeededRandom;
@@ -59,11 +59,11 @@ export class LoginAssailant implements Assailant {
     const name = `login by ${by.mechanism}: ${damage.name}`;
     const client = await this.#connect();
     try {
-      // The first token proves nothing yet.
+      // The first token contains no credentials, so mutating it need not prevent the login.
       const damagedStep = random.int(2);
       const isIn = await this.#logIn(client, by, { ...damage, damagedStep });
       const hasProof = damage.mayPass || (damage.of !== undefined && damagedStep === 0);
-      if (isIn && !hasProof) throw new Error(`${name} let somebody in`);
+      if (isIn && !hasProof) throw new Error(`${name} was accepted without valid credentials`);
     } catch (error) {
       if (!(error instanceof ConnectionLost || error instanceof SaslError)) throw error;
     } finally {
@@ -85,7 +85,11 @@ export class LoginAssailant implements Assailant {
     }
   }
 
-  /** Whether the server took its proof. @throws SaslError when the server's answer makes no sense any more */
+  /**
+   * Returns whether the server accepted the login.
+   *
+   * @throws SaslError if the server's challenge is invalid for this client.
+   */
   async #logIn(
     client: Caller,
     by: SaslClient,

@@ -1,6 +1,6 @@
 /**
- * Malformed input from a seed: every kind is a row with a name, the stage of a connection at which it is sent, and
- * bytes. What ends in the middle of a frame hangs: its connection stays open until another one takes its place.
+ * Generates malformed frames from a seed, for each stage of a connection. Input that ends in the middle of a frame
+ * "hangs": its connection stays open until a newer one evicts it.
  */
 
 import { OpCode } from "@vivarium/core/protocol";
@@ -11,13 +11,13 @@ import { cut, extended, flipped, join, type Kind, pick } from "./damage.ts";
 import { damagedHellos } from "./damaged-hellos.ts";
 import { BAD_ROOT, connectRequest, validRequest } from "./valid-requests.ts";
 
-/** "hello" where TLS should begin, "new" before the ConnectRequest, "open" after a good one. */
+/** "hello" is before the TLS handshake, "new" is before the ConnectRequest, and "open" is within a session. */
 export type Stage = "hello" | "new" | "open";
 
 export interface Malformed {
   readonly name: string;
   readonly bytes: Uint8Array;
-  /** More bytes are due that never come. */
+  /** The input is incomplete, so the server keeps waiting for more. */
   readonly hangs: boolean;
 }
 
@@ -25,7 +25,7 @@ const MAX_BUFFER = 0xfffff;
 const NOBODY: Session = { id: 0n, password: new Uint8Array(16) };
 const ODD_INTS = [-0x80000000, -2, -1, 0, 1, 0xffff, MAX_BUFFER, 0x7fffffff];
 const ODD_XIDS = [-0x80000000, -100, -8, -4, -2, -1, 0, 0x7fffffff];
-/** Requests that are for the server alone, unknown, or not for a standalone one. */
+/** Op codes that are internal, unknown, or unsupported by a standalone server. */
 const ODD_OPS = [
   OpCode.notification,
   OpCode.check,
@@ -38,7 +38,10 @@ const ODD_OPS = [
   108,
   0x7fffffff,
 ];
-/** Overlong, surrogates, beyond Unicode, a lone continuation, cut off. */
+/**
+ * An overlong encoding, a surrogate, a code point beyond Unicode, a lone continuation byte, a truncated sequence, and
+ * invalid bytes.
+ */
 const BAD_UTF8 = ["c0af", "eda080", "f5808080", "80", "e282", "fe", "ff"].map(
   (hex) => new Uint8Array(Buffer.from(hex, "hex")),
 );
@@ -64,7 +67,7 @@ const int = (value: number) => {
 const withLength = (length: number, payload: Uint8Array) => join(int(length), payload);
 const request = (xid: number, type: number, body: Uint8Array) => framed(join(int(xid), int(type), body));
 
-/** One 32-bit integer replaced: a length, a count, a version, or the middle of something. */
+/** Overwrites 32 bits at a random offset, which may be a length, count or version, with a boundary value. */
 function oddInt(random: SeededRandom, payload: Uint8Array, from: number): Uint8Array {
   const copy = payload.slice();
   if (copy.length < from + 4) return copy;
@@ -91,15 +94,15 @@ const kinds: Record<Stage, readonly Kind[]> = {
     ["TLS", (r) => join(new Uint8Array([22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3]), r.bytes(200))],
     ["four letters", (r) => text(pick(r, ["ruok", "dump", "kill", "quit", "stmk", "abcd", "srvr", "mntr"]))],
     ["a ConnectRequest with flipped bits", (r) => framed(flipped(r, connectRequest(NOBODY)))],
-    ["a ConnectRequest with an odd integer", (r) => framed(oddInt(r, connectRequest(NOBODY), 0))],
+    ["a ConnectRequest with a boundary integer", (r) => framed(oddInt(r, connectRequest(NOBODY), 0))],
     ["a short ConnectRequest", (r) => framed(cut(r, connectRequest(NOBODY)))],
     ["a long ConnectRequest", (r) => framed(extended(r, connectRequest(NOBODY)))],
-    ["a session from nowhere", (r) => framed(connectRequest({ id: BigInt(1 + r.int(1e6)), password: r.bytes(16) }))],
-    ["a password of another size", (r) => framed(connectRequest({ id: 1n, password: r.bytes(r.int(40)) }))],
+    ["an unknown session", (r) => framed(connectRequest({ id: BigInt(1 + r.int(1e6)), password: r.bytes(16) }))],
+    ["a password of the wrong length", (r) => framed(connectRequest({ id: 1n, password: r.bytes(r.int(40)) }))],
   ],
   open: [
     ["flipped bits", (r) => framed(flipped(r, validRequest(r)))],
-    ["an odd integer", (r) => framed(oddInt(r, validRequest(r), 8))],
+    ["a boundary integer", (r) => framed(oddInt(r, validRequest(r), 8))],
     ["a short request", (r) => framed(cut(r, validRequest(r)))],
     ["a long request", (r) => framed(extended(r, validRequest(r)))],
     ["a random body", (r) => framed(join(validRequest(r).slice(0, 8), r.bytes(r.int(200))))],
@@ -111,13 +114,13 @@ const kinds: Record<Stage, readonly Kind[]> = {
       (r) => createAt(r, text(`${BAD_ROOT}/${"x".repeat(10_000)}`)).slice(0, r.int(2) === 0 ? 50 : undefined),
       "hangs",
     ],
-    ["an op for nobody", (r) => request(r.int(1000), pick(r, ODD_OPS), r.bytes(r.int(60)))],
-    ["an odd xid", (r) => framed(join(int(pick(r, ODD_XIDS)), validRequest(r).slice(4)))],
+    ["an invalid op code", (r) => request(r.int(1000), pick(r, ODD_OPS), r.bytes(r.int(60)))],
+    ["a special xid", (r) => framed(join(int(pick(r, ODD_XIDS)), validRequest(r).slice(4)))],
     [
-      "a multi without an end",
+      "a multi without a terminator",
       (r) => request(1, OpCode.multi, join(int(OpCode.delete), new Uint8Array([0]), int(-1), r.bytes(20))),
     ],
-    ["a multi of anything", (r) => request(1, OpCode.multi, join(int(r.int(120)), r.bytes(r.int(80))))],
+    ["a multi with random operations", (r) => request(1, OpCode.multi, join(int(r.int(120)), r.bytes(r.int(80))))],
     [
       "a count without items",
       (r) =>
@@ -127,7 +130,7 @@ const kinds: Record<Stage, readonly Kind[]> = {
     ["a length over jute.maxbuffer", (r) => withLength(MAX_BUFFER + 1 + r.int(0x7ff00000), validRequest(r))],
     ["an empty frame", () => int(0)],
     ["a half-sent request", (r) => framed(validRequest(r)).slice(0, -1), "hangs"],
-    ["a promise of a megabyte", (r) => withLength(MAX_BUFFER, r.bytes(r.int(2000))), "hangs"],
+    ["an incomplete frame of 1 MB", (r) => withLength(MAX_BUFFER, r.bytes(r.int(2000))), "hangs"],
   ],
 };
 

@@ -1,9 +1,3 @@
-/**
- * An honest TLS client whose bytes are damaged on their way: somewhere in its hello, its certificate, its proof, or in the
- * records that follow. The server must end the connection; nothing behind the damage may reach the protocol.
- *
- *   TLS client ─► wire, where it is damaged ─► server
- */
 import { connect as connectTcp, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { connect, createSecureContext } from "node:tls";
@@ -13,23 +7,28 @@ import { certificates } from "./certificates.ts";
 import { cut, extended, flipped, pick } from "./damage.ts";
 
 const ANSWER_DEADLINE_MS = 20_000;
-/** A hello, and what follows it up to the first records of the protocol. */
+/** Covers the handshake and the first application records. */
 const DAMAGED_WITHIN = 3000;
-/** Of the protocol: a frame that never ends, so that the server waits for more. */
+/** An incomplete ZooKeeper frame, so that the server keeps reading. */
 const FRAME = new Uint8Array(4000);
 FRAME.set([0, 1]);
 
 const damages = {
   "flipped bits": flipped,
-  "a cut": cut,
-  "bytes in between": extended,
-  "a packet twice over": (_random: SeededRandom, bytes: Uint8Array) => new Uint8Array(Buffer.concat([bytes, bytes])),
+  "truncated": cut,
+  "inserted bytes": extended,
+  "a duplicated packet": (_random: SeededRandom, bytes: Uint8Array) => new Uint8Array(Buffer.concat([bytes, bytes])),
 } as const;
 
 const contexts = (["TLSv1.2", "TLSv1.3"] as const).map((version) => {
   return { version, secureContext: createSecureContext({ ...certificates("bob"), maxVersion: version }) };
 });
 
+/**
+ * A real TLS client whose output is corrupted in transit: in the ClientHello, the certificate, the signature or the
+ * application records. The server must close the connection, and no data after the corruption may reach the ZooKeeper
+ * protocol.
+ */
 export class TlsAssailant implements Assailant {
   readonly #port: number;
   readonly #random: SeededRandom;
@@ -63,7 +62,7 @@ export class TlsAssailant implements Assailant {
   }
 }
 
-/** What goes to the server from byte `at` on is damaged, up to the end of that write, and nothing follows it. */
+/** Wraps a socket so that the outgoing stream is corrupted from byte `at` to the end of that write, and then ended. */
 function wire(tcp: Socket, { at, by }: { at: number; by: (bytes: Uint8Array) => Uint8Array }): Duplex {
   let sent = 0;
   const side = new Duplex({
@@ -73,7 +72,7 @@ function wire(tcp: Socket, { at, by }: { at: number; by: (bytes: Uint8Array) => 
       sent += chunk.length;
       const isHit = from >= 0 && from < chunk.length;
       if (!isHit) return void tcp.write(chunk, () => done());
-      // Else a server that was promised more would wait for it, as long as a handshake may take.
+      // End the stream. Otherwise the server might wait for missing bytes until its handshake timeout.
       tcp.end(Buffer.concat([chunk.subarray(0, from), by(chunk.subarray(from))]), () => done());
     },
     final(done) {

@@ -1,4 +1,4 @@
-/** Whole requests as a good client sends them, all below /bad: what the malformed ones are made of. */
+/** Valid requests on paths under /bad, from which the malformed ones are derived. */
 import { type Codec, Writer } from "@vivarium/core/jute";
 import {
   AddWatchRequest,
@@ -94,7 +94,7 @@ const requests: readonly [type: number, body: Body][] = [
   ],
 ];
 
-/** How logins by SASL begin, and go on; others are nonsense. */
+/** Well-formed first and second SASL tokens. */
 const TOKENS = [
   "",
   "n,,n=bob,r=rOprNGfwEbeRWgbNEkqO",

@@ -1,4 +1,4 @@
-/** A client that does everything right beside the malformed ones, and must never notice them. */
+/** A client that sends valid requests during fuzzing. It must never see an error. */
 import { decode, record } from "@vivarium/core/jute";
 import {
   CreateRequest,
@@ -17,7 +17,7 @@ export class WellBehavedClient {
   readonly #client: Caller;
   readonly #path: string;
   #stopped = false;
-  /** Requests answered as they should be. */
+  /** Number of successful requests. */
   answered = 0;
   longestMs = 0;
 
@@ -26,25 +26,29 @@ export class WellBehavedClient {
     this.#path = path;
   }
 
-  /** @param path of the one znode that it has at a time */
+  /** @param path The znode that the client repeatedly creates and deletes. */
   static async connect(path: string, options: CallerOptions): Promise<WellBehavedClient> {
     return new WellBehavedClient(await Caller.connect(options), path);
   }
 
-  /** Creates, reads with a watch, sets, and deletes until stopped. @throws Error at the first wrong answer */
+  /**
+   * Creates, reads with a watch, sets and deletes the znode until stopped.
+   *
+   * @throws Error at the first incorrect response.
+   */
   async work(): Promise<void> {
     const path = this.#path;
     for (let turn = 0; !this.#stopped; turn++) {
-      const data = new Uint8Array(Buffer.from(`turn ${turn}`));
+      const data = new Uint8Array(Buffer.from(`iteration ${turn}`));
       const events = this.#client.events;
       await this.#ask(
         this.#client.request(OpCode.create, CreateRequest, { path, data, acl: OPEN_ACL_UNSAFE, flags: 0 }),
       );
       const reply = await this.#ask(this.#client.request(OpCode.getData, WatchedPathRequest, { path, watch: true }));
       if (Buffer.compare(decode(GetDataResponse, reply.body).data ?? data.subarray(1), data) !== 0)
-        throw new Error("other data came back");
+        throw new Error("getData returned different data than was written");
       await this.#ask(this.#client.request(OpCode.setData, SetDataRequest, { path, data, version: 0 }));
-      if (this.#client.events !== events + 1) throw new Error("the watch event did not come before the reply");
+      if (this.#client.events !== events + 1) throw new Error("the watch event did not arrive before the reply");
       await this.#ask(this.#client.request(OpCode.delete, DeleteRequest, { path, version: 1 }));
     }
     await this.#ask(this.#client.request(OpCode.closeSession, record({}), {}));
@@ -64,7 +68,7 @@ export class WellBehavedClient {
   }
 }
 
-/** The same through the gateway. */
+/** A well-behaved client of the HTTP gateway. */
 export class WellBehavedHttpClient {
   readonly #address: string;
   #stopped = false;
@@ -75,10 +79,14 @@ export class WellBehavedHttpClient {
     this.#address = `http://127.0.0.1:${port}/v1/nodes${path}`;
   }
 
-  /** Creates, reads, and deletes what it has read until stopped. @throws Error at the first wrong answer */
+  /**
+   * Creates, reads and conditionally deletes the znode until stopped.
+   *
+   * @throws Error at the first incorrect response.
+   */
   async work(): Promise<void> {
     for (let turn = 0; !this.#stopped; turn++) {
-      const body = `turn ${turn}`;
+      const body = `iteration ${turn}`;
       await this.#ask({ method: "PUT", body }, "201 ");
       const etag = await this.#ask({ method: "GET" }, `200 ${body}`);
       await this.#ask({ method: "DELETE", headers: { "if-match": etag } }, "204 ");
@@ -89,12 +97,12 @@ export class WellBehavedHttpClient {
     this.#stopped = true;
   }
 
-  /** @returns the ETag */
+  /** Sends a request, checks the response, and returns its ETag. */
   async #ask(request: RequestInit, expected: string): Promise<string> {
     const startMs = performance.now();
     const response = await fetch(this.#address, request);
     const answer = `${response.status} ${await response.text()}`;
-    if (answer !== expected) throw new Error(`the well-behaved client of HTTP got ${answer}`);
+    if (answer !== expected) throw new Error(`the well-behaved HTTP client got ${answer}, expected ${expected}`);
     this.longestMs = Math.max(this.longestMs, performance.now() - startMs);
     this.answered++;
     return response.headers.get("etag") ?? "";

@@ -1,10 +1,10 @@
-/** What every Clock must do. `pass` lets so much of the clock's time go by. */
+/** Contract tests for Clock implementations. `pass` advances the clock by the given time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "@vivarium/core/runtime";
 
 export function clockContract(name: string, make: () => { clock: Clock; pass: (ms: number) => Promise<void> }): void {
-  test(`${name}: monotonic time goes on and never back`, async () => {
+  test(`${name}: monotonic time advances`, async () => {
     const { clock, pass } = make();
     const before = clock.monotonicMs();
     await pass(5);
@@ -12,7 +12,7 @@ export function clockContract(name: string, make: () => { clock: Clock; pass: (m
     assert.ok(Number.isInteger(clock.wallMs()));
   });
 
-  test(`${name}: timers run in the order they are due, never within setTimer`, async () => {
+  test(`${name}: timers run in deadline order, and never synchronously`, async () => {
     const { clock, pass } = make();
     const ran: string[] = [];
     clock.setTimer(30, () => ran.push("later"));
@@ -38,7 +38,7 @@ export function clockContract(name: string, make: () => { clock: Clock; pass: (m
     assert.equal(ran, 1);
   });
 
-  test(`${name}: a delay of a month is not taken for none`, async () => {
+  test(`${name}: a delay of a month does not overflow to zero`, async () => {
     const { clock, pass } = make();
     let ran = false;
     const timer = clock.setTimer(30 * 24 * 3600 * 1000, () => {

@@ -1,4 +1,4 @@
-/** What every Disk must do. `directory` exists and is empty; `settle` lets the disk's time go by. */
+/** A Disk to test. `directory` exists and is empty. `settle` advances the disk's clock until the promise settles. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -18,6 +18,7 @@ async function contentOf(disk: Disk, path: string): Promise<number[]> {
   return [...bytes];
 }
 
+/** Contract tests for Disk implementations. */
 export function diskContract(name: string, make: () => DiskUnderTest): void {
   const check = (what: string, body: (disk: Disk, directory: string) => Promise<void>): void => {
     test(`${name}: ${what}`, async () => {
@@ -26,7 +27,7 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
     });
   };
 
-  check("what is written is read, also over the end and after a gap", async (disk, directory) => {
+  check("written data can be read back, including across a gap and at the end of the file", async (disk, directory) => {
     const file = await disk.open(join(directory, "a"), "create");
     await file.write(Uint8Array.of(1, 2, 3), 0);
     await file.write(Uint8Array.of(9), 5);
@@ -39,7 +40,7 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
     await file.close();
   });
 
-  check("a durable write lands where it should, among other writes", async (disk, directory) => {
+  check("a durable write goes to the given position, between other writes", async (disk, directory) => {
     const path = join(directory, "a");
     const file = await disk.open(path, "create");
     await file.write(Uint8Array.of(1, 2, 3, 4, 5), 0);
@@ -50,7 +51,7 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
     assert.deepEqual(await contentOf(disk, path), [1, 7, 8, 9, 5, 0, 0, 0]);
   });
 
-  check("truncate shortens, and lengthens with zeros", async (disk, directory) => {
+  check("truncate shrinks a file or extends it with zeros", async (disk, directory) => {
     const path = join(directory, "a");
     const file = await disk.open(path, "create");
     await file.write(Uint8Array.of(1, 2, 3, 4), 0);
@@ -60,7 +61,7 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
     assert.deepEqual(await contentOf(disk, path), [1, 2, 0, 0]);
   });
 
-  check("create empties, update keeps, and both read and update need the file", async (disk, directory) => {
+  check("create truncates, update preserves the contents, and read and update require an existing file", async (disk, directory) => {
     const path = join(directory, "a");
     for (const mode of ["read", "update"] as const) {
       await assert.rejects(disk.open(path, mode), { code: "ENOENT" });
@@ -76,7 +77,7 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
     assert.deepEqual(await contentOf(disk, path), []);
   });
 
-  check("directories: made with those above, listed, looked at, synced", async (disk, directory) => {
+  check("directories can be created recursively, listed, inspected, synced and removed", async (disk, directory) => {
     const below = join(directory, "x", "y");
     await disk.makeDirectory(below);
     await disk.makeDirectory(below);
@@ -96,7 +97,7 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
     assert.equal(await disk.stat(below), null);
   });
 
-  check("rename replaces, unlink removes, and both need what they name", async (disk, directory) => {
+  check("rename replaces its target, unlink removes a file, and both fail on a missing file", async (disk, directory) => {
     const [a, b] = [join(directory, "a"), join(directory, "b")];
     for (const [path, byte] of [
       [a, 1],
@@ -114,7 +115,7 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
     await assert.rejects(disk.unlink(b), { code: "ENOENT" });
   });
 
-  check("a locked directory is refused by name of its holder, and free after release", async (disk, directory) => {
+  check("locking a locked directory fails with the holder's name, and succeeds after release", async (disk, directory) => {
     const lock = await disk.lock(directory, "the first");
     await assert.rejects(disk.lock(directory, "the second"), (error: Error) => {
       assert.equal(error.name, "DirectoryLockedError");

@@ -1,4 +1,4 @@
-/** What every Network must do. `settle` resolves once the promise does, letting the network's time go by. */
+/** A Network to test. `settle` advances the network's clock until the promise settles. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Connection, Network } from "@vivarium/core/runtime";
@@ -10,7 +10,7 @@ export interface NetworkUnderTest {
   settle<T>(promise: Promise<T>): Promise<T>;
 }
 
-/** What a connection told, as promises. */
+/** Exposes a connection's events as promises. */
 function observe(connection: Connection) {
   const received: number[] = [];
   let wanted = 0;
@@ -45,6 +45,7 @@ async function pair({ network, host, lendsInput = false, settle }: NetworkUnderT
   return { listener, near, far: await settle(far) };
 }
 
+/** Contract tests for Network implementations. */
 export function networkContract(name: string, make: () => NetworkUnderTest): void {
   test(`${name}: bytes arrive in order at both ends, and both know each other's address`, async () => {
     const under = make();
@@ -63,7 +64,7 @@ export function networkContract(name: string, make: () => NetworkUnderTest): voi
     await listener.close();
   });
 
-  test(`${name}: what is written before end arrives; a half-closed connection still carries the answer`, async () => {
+  test(`${name}: data written before end() arrives, and a half-closed connection still delivers the response`, async () => {
     const under = make();
     const { listener, near, far } = await pair(under);
     far.connection.onEnd = () => {
@@ -79,7 +80,7 @@ export function networkContract(name: string, make: () => NetworkUnderTest): voi
     await listener.close();
   });
 
-  test(`${name}: destroy closes both ends, each told once`, async () => {
+  test(`${name}: destroy closes both ends and calls onClose once`, async () => {
     const under = make();
     const { listener, near, far } = await pair(under);
     let closes = 0;
@@ -95,7 +96,7 @@ export function networkContract(name: string, make: () => NetworkUnderTest): voi
     await listener.close();
   });
 
-  test(`${name}: a paused end receives nothing, and the writer feels it`, async () => {
+  test(`${name}: a paused connection receives nothing and applies backpressure to the writer`, async () => {
     const under = make();
     const { listener, near, far } = await pair(under);
     far.connection.pause();
@@ -123,7 +124,7 @@ export function networkContract(name: string, make: () => NetworkUnderTest): voi
     await listener.close();
   });
 
-  test(`${name}: a port that is taken and a port where nobody listens are errors with a code`, async () => {
+  test(`${name}: a port in use and a refused connection produce errors with a code`, async () => {
     const under = make();
     const { network, host, settle } = under;
     const listener = await settle(network.listen({ host, port: 0 }, () => {}));

@@ -1,10 +1,10 @@
-/** What every Random must do. */
+/** Contract tests for Random implementations. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Random } from "@vivarium/core/runtime";
 
 export function randomContract(name: string, make: () => Random): void {
-  test(`${name}: int stays below its limit and reaches all of it`, () => {
+  test(`${name}: int covers the full range below its limit`, () => {
     const random = make();
     const seen = new Set<number>();
     for (let i = 0; i < 2000; i++) seen.add(random.int(7));
@@ -19,7 +19,7 @@ export function randomContract(name: string, make: () => Random): void {
     assert.ok(high > 0x8000_0000 && high < 0x1_0000_0000);
   });
 
-  test(`${name}: bytes are as many as asked for and not all alike`, () => {
+  test(`${name}: bytes returns the requested number of varied bytes`, () => {
     const random = make();
     assert.equal(random.bytes(0).length, 0);
     const bytes = random.bytes(1000);
