@@ -1,4 +1,5 @@
-# An image in the place of the official `zookeeper`: its variables, folders, ports, user id and scripts. See docs/deploy.md.
+# A drop-in replacement for the official `zookeeper` image, with the same environment variables, directories, ports,
+# user ID and scripts. See docs/deploy.md.
 ARG BASE=docker.io/library/node:24-bookworm-slim
 
 FROM ${BASE} AS build

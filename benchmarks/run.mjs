@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 const options = {
   quick: { type: "boolean" },
   only: { type: "string" },
-  turns: { type: "string" },
+  rounds: { type: "string" },
   seconds: { type: "string" },
   znodes: { type: "string" },
   compare: { type: "string" },
@@ -19,7 +19,7 @@ const options = {
   help: { type: "boolean" },
 };
 
-const help = (parts) => `usage: npm run bench -- [options]
+const help = (suites) => `usage: npm run bench -- [options]
 
 Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 25 minutes on two cores.
 
@@ -33,7 +33,7 @@ Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 25 mi
   --from FILE        Use the raw results in FILE instead of measuring
 
 Suites:
-${parts.map(({ name, about }) => `  ${name.padEnd(12)} ${about}`).join("\n")}
+${suites.map(({ name, about }) => `  ${name.padEnd(12)} ${about}`).join("\n")}
 
 usage: npm run bench -- --clients [--rounds 3] [--ops 20000] [--server vivarium|apache] [--write-docs]
 
@@ -44,7 +44,7 @@ const { values } = parseArgs({ options });
 if (values.clients) {
   const { benchClients } = await import("./clients/run.mjs");
   await benchClients({
-    turns: Number(values.turns ?? 3),
+    rounds: Number(values.rounds ?? 3),
     ops: Number(values.ops ?? 20_000),
     serverName: values.server ?? "vivarium",
     writesDocs: values["write-docs"] ?? false,
@@ -52,8 +52,8 @@ if (values.clients) {
 } else {
   const { setup } = await import("../scripts/setup.mjs");
   setup();
-  const { benchServers, parts } = await import("./drivers/servers.mjs");
-  if (values.help) console.log(help(parts));
+  const { benchServers, suites } = await import("./drivers/servers.mjs");
+  if (values.help) console.log(help(suites));
   else await benchServers(values);
 }
 process.exit();

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes zoo.cfg and myid of the variables that the official image knows, unless they are there, and runs the container's command.
-# No word is a pattern for files: a whitelist may be *.
+# Generates zoo.cfg and myid from the official image's environment variables, unless they exist, and then runs the
+# container's command. Globbing is off (-f), because a whitelist may be *.
 set -euf
 
 settings() {
@@ -17,14 +17,14 @@ syncLimit=${ZOO_SYNC_LIMIT:-2}
 tickTime=${ZOO_TICK_TIME:-2000}
 ${ZOO_4LW_COMMANDS_WHITELIST:+4lw.commands.whitelist=$ZOO_4LW_COMMANDS_WHITELIST}
 END
-  # shellcheck disable=SC2086 # Each word is a line.
+  # shellcheck disable=SC2086 # Word splitting puts each entry on a separate line.
   printf '%s\n' ${ZOO_SERVERS:-'server.1=localhost:2888:3888;2181'} ${ZOO_CFG_EXTRA:-}
 }
 
 # Writes standard input to a file that other users cannot read: ZOO_CFG_EXTRA may hold passwords.
 create() {
   (umask 027 && cat >"$1")
-  # The server runs as user 1000. A root that may not change owners cannot start it as that user either.
+  # The server runs as user 1000. Ignore a failed chown: such a container cannot switch to that user either.
   [ "$(id -u)" != 0 ] || chown 1000 "$1" 2>/dev/null || true
 }
 

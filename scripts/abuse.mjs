@@ -23,11 +23,11 @@ if (values.help || !(seconds > 0 && deadlineMs > 0 && limitMb > 0)) {
 }
 
 setup();
-const { abuseTrial } = await import("../tests/fault-injection/dist/index.js");
+const { runAbuseTest } = await import("../tests/fault-injection/dist/index.js");
 
 console.log(`abuse: ${seconds} s against ${values.ensemble ? "a leader" : "a standalone server"} with ${limitMb} MB`);
 try {
-  const report = await abuseTrial({
+  const report = await runAbuseTest({
     seconds,
     limitBytes: limitMb * 2 ** 20,
     deadlineMs,

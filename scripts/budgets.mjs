@@ -6,15 +6,14 @@ import { setup } from "./setup.mjs";
 const { values } = parseArgs({
   options: {
     only: { type: "string", multiple: true, default: [] },
-    budget: { type: "boolean" },
+    print: { type: "boolean" },
     help: { type: "boolean" },
   },
 });
 
 setup();
-const { asCode, besideBudgets, budgets, compare, figures, HEAP_MEASURED_ON_NODE, measureAll, workloads } = await import(
-  "../benchmarks/dist/budgets/index.js"
-);
+const { formatAsCode, formatWithBudgets, budgets, compare, metrics, HEAP_MEASURED_ON_NODE, measureAll, workloads } =
+  await import("../benchmarks/dist/budgets/index.js");
 
 if (values.help) {
   console.log(`usage: npm run budgets -- [--only TEXT] [--print]
@@ -25,13 +24,13 @@ The counts do not depend on the load on the machine.
   --only TEXT  Run only workloads whose name contains TEXT (repeatable)
   --print      Print the measured values as rows for benchmarks/src/budgets/budgets.ts
 
-${figures.map(({ name, about, per }) => `  ${name.padEnd(13)} ${about}, per ${per === 1 ? "request" : `${per} requests (${name}/k)`}`).join("\n")}`);
+${metrics.map(({ name, about, per }) => `  ${name.padEnd(13)} ${about}, per ${per === 1 ? "request" : `${per} requests (${name}/k)`}`).join("\n")}`);
   process.exit(0);
 }
 
 const names = workloads
   .map(({ name }) => name)
-  .filter((name) => values.only.length === 0 || values.only.some((word) => name.includes(word)));
+  .filter((name) => values.only.length === 0 || values.only.some((text) => name.includes(text)));
 if (names.length === 0) {
   console.error(`No workload's name contains ${values.only.join(" or ")}.`);
   process.exit(1);
@@ -39,25 +38,25 @@ if (names.length === 0) {
 
 const startMs = performance.now();
 const found = await measureAll({ names });
-const measured = new Map(names.map((name) => [name, found.get(name).figures]));
-if (values.budget) {
-  console.log(asCode(measured));
+const measured = new Map(names.map((name) => [name, found.get(name).metrics]));
+if (values.print) {
+  console.log(formatAsCode(measured));
   process.exit(0);
 }
 
-const judgesHeap = Number(process.versions.node.split(".")[0]) === HEAP_MEASURED_ON_NODE;
+const checksHeap = Number(process.versions.node.split(".")[0]) === HEAP_MEASURED_ON_NODE;
 const worse = [];
 const better = [];
 for (const workload of names) {
-  const verdict = compare({ workload, measured: found.get(workload), budget: budgets.get(workload), judgesHeap });
-  worse.push(...verdict.worse);
-  better.push(...verdict.better);
+  const result = compare({ workload, measured: found.get(workload), budget: budgets.get(workload), checksHeap });
+  worse.push(...result.worse);
+  better.push(...result.better);
 }
-console.log(besideBudgets(measured, budgets));
+console.log(formatWithBudgets(measured, budgets));
 console.log(
   `\n${names.length} workloads in ${((performance.now() - startMs) / 1000).toFixed(0)} s; budgets that differ from the measurement are in parentheses`,
 );
-if (!judgesHeap) console.log(`heap budgets were not checked: they apply to Node.js ${HEAP_MEASURED_ON_NODE}`);
+if (!checksHeap) console.log(`heap budgets were not checked: they apply to Node.js ${HEAP_MEASURED_ON_NODE}`);
 for (const { text } of better) console.log(`better  ${text}`);
 for (const { text } of worse) console.error(`WORSE   ${text}`);
 if (worse.length > 0) console.error(`budgets: ${worse.length} metrics are over budget`);

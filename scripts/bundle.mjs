@@ -1,7 +1,7 @@
 // Bundles the `vivarium` command into a few files. This speeds up startup, and the published package needs no
 // dependencies. In a checkout, bin/vivarium.js falls back to tsc's output if the bundle is missing or out of date.
 import { copyFileSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = join(fileURLToPath(import.meta.url), "..", "..");
@@ -9,7 +9,7 @@ const packages = join(root, "packages");
 const outdir = join(packages, "cli", "bundle");
 
 /** The bundle is built here and then renamed. A partial bundle in `outdir` would look up to date. */
-const unfinished = `${outdir}.${process.pid}`;
+const stagingDir = `${outdir}.${process.pid}`;
 
 /** The console's sources. tsc compiles its code, and this script handles its styles and static files. */
 const page = join(packages, "console", "src");
@@ -42,38 +42,21 @@ export const forNode = {
 
 async function bundle() {
   const { build } = await import("esbuild");
-  const { metafile } = await build({
+  await build({
     entryPoints: [
       join(packages, "cli", "dist", "main.js"),
       // A worker thread. It is loaded by path, from the folder of the file that starts it.
       join(packages, "cli", "dist", "load-generator", "prober-main.js"),
     ],
     entryNames: "[name]",
-    outdir: unfinished,
+    outdir: stagingDir,
     ...forNode,
     splitting: true,
     sourcemap: "linked",
-    metafile: true,
   });
-  await restoreConstants(metafile);
-  await bundlePage(build, join(unfinished, "console"));
+  await bundlePage(build, join(stagingDir, "console"));
   rmSync(outdir, { recursive: true, force: true });
-  renameSync(unfinished, outdir);
-}
-
-/** In the chunks without libraries: those may count on what a `var` does. */
-async function restoreConstants({ outputs }) {
-  // Its parser is not made for Node.js 21 to 22.11, where npm leaves a part of it out.
-  const problem = await import("oxc-parser").then(
-    () => null,
-    (error) => error,
-  );
-  if (problem !== null) return console.warn(`This build will be a little slower: oxc-parser says ${problem.message}`);
-  const { withConstantBindings } = await import("./constant-bindings.mjs");
-  const isOurs = (file) => Object.keys(outputs[file].inputs).every((input) => !input.includes("node_modules"));
-  const files = Object.keys(outputs).filter((file) => file.endsWith(".js") && isOurs(file));
-  const chunks = new Map(files.map((file) => [`./${basename(file)}`, readFileSync(file, "utf8")]));
-  for (const [name, code] of withConstantBindings(chunks)) writeFileSync(join(unfinished, name), code);
+  renameSync(stagingDir, outdir);
 }
 
 /** Bundles the console for the browser, with precompressed copies for the gateway to serve. */
@@ -102,5 +85,5 @@ async function bundlePage(build, folder) {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url) && bundleIsStale()) {
-  await bundle().finally(() => rmSync(unfinished, { recursive: true, force: true }));
+  await bundle().finally(() => rmSync(stagingDir, { recursive: true, force: true }));
 }

@@ -27,7 +27,7 @@ if (values.help || (values.reconfig && !values.ensemble)) {
 }
 
 setup();
-const { backupCrashTrial, crashTrial, ensembleCrashTrial, reconfigCrashTrial } = await import(
+const { runBackupCrashTest, runCrashTest, runEnsembleCrashTest, runReconfigCrashTest } = await import(
   "../tests/fault-injection/dist/index.js"
 );
 
@@ -35,27 +35,27 @@ const rounds = Number(values.rounds ?? (values.ensemble || values.backup ? 100 :
 const seed = Number(values.seed);
 const startMs = performance.now();
 const took = () => `in ${((performance.now() - startMs) / 1000).toFixed(0)} s`;
-const percentile = (numbers, part) =>
-  [...numbers].sort((a, b) => a - b)[Math.min(numbers.length - 1, Math.floor(numbers.length * part))] ?? 0;
-const middle = (numbers) => percentile(numbers, 0.5);
+const percentile = (numbers, quantile) =>
+  [...numbers].sort((a, b) => a - b)[Math.min(numbers.length - 1, Math.floor(numbers.length * quantile))] ?? 0;
+const median = (numbers) => percentile(numbers, 0.5);
 const counts = (counted) =>
   Object.entries(counted)
     .map(([what, count]) => `${count} ${what}`)
     .join(", ");
-const common = ({ rounds, acknowledged, inDoubt, carriedOut }) => [
+const common = ({ rounds, acknowledged, inDoubt, applied }) => [
   `rounds                 ${rounds} ${took()}`,
   `acknowledged writes    ${acknowledged}, none lost`,
-  `in doubt at a kill     ${inDoubt}, of which ${carriedOut} were applied, each atomically`,
+  `in doubt at a kill     ${inDoubt}, of which ${applied} were applied, each atomically`,
 ];
 const summary = ({ kills, unfinishedSnapshots, recoveryMs, ...report }) => [
   ...common(report),
   `kills                  ${counts(kills)}`,
   `unfinished snapshots   ${unfinishedSnapshots} left behind and ignored`,
-  `start to first session ${middle(recoveryMs).toFixed(0)} ms median, ${Math.max(...recoveryMs).toFixed(0)} ms longest`,
+  `start to first session ${median(recoveryMs).toFixed(0)} ms median, ${Math.max(...recoveryMs).toFixed(0)} ms longest`,
 ];
 
 const spread = (ms) =>
-  `${middle(ms).toFixed(0)} ms median, ${percentile(ms, 0.9).toFixed(0)} ms at the 90th percentile, ${Math.max(0, ...ms).toFixed(0)} ms longest`;
+  `${median(ms).toFixed(0)} ms median, ${percentile(ms, 0.9).toFixed(0)} ms at the 90th percentile, ${Math.max(0, ...ms).toFixed(0)} ms longest`;
 const ensembleSummary = ({ gapsMs, rejoinMs, ...report }) => [
   ...common(report),
   `final tree             ${report.znodes} znodes, identical on all members and in each member's files`,
@@ -79,16 +79,16 @@ const backupSummary = ({ restored, earlier, interrupted, ...report }) => [
   `interrupted            ${interrupted} backups were partially written at a kill`,
 ];
 
-const TRIALS = {
-  backup: { of: "one server and its backups", trial: backupCrashTrial, summary: backupSummary },
-  one: { of: "one server", trial: crashTrial, summary },
-  ensemble: { of: "three servers", trial: ensembleCrashTrial, summary: ensembleSummary },
-  reconfig: { of: "five servers with membership changes", trial: reconfigCrashTrial, summary: reconfigSummary },
+const TESTS = {
+  backup: { title: "one server and its backups", run: runBackupCrashTest, summary: backupSummary },
+  one: { title: "one server", run: runCrashTest, summary },
+  ensemble: { title: "three servers", run: runEnsembleCrashTest, summary: ensembleSummary },
+  reconfig: { title: "five servers with membership changes", run: runReconfigCrashTest, summary: reconfigSummary },
 };
-const chosen = TRIALS[values.backup ? "backup" : values.reconfig ? "reconfig" : values.ensemble ? "ensemble" : "one"];
-console.log(`crash: ${rounds} rounds, seed ${seed}, ${chosen.of}`);
+const chosen = TESTS[values.backup ? "backup" : values.reconfig ? "reconfig" : values.ensemble ? "ensemble" : "one"];
+console.log(`crash: ${rounds} rounds, seed ${seed}, ${chosen.title}`);
 try {
-  const report = await chosen.trial({
+  const report = await chosen.run({
     rounds,
     seed,
     secondsPerRound: Number(values["seconds-per-round"]),

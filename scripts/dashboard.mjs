@@ -10,7 +10,7 @@ const rate = (metric) => `rate(${metric}${all}[$__rate_interval])`;
 
 /** The dashboard rows. Each panel has a title, a Grafana unit, its queries by legend label, and an optional type. */
 const rows = {
-  "Health": [
+  Health: [
     ["Leader", "none", { "{{instance}}": `leader_uptime${all} > 0` }, "stat"],
     ["Synced voting members", "none", { "{{instance}}": `synced_followers${all} + 1` }, "stat"],
     ["Elections", "none", { "{{instance}}": `increase(looking_count${all}[1h])` }],
@@ -23,19 +23,19 @@ const rows = {
       { "received {{instance}}": rate("packets_received"), "sent {{instance}}": rate("packets_sent") },
     ],
     [
-      "Reads",
+      "Read latency",
       "ms",
-      { "half {{instance}}": `readlatency${quantile("0.5")}`, "99 % {{instance}}": `readlatency${quantile("0.99")}` },
+      { "p50 {{instance}}": `readlatency${quantile("0.5")}`, "p99 {{instance}}": `readlatency${quantile("0.99")}` },
     ],
     [
-      "Writes",
+      "Write latency",
       "ms",
       {
-        "half {{instance}}": `updatelatency${quantile("0.5")}`,
-        "99 % {{instance}}": `updatelatency${quantile("0.99")}`,
+        "p50 {{instance}}": `updatelatency${quantile("0.5")}`,
+        "p99 {{instance}}": `updatelatency${quantile("0.99")}`,
       },
     ],
-    ["Waiting", "none", { "{{instance}}": `outstanding_requests${all}` }],
+    ["Outstanding requests", "none", { "{{instance}}": `outstanding_requests${all}` }],
   ],
   Clients: [
     ["Connections", "none", { "{{instance}}": `num_alive_connections${all}` }],
@@ -44,22 +44,22 @@ const rows = {
     ["Rejected connections per second", "none", { "{{instance}}": rate("connection_rejected") }],
   ],
   Data: [
-    ["Nodes", "none", { "{{instance}}": `znode_count${all}`, "ephemeral {{instance}}": `ephemerals_count${all}` }],
+    ["Znodes", "none", { "{{instance}}": `znode_count${all}`, "ephemeral {{instance}}": `ephemerals_count${all}` }],
     ["Size", "bytes", { "{{instance}}": `approximate_data_size${all}` }],
     ["Watches", "none", { "{{instance}}": `watch_count${all}` }],
     ["Snapshot duration", "ms", { "{{instance}}": `snapshottime${quantile("0.5")}` }],
   ],
   "Log and replication": [
-    ["Fsync", "ms", { "{{instance}}": `fsynctime${quantile("0.5")}` }],
+    ["Fsync latency", "ms", { "{{instance}}": `fsynctime${quantile("0.5")}` }],
     ["Transactions per fsync", "none", { "{{instance}}": `sync_processor_batch_size${quantile("0.5")}` }],
-    ["Quorum", "ms", { "99 % {{instance}}": `quorum_ack_latency${quantile("0.99")}` }],
-    ["Propagation latency", "ms", { "99 % {{instance}}": `propagation_latency${quantile("0.99")}` }],
+    ["Quorum ack latency", "ms", { "p99 {{instance}}": `quorum_ack_latency${quantile("0.99")}` }],
+    ["Propagation latency", "ms", { "p99 {{instance}}": `propagation_latency${quantile("0.99")}` }],
   ],
   Process: [
     ["Open file descriptors", "none", { "{{instance}}": `open_file_descriptor_count${all}` }],
-    ["Processor", "percentunit", { "{{instance}}": rate("process_cpu_seconds_total") }],
+    ["CPU", "percentunit", { "{{instance}}": rate("process_cpu_seconds_total") }],
     ["Memory", "bytes", { "{{instance}}": `process_resident_memory_bytes${all}` }],
-    ["Event-loop delay", "s", { "99 % {{instance}}": `nodejs_eventloop_lag_p99_seconds${all}` }],
+    ["Event-loop delay", "s", { "p99 {{instance}}": `nodejs_eventloop_lag_p99_seconds${all}` }],
   ],
 };
 
@@ -67,11 +67,11 @@ const datasource = { type: "prometheus", uid: "$datasource" };
 const [WIDTH, HEIGHT] = [6, 7];
 
 function panels() {
-  const made = [];
+  const result = [];
   let y = 0;
   for (const [title, row] of Object.entries(rows)) {
-    made.push({
-      id: made.length + 1,
+    result.push({
+      id: result.length + 1,
       type: "row",
       title,
       collapsed: false,
@@ -79,15 +79,15 @@ function panels() {
       panels: [],
     });
     y++;
-    for (const [index, [name, unit, drawn, type = "timeseries"]] of row.entries()) {
-      made.push({
-        id: made.length + 1,
+    for (const [index, [name, unit, queries, type = "timeseries"]] of row.entries()) {
+      result.push({
+        id: result.length + 1,
         type,
         title: name,
         datasource,
         gridPos: { x: index * WIDTH, y, w: WIDTH, h: HEIGHT },
         fieldConfig: { defaults: { unit, min: 0 }, overrides: [] },
-        targets: Object.entries(drawn).map(([legendFormat, expr], at) => ({
+        targets: Object.entries(queries).map(([legendFormat, expr], at) => ({
           refId: String.fromCharCode(65 + at),
           datasource,
           expr,
@@ -97,10 +97,10 @@ function panels() {
     }
     y += HEIGHT;
   }
-  return made;
+  return result;
 }
 
-const choice = (name, query, more = {}) => ({
+const variable = (name, query, more = {}) => ({
   name,
   type: "query",
   datasource,
@@ -121,8 +121,8 @@ const dashboard = {
   templating: {
     list: [
       { name: "datasource", type: "datasource", query: "prometheus" },
-      choice("job", "label_values(znode_count, job)"),
-      choice("instance", 'label_values(znode_count{job="$job"}, instance)', { includeAll: true, multi: true }),
+      variable("job", "label_values(znode_count, job)"),
+      variable("instance", 'label_values(znode_count{job="$job"}, instance)', { includeAll: true, multi: true }),
     ],
   },
   panels: panels(),

@@ -38,29 +38,29 @@ const DETECTORS = [
 const measure = (choice, heartbeats) => qualityOf(makeDetector(choice, TRACE.intervalMs), heartbeats);
 
 /** Finds the smallest margin, in steps of 4 ms, that stays within the target false-positive rate. */
-function tuned(choice, heartbeats, judge = measure) {
+function tuned(choice, heartbeats, evaluate = measure) {
   let marginMs = 4092;
   for (let stepMs = 2048; stepMs >= 4; stepMs /= 2) {
-    const { mistakesPerHour } = judge({ ...choice, marginMs: marginMs - stepMs }, heartbeats);
+    const { mistakesPerHour } = evaluate({ ...choice, marginMs: marginMs - stepMs }, heartbeats);
     if (mistakesPerHour <= EQUAL_MISTAKES_PER_HOUR) marginMs -= stepMs;
   }
-  return { marginMs, ...judge({ ...choice, marginMs }, heartbeats) };
+  return { marginMs, ...evaluate({ ...choice, marginMs }, heartbeats) };
 }
 
 /** Measures a detector with its default parameters. */
-function asSet({ kind }, heartbeats) {
-  const vigil = new Vigil({ kind }, TRACE.intervalMs);
-  return qualityOf({ heartbeat: (atMs) => vigil.heard(atMs), deadline: () => vigil.deadlineMs }, heartbeats);
+function withDefaults({ kind }, heartbeats) {
+  const monitor = new Vigil({ kind }, TRACE.intervalMs);
+  return qualityOf({ heartbeat: (atMs) => monitor.heard(atMs), deadline: () => monitor.deadlineMs }, heartbeats);
 }
 
 /** Measures a detector as used on a connection: a false positive closes it, and the next one starts a new detector. */
 function onConnections(choice, heartbeats) {
-  let vigil = new Vigil(choice, TRACE.intervalMs);
+  let monitor = new Vigil(choice, TRACE.intervalMs);
   let deadlineMs = Number.POSITIVE_INFINITY;
   const heartbeat = (atMs) => {
-    if (atMs > deadlineMs) vigil = new Vigil(choice, TRACE.intervalMs);
-    vigil.heard(atMs);
-    deadlineMs = Math.min(vigil.deadlineMs, atMs + SYNC_LIMIT_MS);
+    if (atMs > deadlineMs) monitor = new Vigil(choice, TRACE.intervalMs);
+    monitor.heard(atMs);
+    deadlineMs = Math.min(monitor.deadlineMs, atMs + SYNC_LIMIT_MS);
   };
   return qualityOf({ heartbeat, deadline: () => deadlineMs }, heartbeats);
 }
@@ -71,7 +71,7 @@ const cells = ({ detectionMs, mistakesPerHour, availability }) =>
 function table(heartbeats) {
   const rows = DETECTORS.map(({ choice }) => {
     const best = tuned(choice, heartbeats);
-    return `| ${choice.kind} | ${cells(asSet(choice, heartbeats))} | ${best.marginMs} | ${cells(best)} |`;
+    return `| ${choice.kind} | ${cells(withDefaults(choice, heartbeats))} | ${best.marginMs} | ${cells(best)} |`;
   });
   const metrics = "detection, ms | mistakes an hour | availability";
   return [`| | defaults: ${metrics} | tuned: margin, ms | ${metrics} |`, `|---|${"--:|".repeat(7)}`, ...rows].join(
@@ -118,12 +118,19 @@ const pairTable = [
 const bursts = pairs.find(({ name }) => name === "Bursts");
 const { short, careful } = FAILOVER_MARGINS_MS;
 const rateOf = (kind, marginMs) => onConnections({ kind, marginMs }, bursts.heartbeats).mistakesPerHour;
-assert.equal(careful, bursts.fixed.marginMs, "FAILOVER_MARGINS_MS.careful must equal the tuned margin of the fixed timeout");
-assert.ok(rateOf("phi", short) <= rateOf("fixed", careful), "with FAILOVER_MARGINS_MS, phi must not have more false positives than the fixed timeout");
-const errs = (kind, marginMs) => `\`${kind} marginMs=${marginMs}\` ${rateOf(kind, marginMs).toFixed(2)}`;
+assert.equal(
+  careful,
+  bursts.fixed.marginMs,
+  "FAILOVER_MARGINS_MS.careful must equal the tuned margin of the fixed timeout",
+);
+assert.ok(
+  rateOf("phi", short) <= rateOf("fixed", careful),
+  "with FAILOVER_MARGINS_MS, phi must not have more false positives than the fixed timeout",
+);
+const describeRate = (kind, marginMs) => `\`${kind} marginMs=${marginMs}\` ${rateOf(kind, marginMs).toFixed(2)}`;
 const ofConnections = `${pairTable}
 
-Mistakes an hour of the bench's settings, with bursts: ${errs("phi", short)}, ${errs("fixed", careful)}, ${errs("fixed", short)}.`;
+Mistakes an hour of the bench's settings, with bursts: ${describeRate("phi", short)}, ${describeRate("fixed", careful)}, ${describeRate("fixed", short)}.`;
 console.log(ofConnections);
 
 const page = join(root, "docs", "failure-detection.md");

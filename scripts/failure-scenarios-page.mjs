@@ -83,38 +83,38 @@ const scenarios = {
     steps: ["- +phase +.*power", ".* recovered", ".* recovered", ".* serving clients role=leader"],
   },
 };
-const DISTURBS = / fault +(is |stands still)/;
+const DISRUPTIVE_FAULT = / fault +(is |stands still)/;
 
-const fits = (line, step, { leader, it }) =>
+const matches = (line, step, { leader, it }) =>
   new RegExp(`^\\S+ ${step.replaceAll("LEADER", leader).replaceAll("IT", it)}`).test(line);
 
 /**
  * Returns the trace lines that match `steps`, starting at the first line, or undefined if there is no complete match.
  */
-function storyFrom([first, ...lines], steps, leader) {
-  const who = { leader, it: first.split(/ +/)[1] };
-  const told = [first];
+function matchFrom([first, ...lines], steps, leader) {
+  const names = { leader, it: first.split(/ +/)[1] };
+  const matched = [first];
   for (const line of lines) {
-    if (DISTURBS.test(line)) break;
-    if (fits(line, steps[told.length], who)) told.push(line);
-    if (told.length === steps.length) return told;
+    if (DISRUPTIVE_FAULT.test(line)) break;
+    if (matches(line, steps[matched.length], names)) matched.push(line);
+    if (matched.length === steps.length) return matched;
   }
   return undefined;
 }
 
-function storyIn(lines, steps) {
-  let leader = "nobody";
+function findScenario(lines, steps) {
+  let leader = "none";
   for (const [index, line] of lines.entries()) {
-    if (fits(line, steps[0], { leader })) return storyFrom(lines.slice(index), steps, leader);
+    if (matches(line, steps[0], { leader })) return matchFrom(lines.slice(index), steps, leader);
     // An earlier fault could be the real cause of later events. Phases start only after all faults are healed.
-    if (DISTURBS.test(line) && !steps[0].includes("phase")) break;
+    if (DISRUPTIVE_FAULT.test(line) && !steps[0].includes("phase")) break;
     leader = / (s\d) .* serving clients role=leader/.exec(line)?.[1] ?? leader;
   }
   return undefined;
 }
 
 /** Removes trailing log fields that are irrelevant to the scenario. */
-const brief = (line) => line.replace(/ (host|znodes|error|problem)=.*/, " …");
+const shorten = (line) => line.replace(/ (host|znodes|error|problem)=.*/, " …");
 
 setup();
 const { formatLine, runSeed } = await import("../tests/simulation/dist/index.js");
@@ -122,11 +122,11 @@ const { formatLine, runSeed } = await import("../tests/simulation/dist/index.js"
 async function transcriptOf(heading, { fault, steps }) {
   for (let seed = 1; seed <= MAX_SEED; seed++) {
     const options = { seed, servers: 3, worlds: "short", fault };
-    const story = storyIn((await runSeed(options)).trace.map(formatLine), steps);
-    if (story === undefined) continue;
+    const matched = findScenario((await runSeed(options)).trace.map(formatLine), steps);
+    if (matched === undefined) continue;
     console.log(`${heading}: seed ${seed}`);
     const command = `$ npm run sim -- --seed ${seed} --servers 3 --worlds short --fault ${fault} --trace`;
-    return [command, ...story.map(brief), `seed=${seed} hash=… ok: …`].join("\n…\n");
+    return [command, ...matched.map(shorten), `seed=${seed} hash=… ok: …`].join("\n…\n");
   }
   throw new Error(`No seed up to ${MAX_SEED} shows "${heading}". Check whether the trace messages have changed.`);
 }

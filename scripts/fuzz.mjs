@@ -22,7 +22,7 @@ if (values.help) {
 }
 
 setup();
-const { fuzzTrial, SUBJECTS } = await import("../tests/fault-injection/dist/index.js");
+const { runFuzzTest, SUBJECTS } = await import("../tests/fault-injection/dist/index.js");
 
 const frames = Number(values.frames);
 const subjects = values.only?.split(",");
@@ -38,7 +38,7 @@ console.log(
   `fuzz: ${frames} malformed ${subjects?.join(" and ") ?? "frames, handshakes, logins and HTTP requests"}, seed ${values.seed}`,
 );
 try {
-  const report = await fuzzTrial({
+  const report = await runFuzzTest({
     frames,
     ...(subjects && { subjects }),
     seed: Number(values.seed),

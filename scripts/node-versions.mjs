@@ -8,20 +8,21 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { root, run } from "./setup.mjs";
 
-const versions = { 20.19: "20.19.6", 22: "22.24.0", 24: "24.21.0", 26: "26.10.0" };
-export const nodeLines = Object.keys(versions).sort();
+const releases = { 20.19: "20.19.6", 22: "22.24.0", 24: "24.21.0", 26: "26.10.0" };
+export const nodeVersions = Object.keys(releases).sort();
 
 /** Returns the path of the Node.js binary for a supported version, and installs it on first use. */
-export function nodeOf(line) {
-  const version = versions[line];
-  if (version === undefined) throw new Error(`Unknown Node.js version ${line}. Supported versions: ${nodeLines.join(", ")}.`);
-  const folder = join(root, ".cache", "node", version);
+export function nodeBinary(version) {
+  const release = releases[version];
+  if (release === undefined)
+    throw new Error(`Unknown Node.js version ${version}. Supported versions: ${nodeVersions.join(", ")}.`);
+  const folder = join(root, ".cache", "node", release);
   const platform = `node-${process.platform}-${process.arch}`;
   const program = join(folder, "node_modules", platform, "bin", "node");
   if (!existsSync(program)) {
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, "package.json"), "{}\n");
-    run("npm", ["install", "--no-save", "--ignore-scripts", "--loglevel=error", `${platform}@${version}`], {
+    run("npm", ["install", "--no-save", "--ignore-scripts", "--loglevel=error", `${platform}@${release}`], {
       cwd: folder,
     });
   }
@@ -31,23 +32,24 @@ export function nodeOf(line) {
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
-    options: { lines: { type: "string", default: nodeLines.join(",") }, help: { type: "boolean" } },
+    options: { versions: { type: "string", default: nodeVersions.join(",") }, help: { type: "boolean" } },
   });
   if (values.help) {
     console.log(
-      `usage: npm run node-versions -- [--versions ${nodeLines.join(",")}] [FILTER ...]\nRuns npm test on each supported Node.js version.`,
+      `usage: npm run node-versions -- [--versions ${nodeVersions.join(",")}] [FILTER ...]\nRuns npm test on each supported Node.js version.`,
     );
     process.exit(0);
   }
-  const results = values.lines.split(",").map((line) => {
-    const node = nodeOf(line);
-    console.log(`\n=== Node.js ${versions[line]}`);
+  const results = values.versions.split(",").map((version) => {
+    const node = nodeBinary(version);
+    console.log(`\n=== Node.js ${releases[version]}`);
     // Put this binary first in PATH, so that commands started by the tests use it too.
     const env = { ...process.env, PATH: `${dirname(node)}${delimiter}${process.env.PATH}` };
     const { status } = spawnSync(node, [join(root, "scripts", "test.mjs"), ...positionals], { env, stdio: "inherit" });
-    return { line, status };
+    return { version, status };
   });
   console.log("");
-  for (const { line, status } of results) console.log(`Node.js ${versions[line]}: ${status === 0 ? "ok" : "FAILED"}`);
+  for (const { version, status } of results)
+    console.log(`Node.js ${releases[version]}: ${status === 0 ? "ok" : "FAILED"}`);
   process.exit(results.every(({ status }) => status === 0) ? 0 : 1);
 }

@@ -6,9 +6,9 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import process from "node:process";
-import { nodeLines, nodeOf } from "./node-lines.mjs";
+import { nodeBinary, nodeVersions } from "./node-versions.mjs";
 import { tryCommand, trySingleFile } from "./packages/command.mjs";
 import { tryFirstUse } from "./packages/first-use.mjs";
 import { lintTarball } from "./packages/lint.mjs";
@@ -30,10 +30,10 @@ process.on("exit", () => rmSync(project, { recursive: true, force: true }));
 const compilers = all ? ["5.0.4", "5.7.3", "5.8.3", "5.9.3", "6.0.3"] : [];
 
 /** Runs npm in a folder and returns its standard output. */
-function npm(folder, ...words) {
-  const { status, stdout, stderr, error } = spawnSync("npm", words, { cwd: folder, encoding: "utf8" });
+function npm(folder, ...args) {
+  const { status, stdout, stderr, error } = spawnSync("npm", args, { cwd: folder, encoding: "utf8" });
   if (status === 0) return stdout;
-  throw new Error(`npm ${words.join(" ")}: ${error?.message ?? stderr}`);
+  throw new Error(`npm ${args.join(" ")}: ${error?.message ?? stderr}`);
 }
 
 function pack() {
@@ -55,6 +55,37 @@ function compilerOf(version) {
   return join(folder, "node_modules", "typescript");
 }
 
+/** Installs only the client into an empty project, and checks that it loads and brings nothing but @vivarium/core. */
+function tryClientAlone(files) {
+  const folder = mkdtempSync(join(tmpdir(), "vivarium-client-"));
+  try {
+    const tarball = (name) => `file:${files.find((file) => basename(file).startsWith(`vivarium-${name}-`))}`;
+    // An override installs nothing by itself. It only tells npm where to find the unpublished package.
+    const manifest = {
+      dependencies: { "@vivarium/client": tarball("client") },
+      overrides: { "@vivarium/core": tarball("core") },
+    };
+    writeFileSync(join(folder, "package.json"), JSON.stringify(manifest));
+    npm(folder, "install", "--offline", "--no-audit", "--no-fund");
+    const { packages } = JSON.parse(readFileSync(join(folder, "package-lock.json"), "utf8"));
+    const installed = Object.keys(packages)
+      .filter((path) => path !== "")
+      .map((path) => path.split("node_modules/").at(-1))
+      .sort()
+      .join(", ");
+    const expected = "@vivarium/client, @vivarium/core";
+    if (installed !== expected) return [`installed ${installed}; expected ${expected}`];
+    const { status, stderr } = spawnSync(
+      process.execPath,
+      ["--input-type=module", "--eval", 'import "@vivarium/client";'],
+      { cwd: folder, encoding: "utf8" },
+    );
+    return status === 0 ? [] : [`importing the client failed: ${stderr}`];
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
 async function step(name, work) {
   const startMs = performance.now();
   const problems = await work();
@@ -66,14 +97,15 @@ async function step(name, work) {
 
 setup();
 const files = pack();
-const nodes = all ? nodeLines.map(nodeOf) : [process.execPath];
+const nodes = all ? nodeVersions.map(nodeBinary) : [process.execPath];
 const results = [
   await step(`${files.length} tarballs`, async () => {
     const problems = [];
     for (const file of files) problems.push(...(await lintTarball(file, files)));
     return problems;
   }),
-  await step("the single file, alone in a folder", async () => {
+  await step("the client depends only on @vivarium/core", () => tryClientAlone(files)),
+  await step("the single-file build", async () => {
     await buildSingleFile(join(project, "vivarium.mjs"));
     return trySingleFile(project, nodes);
   }),

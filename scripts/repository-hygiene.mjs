@@ -6,7 +6,7 @@ import { basename, dirname, join } from "node:path";
 import { root, typeScriptProjects } from "./setup.mjs";
 
 /** The files and folders allowed in the repository root. */
-const atRoot = new Set(
+const allowedAtRoot = new Set(
   `.ci .dockerignore Dockerfile deploy .gitattributes .gitignore .npmrc ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE README.md STYLE.md biome.json docs examples
   benchmarks tests .dependency-cruiser.mjs tsconfig.pure.json knip.json package-lock.json package.json packages scripts tsconfig.base.json tsconfig.json`.split(
     /\s+/,
@@ -14,7 +14,7 @@ const atRoot = new Set(
 );
 
 const code = (path) => /\.(tsx?|mjs|js)$/.test(path) && path !== "scripts/repository-hygiene.mjs";
-const roomSource = (path) => /^packages\/\w+\/src\/.*\.tsx?$/.test(path);
+const packageSource = (path) => /^packages\/\w+\/src\/.*\.tsx?$/.test(path);
 const text = (path) =>
   !/\/testdata\//.test(path) && !["package-lock.json", "LICENSE", "scripts/repository-hygiene.mjs"].includes(path);
 
@@ -51,68 +51,69 @@ function placesOf(source) {
  */
 const rules = [
   {
-    says: "unfinished work: finish it or file an issue",
+    message: "unfinished work: finish it or file an issue",
     files: text,
     find: lines(/\b(TODO|FIXME|XXX|HACK)\b/),
-    refuses: ["packages/server/src/tree/a.ts", "// TODO later"],
+    badExample: ["packages/server/src/tree/a.ts", "// TODO later"],
   },
   {
-    says: "an absolute path on a developer's machine",
+    message: "an absolute path on a developer's machine",
     files: text,
     find: lines(/(^|[\s"'`(=])\/(work|root|home|Users)\//),
-    refuses: ["README.md", "see /work/main"],
+    badExample: ["README.md", "see /work/main"],
   },
   {
-    says: "a registry or mirror URL: it belongs in the local npm or git configuration",
+    message: "a registry or mirror URL: it belongs in the local npm or git configuration",
     files: (path) => path === "package-lock.json" || text(path),
     find: lines(/https?:\/\/[^\s"']*(registry|artifactory|nexus|mirror|proxy\.golang)/i),
-    refuses: ["package-lock.json", '"resolved": "https://registry.example.org/a.tgz"'],
+    badExample: ["package-lock.json", '"resolved": "https://registry.example.org/a.tgz"'],
   },
   {
-    says: "a focused or skipped test: remove .only, .skip or .todo",
+    message: "a focused or skipped test: remove .only, .skip or .todo",
     files: (path) => path.endsWith(".test.ts") || path.endsWith(".test.mjs"),
     find: lines(/\b(test|it|describe|suite)\.(only|skip|todo)\b|\bonly: true\b/),
-    refuses: ["packages/server/src/tree/a.test.ts", 'test.only("a", () => {});'],
+    badExample: ["packages/server/src/tree/a.test.ts", 'test.only("a", () => {});'],
   },
   {
-    says: "a side-effect import, which the compiler does not check",
-    files: roomSource,
+    message: "a side-effect import, which the compiler does not check",
+    files: packageSource,
     find: lines(/^import ["']/),
-    refuses: ["packages/server/src/tree/a.ts", 'import "@vivarium/server";'],
+    badExample: ["packages/server/src/tree/a.ts", 'import "@vivarium/server";'],
   },
   {
-    says: "a reference to a file that does not exist",
+    message: "a reference to a file that does not exist",
     files: (path) => /^[^/]*\.md$|^docs\/.*\.md$/.test(path),
     find: missingFiles,
-    refuses: ["README.md", "[a](docs/no-such-page.md)"],
+    badExample: ["README.md", "[a](docs/no-such-page.md)"],
   },
   {
-    says: "an unexpected file in the root: move it to a folder, ignore it, or list it in scripts/repository-hygiene.mjs",
-    files: (path) => !atRoot.has(path.split("/")[0]),
+    message:
+      "an unexpected file in the root: move it to a folder, ignore it, or list it in scripts/repository-hygiene.mjs",
+    files: (path) => !allowedAtRoot.has(path.split("/")[0]),
     find: (_, path) => [path],
-    refuses: ["NOTES.txt", ""],
+    badExample: ["NOTES.txt", ""],
   },
   {
-    says: "relative links do not work on the npm website: use https://unpkg.com/<package>/<page>",
+    message: "relative links do not work on the npm website: use https://unpkg.com/<package>/<page>",
     files: (path) => /^packages\/\w+\/README\.md$/.test(path),
     find: lines(/\]\((?!https?:|#)/),
-    refuses: ["packages/client/README.md", "[all of it](../../docs/client.md)"],
+    badExample: ["packages/client/README.md", "[all of it](../../docs/client.md)"],
   },
   {
-    says: "syntax that Node 20 cannot run",
+    message: "syntax that Node 20 cannot run",
     files: code,
     find: lines(
       /^\s*(await )?using \w+ =|\bPromise\.withResolvers\b|\bArray\.fromAsync\b|\bimport\.meta\.(dirname|filename)\b/,
     ),
-    refuses: ["packages/server/src/tree/a.ts", "  using file = open();"],
+    badExample: ["packages/server/src/tree/a.ts", "  using file = open();"],
   },
 ];
 
 /** Returns a message for each rule that accepts its own bad example. */
 function brokenRules() {
   return rules
-    .filter(({ files, find, refuses: [path, content] }) => !files(path) || find(content, path).length === 0)
-    .map(({ says }) => `scripts/repository-hygiene.mjs: this rule does not reject its example: ${says}`);
+    .filter(({ files, find, badExample: [path, content] }) => !files(path) || find(content, path).length === 0)
+    .map(({ message }) => `scripts/repository-hygiene.mjs: this rule does not reject its example: ${message}`);
 }
 
 /** Returns all tracked files, and all untracked files that are not ignored. */
@@ -133,8 +134,8 @@ export function hygieneProblems() {
     const raw = readFileSync(join(root, path), "utf8");
     // Treat a binary file as empty, so that only rules about its path apply.
     const content = raw.includes("\0") ? "" : raw;
-    for (const { says, find } of wanted)
-      for (const place of find(content, path)) problems.push(`${path}: ${place}\n    ${says}`);
+    for (const { message, find } of wanted)
+      for (const place of find(content, path)) problems.push(`${path}: ${place}\n    ${message}`);
   }
   return problems;
 }

@@ -34,15 +34,15 @@ export function install(folder = root) {
   const installedLock = join(folder, "node_modules", ".package-lock.json");
   const wantedMs = statSync(join(folder, "package-lock.json")).mtimeMs;
   if (existsSync(installedLock) && statSync(installedLock).mtimeMs >= wantedMs) return;
-  const words = existsSync(join(folder, "node_modules")) ? ["install", "--no-save"] : ["ci"];
-  console.error(`Installing packages (npm ${words.join(" ")}) ...`);
-  run("npm", [...words, "--no-fund", "--no-audit", "--loglevel=error"], { cwd: folder });
+  const args = existsSync(join(folder, "node_modules")) ? ["install", "--no-save"] : ["ci"];
+  console.error(`Installing packages (npm ${args.join(" ")}) ...`);
+  run("npm", [...args, "--no-fund", "--no-audit", "--loglevel=error"], { cwd: folder });
   const now = new Date();
   utimesSync(installedLock, now, now);
 }
 
 /** Removes build output whose source file was deleted. It would otherwise still be tested and published. */
-function sweep() {
+function removeStaleOutput() {
   for (const project of typeScriptProjects) {
     const [dist, src] = ["dist", "src"].map((folder) => join(root, project, folder));
     if (!existsSync(dist)) continue;
@@ -55,7 +55,7 @@ function sweep() {
 }
 
 export function build() {
-  sweep();
+  removeStaleOutput();
   run(process.execPath, [join(root, "node_modules", "typescript", "bin", "tsc"), "-b"]);
   run(process.execPath, [join(root, "scripts", "bundle.mjs")]);
 }

@@ -6,21 +6,21 @@ import { setup } from "./setup.mjs";
 
 const usage = `usage: npm run sim -- [--seed N] [--count M] [--servers 1] [--worlds mixed] [--workload calls] [--members mixed] [--trace]
                [--detectors none] [--seconds S] [--workers W] [--keep-going]
-  --seed N      the first seed; without it, one from the clock
-  --count M     so many seeds, on all cores. Default 1
-  --servers S   how many servers a world has, or several numbers, taken in turn: 3,5. Default 1
-  --worlds K    long: half a minute in which slow things happen; short: a few seconds full of faults; mixed: the seed
-                chooses, mostly short. Default mixed
-  --workload W  what the clients do: calls, recipes, or certain recipes: recipes:mutex,semaphore. Default calls
-  --members M   fixed; changing: an operator changes who votes, and the ports between servers; mixed: the seed
-                chooses. Default mixed
-  --detectors D failure detectors of servers and clients: none, random, or one kind: fixed, chen, bertier, phi, histogram.
-                Default none
-  --fault F     only this kind of fault, and seldom, to watch it: kill, isolation, freeze, fullDisk, ... (one seed)
-  --trace       prints every line of the trace (one seed)
-  --seconds S   begins no more seeds after this time
-  --workers W   processes. Default: one per core
-  --keep-going  does not stop at the first violation`;
+  --seed N       First seed. Default: derived from the clock
+  --count M      Number of seeds to run, in parallel. Default: 1
+  --servers S    Ensemble size, or a list of sizes to rotate through, such as 3,5. Default: 1
+  --worlds K     Length of a run: long (30 simulated seconds, enough for timeouts), short (a few seconds with
+                 frequent faults), or mixed (chosen by the seed, mostly short). Default: mixed
+  --workload W   Client workload: calls, recipes, or selected recipes such as recipes:mutex,semaphore. Default: calls
+  --members M    Membership: fixed, changing (reconfigures voters and ports), or mixed (chosen by the seed).
+                 Default: mixed
+  --detectors D  Failure detector for servers and clients: none, random, fixed, chen, bertier, phi or histogram.
+                 Default: none
+  --fault F      Inject only this kind of fault, at a low rate: kill, isolation, freeze, fullDisk, ... (one seed only)
+  --trace        Print the full trace (one seed only)
+  --seconds S    Start no new seeds after this many seconds
+  --workers W    Number of worker processes. Default: one per core
+  --keep-going   Continue after a violation`;
 
 const { values } = parseArgs({
   options: {
@@ -51,7 +51,7 @@ const { DETECTORS, describeTally, FAULTS, isWorkload, MEMBERS, runBatch, runSeed
 
 const PROGRESS_MS = 10_000;
 /** The number of failures that are printed in full as soon as they are found. */
-const STORIES = 3;
+const MAX_PRINTED_FAILURES = 3;
 const seed = Number(values.seed);
 const count = Number(values.count);
 const servers = values.servers.split(",").map(Number);
@@ -74,22 +74,22 @@ if (fault !== undefined && (count !== 1 || !FAULTS.includes(fault))) {
 const startMs = performance.now();
 
 /** Runs one seed in this process. */
-async function one() {
+async function runOne() {
   const print = values.trace ? (line) => console.log(line) : undefined;
   const report = await runSeed({ seed, servers: servers[0], worlds, workload, members, detectors, fault, print });
   const { hash, events, simulatedMs, operations, acknowledged, violation } = report;
   console.log(
     `seed=${seed} hash=${hash} ${violation === null ? "ok" : "VIOLATION"}: ${(simulatedMs / 1000).toFixed(1)} s simulated, ` +
-      `${events} events, ${operations} calls, ${acknowledged} answered with success`,
+      `${events} events, ${operations} calls, ${acknowledged} succeeded`,
   );
   if (violation !== null) console.error(`\n${story(report)}`);
   return violation === null;
 }
 
-async function many() {
+async function runMany() {
   let printedMs = startMs;
-  let told = 0;
-  console.log(`sim: ${count} seeds from ${seed} on, servers ${servers.join(" and ")}, worlds ${worlds}`);
+  let printed = 0;
+  console.log(`sim: ${count} seeds starting at ${seed}, servers ${servers.join(" and ")}, worlds ${worlds}`);
   const tally = await runBatch({
     firstSeed: seed,
     count,
@@ -102,8 +102,8 @@ async function many() {
     ...(values.seconds === undefined ? {} : { limitSeconds: Number(values.seconds) }),
     ...(values.workers === undefined ? {} : { workers: Number(values.workers) }),
     onProgress: ({ seeds, simulatedMs, failures }) => {
-      for (const failure of failures.slice(told, STORIES)) console.error(`\n${failure.story}\n`);
-      told = failures.length;
+      for (const failure of failures.slice(printed, MAX_PRINTED_FAILURES)) console.error(`\n${failure.story}\n`);
+      printed = failures.length;
       const nowMs = performance.now();
       if (nowMs - printedMs < PROGRESS_MS) return;
       printedMs = nowMs;
@@ -116,5 +116,5 @@ async function many() {
   return tally.failures.length === 0;
 }
 
-const good = count === 1 ? await one() : await many();
+const good = count === 1 ? await runOne() : await runMany();
 process.exit(good ? 0 : 1);

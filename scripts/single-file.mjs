@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 import { forNode } from "./bundle.mjs";
 import { root, setup } from "./setup.mjs";
 
-const room = join(root, "packages", "cli");
-const { version } = JSON.parse(readFileSync(join(room, "package.json"), "utf8"));
+const cliPackage = join(root, "packages", "cli");
+const { version } = JSON.parse(readFileSync(join(cliPackage, "package.json"), "utf8"));
 
 const contents = `#!/usr/bin/env node
 import { fileURLToPath } from "node:url";
@@ -15,10 +15,10 @@ import { runProcess } from "./dist/run-process.js";
 await runProcess({ version: "${version}", program: fileURLToPath(import.meta.url) });`;
 
 /** Stubs for the modules that load additional files. */
-const standIns = {
+const stubs = {
   "console-files": `export const CONSOLE_RIGHTS = ["off", "read", "write"]; export const consoleWith = () => undefined;`,
   "bench-command": `export function benchCommand({ terminal }) {
-    terminal.complain("vivarium bench is not in the single file: npx vivarium bench.\\n");
+    terminal.complain("vivarium bench is not included in the single-file build. Use npx vivarium bench.\\n");
     return 2;
   }`,
 };
@@ -26,12 +26,12 @@ const standIns = {
 /** Bundles the output of tsc, which must already be built. */
 export async function buildSingleFile(outfile) {
   const { build } = await import("esbuild");
-  const plugins = Object.entries(standIns).map(([name, text]) => ({
+  const plugins = Object.entries(stubs).map(([name, text]) => ({
     name,
     setup: ({ onLoad }) =>
       onLoad({ filter: new RegExp(`cli.dist.(commands.)?${name}\\.js$`) }, () => ({ contents: text })),
   }));
-  await build({ ...forNode, stdin: { contents, resolveDir: room }, outfile, plugins });
+  await build({ ...forNode, stdin: { contents, resolveDir: cliPackage }, outfile, plugins });
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

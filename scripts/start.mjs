@@ -9,8 +9,8 @@ import { root, setup } from "./setup.mjs";
 setup();
 
 // Enable the admin server and console for a quick start, unless the user provides a zoo.cfg.
-const words = process.argv.slice(2);
-const isTrial = !words.some((word) => word.endsWith(".cfg"));
+const args = process.argv.slice(2);
+const isQuickStart = !args.some((arg) => arg.endsWith(".cfg"));
 const settings = [
   "admin.enableServer=true",
   "admin.serverAddress=127.0.0.1",
@@ -18,9 +18,9 @@ const settings = [
   "gateway.port=9998",
   "gateway.console=write",
 ];
-const trial = isTrial ? settings.flatMap((setting) => ["--set", setting]) : [];
+const defaults = isQuickStart ? settings.flatMap((setting) => ["--set", setting]) : [];
 
 const command = join(root, "packages", "cli", "bin", "vivarium.js");
-const server = spawn(process.execPath, [command, "server", ...trial, ...words], { cwd: root, stdio: "inherit" });
+const server = spawn(process.execPath, [command, "server", ...defaults, ...args], { cwd: root, stdio: "inherit" });
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => server.kill(signal));
 server.on("exit", (code, signal) => process.exit(code ?? (signal === null ? 1 : 0)));

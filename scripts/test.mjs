@@ -1,17 +1,25 @@
 // `npm test [-- FILTER ...]`: installs, builds, and runs every test that needs only Node.js. A filter selects the test
 // files whose path contains it: `npm test -- jute`, `npm test -- dist/tree/quota`.
 // `npm run coverage` and `npm run test:watch` run this script with `--coverage` and `--watch`.
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, relative, sep } from "node:path";
 import process from "node:process";
 import { pathToFileURL } from "node:url";
+import { parseArgs } from "node:util";
 import { root, setup, typeScriptProjects } from "./setup.mjs";
 
-const words = process.argv.slice(2);
-if (words.includes("--help")) {
-  console.log("usage: npm test [-- word ...]\nA word picks the test files whose path contains it.");
+const { values, positionals: filters } = parseArgs({
+  allowPositionals: true,
+  options: { coverage: { type: "boolean" }, watch: { type: "boolean" }, help: { type: "boolean" } },
+});
+if (values.help) {
+  console.log(`usage: npm test [-- FILTER ...]            Run the tests
+       npm run coverage [-- FILTER ...]    Also report code coverage, as text and in coverage/index.html
+       npm run test:watch [-- FILTER ...]  Rebuild and rerun the affected tests when a source file changes
+
+A filter selects the test files whose path contains it.`);
   process.exit(0);
 }
 
@@ -33,11 +41,10 @@ const files = typeScriptProjects
     join("tests", "interop", "lib", "data-dir.test.mjs"),
   )
   .concat(join("scripts", "docs", "pages.test.mjs"), join("scripts", "docs", "tutorial.test.mjs"))
-  .concat(join("scripts", "constant-bindings.test.mjs"))
-  .filter((path) => words.length === 0 || words.some((word) => path.includes(word.replaceAll("/", sep))))
+  .filter((path) => filters.length === 0 || filters.some((filter) => path.includes(filter.replaceAll("/", sep))))
   .sort();
 if (files.length === 0) {
-  console.error(`No test file matches ${words.join(" ")}.`);
+  console.error(`No test file matches ${filters.join(" ")}.`);
   process.exit(1);
 }
 
@@ -47,18 +54,46 @@ const poison = pathToFileURL(join(root, "scripts", "poison-memory.mjs")).href;
 // The tests use only their own CAs. Loading extra CA certificates would add 0.1 s to each of hundreds of processes.
 delete process.env.NODE_EXTRA_CA_CERTS;
 
-// Use the spec reporter even without a terminal. It prints the totals and the failures last.
-const { status, error } = spawnSync(
-  process.execPath,
-  [
-    "--enable-source-maps",
-    `--import=${poison}`,
-    "--test",
-    "--test-reporter=spec",
-    `--test-concurrency=${availableParallelism()}`,
-    ...files,
-  ],
-  { cwd: root, stdio: "inherit" },
-);
-if (error) throw error;
-process.exit(status ?? 1);
+const testArgs = [
+  "--enable-source-maps",
+  `--import=${poison}`,
+  "--test",
+  // Use the spec reporter even without a terminal. It prints the totals and the failures last.
+  "--test-reporter=spec",
+  `--test-concurrency=${availableParallelism()}`,
+  ...(values.watch ? ["--watch"] : []),
+  ...files,
+];
+
+const c8Args = [
+  join(root, "node_modules", "c8", "bin", "c8.js"),
+  "--reporter=text-summary",
+  "--reporter=html",
+  // Apply the patterns to the TypeScript sources, after source mapping.
+  "--exclude-after-remap",
+  "--include=packages/*/src/**",
+  "--exclude=**/*.test.ts",
+  "--exclude=**/testing/**",
+  // Merge the per-process data one file at a time. The full suite produces too much to load at once.
+  "--merge-async",
+];
+
+const options = { cwd: root, stdio: "inherit" };
+if (values.watch) {
+  // tsc recompiles changed sources, and the test runner reruns the tests that import a changed output file.
+  const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
+  const children = [[tsc, "-b", "--watch", "--preserveWatchOutput"], testArgs].map((args) =>
+    spawn(process.execPath, args, options),
+  );
+  const stop = () => {
+    for (const child of children) child.kill();
+  };
+  for (const child of children) child.on("exit", stop);
+  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, stop);
+} else {
+  const args = values.coverage ? [...c8Args, process.execPath, ...testArgs] : testArgs;
+  const { status, error } = spawnSync(process.execPath, args, options);
+  if (error) throw error;
+  if (values.coverage) console.log(`HTML report: ${pathToFileURL(join(root, "coverage", "index.html"))}`);
+  process.exit(status ?? 1);
+}

@@ -12,7 +12,7 @@ import { clients } from "../../tests/interop/clients.mjs";
 import { startApache } from "../../tests/interop/lib/apache.mjs";
 import { startVivarium } from "../../tests/interop/lib/vivarium.mjs";
 
-const ours = "@vivarium/client";
+const ownPackage = "@vivarium/client";
 const names = ["vivarium", "node-zookeeper-client", "zookeeper"];
 const servers = { vivarium: startVivarium, apache: startApache };
 const run = promisify(execFile);
@@ -28,15 +28,15 @@ async function measure(name, hostPort, ops) {
 }
 
 /** Runs all rounds. Returns the results of each round, by client name. */
-async function measureAll(server, { turns, ops }) {
+async function measureAll(server, { rounds, ops }) {
   const results = Object.fromEntries(names.map((name) => [name, []]));
   // The first run only warms up the server. The order of the clients then rotates in each round.
   await measure("vivarium", server.hostPort, ops);
-  for (let turn = 0; turn < turns; turn++) {
+  for (let round = 0; round < rounds; round++) {
     for (let at = 0; at < names.length; at++) {
-      const name = names[(turn + at) % names.length];
+      const name = names[(round + at) % names.length];
       results[name].push(await measure(name, server.hostPort, ops));
-      console.log(`  round ${turn + 1} ${name}`);
+      console.log(`  round ${round + 1} ${name}`);
     }
   }
   return results;
@@ -56,13 +56,13 @@ const cell = ({ perSecond, cpuUs, bytes }) =>
   `${Math.round(perSecond)} op/s, ${cpuUs.toFixed(1)} µs, ${bytes === undefined ? "?" : Math.round(bytes)} B`;
 
 /** Lists the metrics of one row in which another client beats @vivarium/client. */
-function behind(row, [mine, ...others]) {
+function findLosses(row, [own, ...others]) {
   return names.slice(1).flatMap((name, at) => {
     const { perSecond, cpuUs, bytes } = others[at];
     const lost = [
-      mine.perSecond < perSecond && "calls per second",
-      mine.cpuUs > cpuUs && "CPU time",
-      mine.bytes > bytes && "bytes",
+      own.perSecond < perSecond && "calls per second",
+      own.cpuUs > cpuUs && "CPU time",
+      own.bytes > bytes && "bytes",
     ];
     return lost.filter(Boolean).map((what) => `${row}: ${name} is ahead in ${what}`);
   });
@@ -77,7 +77,7 @@ function behind(row, [mine, ...others]) {
  * @param {"vivarium" | "apache"} plan.serverName
  * @param {boolean} plan.writesDocs
  */
-export async function benchClients({ turns, ops, serverName, writesDocs }) {
+export async function benchClients({ rounds, ops, serverName, writesDocs }) {
   setup();
   await clients.find(({ name }) => name === "zookeeper").prepare();
   const dataDir = mkdtempSync(join(tmpdir(), "vivarium-bench-clients-"));
@@ -85,18 +85,18 @@ export async function benchClients({ turns, ops, serverName, writesDocs }) {
   const server = await servers[serverName]({ dataDir, config: { forceSync: "no" } });
   let results;
   try {
-    results = await measureAll(server, { turns, ops });
+    results = await measureAll(server, { rounds, ops });
   } finally {
     await server.stop();
     rmSync(dataDir, { recursive: true, force: true });
   }
   const rows = results.vivarium[0].map(({ row }, at) => ({ row, medians: mediansOf(results, at) }));
   const lines = rows.map(({ row, medians }) => `| ${row} | ${medians.map(cell).join(" | ")} |`);
-  const table = [`| 1 KiB | ${[ours, ...names.slice(1)].join(" | ")} |`, "|--|--|--|--|", ...lines].join("\n");
+  const table = [`| 1 KiB | ${[ownPackage, ...names.slice(1)].join(" | ")} |`, "|--|--|--|--|", ...lines].join("\n");
   const machine = `${cpus().length} × ${cpus()[0]?.model.trim()}, Node.js ${process.versions.node}`;
-  const about = `Medians of ${turns} rounds against ${serverName === "vivarium" ? "Vivarium" : "Apache ZooKeeper 3.9.6"}; ${machine}.`;
+  const about = `Medians of ${rounds} rounds against ${serverName === "vivarium" ? "Vivarium" : "Apache ZooKeeper 3.9.6"}; ${machine}.`;
   console.log(`\n${table}\n\n${about}`);
-  const lost = rows.flatMap(({ row, medians }) => behind(row, medians));
+  const lost = rows.flatMap(({ row, medians }) => findLosses(row, medians));
   console.log(lost.length === 0 ? "@vivarium/client is ahead in every metric." : lost.join("\n"));
   if (writesDocs) {
     const page = join(root, "docs", "client.md");

@@ -10,15 +10,15 @@ const headers = { "content-type": "application/octet-stream", "content-length": 
 const readers = [];
 
 createServer((request, response) => {
-  if (request.url === "/v1/events/told") {
+  if (request.url === "/v1/events/events") {
     readers.push(request.socket);
     request.socket.write('"ready"');
     return;
   }
-  if (request.method === "PUT") request.on("data", tellAll);
+  if (request.method === "PUT") request.on("data", broadcast);
   response.writeHead(200, headers).end(body);
 }).listen(port, "127.0.0.1");
 
-function tellAll(bytes) {
+function broadcast(bytes) {
   for (const reader of readers) reader.write(bytes);
 }

@@ -16,12 +16,12 @@ const viewport = { width: 1280, height: 800 };
 
 /** Runs in the browser. Marks the first frame that shows both a child row and the selected znode's details. */
 function markUsable() {
-  const look = () => {
+  const sample = () => {
     if (document.querySelector('[aria-level="2"]') && document.querySelector('[aria-label="Details"]'))
       performance.mark("usable");
-    else requestAnimationFrame(look);
+    else requestAnimationFrame(sample);
   };
-  look();
+  sample();
 }
 
 async function visit(page, address) {
@@ -86,13 +86,13 @@ async function scrolling({ record }, browser, gateway) {
 export const console_ = {
   name: "console",
   about: "the console in Chromium: download size, time to interactive, frame rate when scrolling 300,000 children",
-  roles: ["ours"],
-  turns: () => 1,
-  async run(stage) {
+  roles: ["candidate"],
+  rounds: () => 1,
+  async run(context) {
     const { browser } = await openBrowser();
-    await withGateway(stage.contender, async (gateway) => {
-      for (let nth = 0; nth < VISITS; nth++) await firstView(stage, browser, gateway);
-      await scrolling(stage, browser, gateway);
+    await withGateway(context.target, async (gateway) => {
+      for (let nth = 0; nth < VISITS; nth++) await firstView(context, browser, gateway);
+      await scrolling(context, browser, gateway);
     }).finally(() => browser.close());
   },
 };

@@ -16,7 +16,7 @@ const READERS = 5000;
 const CHANGES = 9;
 const DEADLINE_MS = 30_000;
 
-const answering = (base) =>
+const waitUntilReady = (base) =>
   until(base, () =>
     fetch(`${base}/v1/nodes/`).then(
       ({ ok }) => ok,
@@ -25,32 +25,32 @@ const answering = (base) =>
   );
 
 /** Runs `work` against a new Vivarium server with default gateway settings. */
-export async function withGateway(contender, work) {
+export async function withGateway(target, work) {
   const port = await freePort();
-  const server = await contender.start(undefined, { "gateway.port": port });
+  const server = await target.start(undefined, { "gateway.port": port });
   const base = `http://127.0.0.1:${port}`;
   try {
-    await answering(base);
+    await waitUntilReady(base);
     await work({ base, port, dataDir: server.dataDir });
   } finally {
     await server.stop();
-    contender.remove(server.dataDir);
+    target.remove(server.dataDir);
   }
 }
 
-async function readsInASecond(base) {
+async function measureReads(base) {
   const { stdout } = await must("wrk", ["-t1", `-c${CONNECTIONS}`, "-d1s", `${base}/v1/nodes/read`]);
   if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(`wrk reported failed reads:\n${stdout}`);
   return Number(/Requests\/sec:\s+([\d.]+)/.exec(stdout)[1]);
 }
 
-async function withBare({ dataDir }, work) {
+async function withBareServer({ dataDir }, work) {
   const port = await freePort();
   const args = [fileURLToPath(new URL("bare-http.mjs", import.meta.url)), String(port), String(SIZE_BYTES)];
   const bare = new ServerProcess({ name: "bare", port, dataDir, command: process.execPath, args });
   const base = `http://127.0.0.1:${port}`;
   try {
-    await answering(base);
+    await waitUntilReady(base);
     await work({ base, port });
   } finally {
     await bare.stop();
@@ -61,9 +61,9 @@ async function withBare({ dataDir }, work) {
 async function reads({ scale, record }, gateway, bare) {
   await put(gateway, "/read", "x".repeat(SIZE_BYTES));
   for (let second = -2; second < scale.seconds; second++) {
-    const [ours, best] = [await readsInASecond(gateway.base), await readsInASecond(bare.base)];
+    const [candidate, best] = [await measureReads(gateway.base), await measureReads(bare.base)];
     if (second < 0) continue;
-    record(opsPerSecond("http.reads", "GETs of 1 KiB through the gateway", ours));
+    record(opsPerSecond("http.reads", "GETs of 1 KiB through the gateway", candidate));
     record(opsPerSecond("http.bare", "GETs of a bare Node.js HTTP server", best));
   }
 }
@@ -71,31 +71,31 @@ async function reads({ scale, record }, gateway, bare) {
 /** Measures the time from sending a write until the last subscriber has received its data. */
 async function events({ record }, gateway, { key, title }) {
   const readers = [];
-  const news = new EventTarget();
+  const notifications = new EventTarget();
   const buffer = Buffer.alloc(1 << 16);
   let awaited;
   const callback = (length) => {
     if (buffer.latin1Slice(0, length).includes(awaited.text) && --awaited.count === 0)
-      news.dispatchEvent(new Event("told"));
+      notifications.dispatchEvent(new Event("received"));
   };
-  const told = (text, count) => {
+  const received = (text, count) => {
     awaited = { text, count };
-    return once(news, "told", { signal: AbortSignal.timeout(DEADLINE_MS) });
+    return once(notifications, "received", { signal: AbortSignal.timeout(DEADLINE_MS) });
   };
   try {
-    await put(gateway, "/told");
+    await put(gateway, "/events");
     while (readers.length < READERS) {
       const reader = connect({ host: "127.0.0.1", port: gateway.port, onread: { buffer, callback } });
       readers.push(
         reader.on("error", ({ message }) => console.error(`reader ${readers.length}: ${message}; see ulimit -n`)),
       );
-      reader.write("GET /v1/events/told HTTP/1.1\r\nHost: localhost\r\n\r\n");
-      await told('"ready"', 1);
+      reader.write("GET /v1/events/events HTTP/1.1\r\nHost: localhost\r\n\r\n");
+      await received('"ready"', 1);
     }
     for (let nth = 0; nth < CHANGES; nth++) {
       await sleep(100);
       const startMs = performance.now();
-      await Promise.all([told(`change ${nth}`, READERS), put(gateway, "/told", `change ${nth}`)]);
+      await Promise.all([received(`change ${nth}`, READERS), put(gateway, "/events", `change ${nth}`)]);
       record(milliseconds(key, title, performance.now() - startMs));
     }
   } finally {
@@ -106,15 +106,18 @@ async function events({ record }, gateway, { key, title }) {
 export const http = {
   name: "http",
   about: "the gateway compared with a bare Node.js HTTP server: GETs, and broadcasting a change to 5,000 subscribers",
-  roles: ["ours"],
-  turns: ({ turns }) => turns,
-  async run(stage) {
+  roles: ["candidate"],
+  rounds: ({ rounds }) => rounds,
+  async run(context) {
     await needPrograms(["wrk"], ["wrk"]);
-    await withGateway(stage.contender, (gateway) =>
-      withBare(gateway, async (bare) => {
-        await reads(stage, gateway, bare);
-        await events(stage, gateway, { key: "http.told", title: "time for a write to reach 5,000 event subscribers" });
-        await events(stage, bare, { key: "http.bare.told", title: "a bare server writes to 5,000 sockets" });
+    await withGateway(context.target, (gateway) =>
+      withBareServer(gateway, async (bare) => {
+        await reads(context, gateway, bare);
+        await events(context, gateway, {
+          key: "http.broadcast",
+          title: "time for a write to reach 5,000 event subscribers",
+        });
+        await events(context, bare, { key: "http.bare.broadcast", title: "a bare server writes to 5,000 sockets" });
       }),
     );
   },

@@ -1,16 +1,21 @@
 // Runs one task of `npm run bench -- --only recipes` in a separate process and prints the results as JSON.
 // tests/interop/java/src/RecipeSpeed.java does the same with Curator.
 // Usage: node recipes-worker.mjs CHECKOUT HOST:PORT TASK SECONDS CONCURRENCY BATCH
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 
 const [checkout, address, task] = process.argv.slice(2);
-const [seconds, crowd, batch] = process.argv.slice(5).map(Number);
+const [seconds, concurrency, batch] = process.argv.slice(5).map(Number);
 const WARM_UP_SECONDS = 3;
 
-const room = (name) => import(join(checkout, "packages", name, "dist", "index.js"));
-const { connect, text } = await room("client");
-const { AtomicLong, Mutex, Queue, TreeCache } = await room("recipes");
+const entryPoint = (name) => join(checkout, "packages", name, "dist", "index.js");
+const { connect, text } = await import(entryPoint("client"));
+const { AtomicLong, Mutex, Queue } = await import(entryPoint("recipes"));
+// `--compare` may run an older commit, in which the caches were a separate package.
+const { TreeCache } = await import(
+  entryPoint(existsSync(join(checkout, "packages", "caches", "package.json")) ? "caches" : "recipes")
+);
 
 const times = (count, one) => Promise.all(Array.from({ length: count }, one));
 
@@ -24,21 +29,21 @@ const steps = {
   lock: async () => [1, await lockAndUnlock()],
   /** Each waiter has a separate session. A step ends when every waiter has held the lock once. */
   async passedLock() {
-    const waiters = await times(crowd, lockAndUnlock);
-    return [crowd, () => Promise.all(waiters.map((waiter) => waiter()))];
+    const waiters = await times(concurrency, lockAndUnlock);
+    return [concurrency, () => Promise.all(waiters.map((waiter) => waiter()))];
   },
   async queue() {
     const [producer, consumer] = await times(2, async () => {
       return new Queue(await connect(address), "/recipes/queue", { codec: text });
     });
     let left = 0;
-    let tellDone;
-    const work = () => --left === 0 && tellDone();
-    void consumer.process(work, { concurrency: crowd });
+    let resolveDone;
+    const work = () => --left === 0 && resolveDone();
+    void consumer.process(work, { concurrency });
     const step = async () => {
       left = batch;
       const done = new Promise((resolve) => {
-        tellDone = resolve;
+        resolveDone = resolve;
       });
       await times(batch, () => producer.put("value"));
       await done;
@@ -51,7 +56,7 @@ const steps = {
   },
   async countAtOnce() {
     const count = new AtomicLong(await connect(address), "/recipes/count");
-    return [crowd, () => times(crowd, () => count.increment())];
+    return [concurrency, () => times(concurrency, () => count.increment())];
   },
 };
 

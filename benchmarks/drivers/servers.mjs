@@ -7,25 +7,25 @@ import process from "node:process";
 import { root } from "../../scripts/setup.mjs";
 import {
   buildZkload,
+  suites as builtInSuites,
   drawPlot,
   goalRows,
   otherRows,
-  parts as ownParts,
   plots,
   ResultsCollector,
   replaceBetweenMarks,
   resultsText,
-  runParts,
+  runSuites,
   scales,
   stallReader,
   table,
 } from "../dist/comparison/index.js";
 import { console_ } from "./console.mjs";
-import { apache, bare, checkoutOf, common, forgetCheckout, vivarium } from "./contenders.mjs";
 import { http } from "./http.mjs";
+import { apache, bare, checkoutOf, common, removeCheckout, vivarium } from "./targets.mjs";
 
 /** All suites. The last two need third-party programs, which the interop helpers install. */
-export const parts = [...ownParts, http, console_];
+export const suites = [...builtInSuites, http, console_];
 
 // Exit through `process.exit`, so that the exit handlers stop the servers and remove their directories.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
@@ -39,37 +39,38 @@ const docs = join(root, "docs");
  */
 export async function benchServers(values) {
   const results = values.from === undefined ? await measure(values) : JSON.parse(readFileSync(values.from, "utf8"));
-  const isComparison = !results.names.theirs?.startsWith("Apache ");
+  const isComparison = !results.names.baseline?.startsWith("Apache ");
   console.log(`\n${isComparison ? comparison(results) : sideBySide(results)}\n\n${remarks(results)}`);
   if (!values["write-docs"]) return;
-  if (isComparison) console.error("bench: --write-docs only applies to a comparison with Apache ZooKeeper; nothing was written.");
+  if (isComparison)
+    console.error("bench: --write-docs only applies to a comparison with Apache ZooKeeper; nothing was written.");
   else writeDocs(results);
 }
 
 async function measure(values) {
   const scale = scaleOf(values);
-  const chosen = chosenParts(values.only);
+  const chosen = selectSuites(values.only);
   const other = values.compare === undefined ? undefined : checkoutOf(values.compare);
-  const ours = vivarium({ stallReader });
-  const contenders =
+  const candidate = vivarium({ stallReader });
+  const targets =
     other === undefined
-      ? [ours, apache(), bare({ stallReader })]
-      : [ours, vivarium({ stallReader, name: other.hash, role: "theirs", checkout: other.checkout })];
-  const about = { date: new Date().toISOString(), machine: machine(), commit: commitHere(), scale };
-  const collector = new ResultsCollector(about, contenders);
+      ? [candidate, apache(), bare({ stallReader })]
+      : [candidate, vivarium({ stallReader, name: other.hash, role: "baseline", checkout: other.checkout })];
+  const about = { date: new Date().toISOString(), machine: machine(), commit: currentCommit(), scale };
+  const collector = new ResultsCollector(about, targets);
   const display = new Display();
   const failures = [];
-  await runParts({
-    contenders,
+  await runSuites({
+    targets,
     common,
-    parts: chosen,
+    suites: chosen,
     scale,
     collector,
     zkload: await buildZkload(cache),
     onProgress: (line) => display.progress(line),
-    onFigure: ({ name }, turn, { title, unit, value }) =>
+    onResult: ({ name }, round, { title, unit, value }) =>
       display.print(
-        `  round ${turn} ${name.padEnd(12)} ${title}: ${value < 10 ? value.toFixed(2) : Math.round(value)} ${unit}`,
+        `  round ${round} ${name.padEnd(12)} ${title}: ${value < 10 ? value.toFixed(2) : Math.round(value)} ${unit}`,
       ),
     onFailure(where, error) {
       failures.push(where);
@@ -77,7 +78,7 @@ async function measure(values) {
     },
   });
   display.end();
-  if (other !== undefined) forgetCheckout(other.checkout);
+  if (other !== undefined) removeCheckout(other.checkout);
   if (failures.length > 0) process.exitCode = 1;
   mkdirSync(cache, { recursive: true });
   const raw = join(cache, `${about.date.replace(/[:.]/g, "-")}.json`);
@@ -86,25 +87,25 @@ async function measure(values) {
   return collector.results;
 }
 
-function scaleOf({ quick, turns, seconds, znodes }) {
-  const given = Object.entries({ turns, seconds, znodes }).filter(([, value]) => value !== undefined);
+function scaleOf({ quick, rounds, seconds, znodes }) {
+  const given = Object.entries({ rounds, seconds, znodes }).filter(([, value]) => value !== undefined);
   return {
     ...(quick ? scales.quick : scales.full),
     ...Object.fromEntries(given.map(([name, value]) => [name, Number(value)])),
   };
 }
 
-function chosenParts(only) {
-  if (only === undefined) return parts;
+function selectSuites(only) {
+  if (only === undefined) return suites;
   const names = only.split(",");
-  const unknown = names.filter((name) => !parts.some((part) => part.name === name));
+  const unknown = names.filter((name) => !suites.some((suite) => suite.name === name));
   if (unknown.length > 0) {
     console.error(
-      `bench: unknown suite ${unknown.join(", ")}. Available suites: ${parts.map(({ name }) => name).join(", ")}.`,
+      `bench: unknown suite ${unknown.join(", ")}. Available suites: ${suites.map(({ name }) => name).join(", ")}.`,
     );
     process.exit(2);
   }
-  return parts.filter(({ name }) => names.includes(name));
+  return suites.filter(({ name }) => names.includes(name));
 }
 
 /** Prints log lines with a progress line below them. The progress line appears only on a terminal. */
@@ -129,10 +130,10 @@ class Display {
 
 const machine = () =>
   `${cpus().length} × ${cpus()[0]?.model.trim()}, ${Math.round(totalmem() / 2 ** 30)} GB, Node.js ${process.versions.node}`;
-const commitHere = () =>
+const currentCommit = () =>
   execFileSync("git", ["describe", "--always", "--dirty", "--abbrev=12"], { cwd: root, encoding: "utf8" }).trim();
 
-const namesOf = ({ names }) => ({ ours: "Vivarium", theirs: names.theirs ?? "Apache 3.9.6" });
+const namesOf = ({ names }) => ({ candidate: "Vivarium", baseline: names.baseline ?? "Apache 3.9.6" });
 
 /** Formats the results that have a goal, followed by all others. */
 function sideBySide(results) {
@@ -144,19 +145,19 @@ function sideBySide(results) {
       ? []
       : [table(goals, namesOf(results), { goals: true }), `${reached} of ${goals.length} goals are reached.`]),
     ...(others.length === 0 ? [] : [table(others, namesOf(results))]),
-    aboutRun(results),
+    describeRun(results),
   ].join("\n\n");
 }
 
 const comparison = (results) =>
   [
-    table(otherRows(results, { except: [] }), { ours: results.commit, theirs: results.names.theirs }),
-    aboutRun(results),
+    table(otherRows(results, { except: [] }), { candidate: results.commit, baseline: results.names.baseline }),
+    describeRun(results),
   ].join("\n\n");
 
-function aboutRun({ date, machine: where, commit, scale }) {
-  const { turns, seconds, znodes } = scale;
-  return `${date.slice(0, 10)}, commit ${commit}; ${turns} rounds, ${seconds} s per load, ${znodes.toLocaleString("en-US")} znodes; ${where}.`;
+function describeRun({ date, machine: where, commit, scale }) {
+  const { rounds, seconds, znodes } = scale;
+  return `${date.slice(0, 10)}, commit ${commit}; ${rounds} rounds, ${seconds} s per load, ${znodes.toLocaleString("en-US")} znodes; ${where}.`;
 }
 
 const remarks = ({ remarks: list }) => list.map((remark) => `- ${remark}`).join("\n");
@@ -172,7 +173,7 @@ function writeDocs(results) {
     return [`![${plot.title}](bench/${plot.name}.svg)`];
   });
   const sections = {
-    goals: `${table(goals, namesOf(results), { goals: true })}\n\n${reached} of ${goals.length} goals are reached. ${aboutRun(results)}`,
+    goals: `${table(goals, namesOf(results), { goals: true })}\n\n${reached} of ${goals.length} goals are reached. ${describeRun(results)}`,
     plots: [...drawn, remarks(results)].join("\n\n").trim(),
     others: table(otherRows(results), namesOf(results)),
   };

@@ -48,40 +48,40 @@ function withStalls(server, reader) {
 }
 
 /** Returns the arguments for benchmarks/drivers/recipes-worker.mjs and RecipeSpeed.java. */
-const recipeArgs = (task, { port }, { seconds, crowd, batch }) =>
-  [`127.0.0.1:${port}`, task, seconds, crowd, batch].map(String);
+const recipeArgs = (task, { port }, { seconds, concurrency, batch }) =>
+  [`127.0.0.1:${port}`, task, seconds, concurrency, batch].map(String);
 
-const figuresOf = ({ stdout }) => JSON.parse(stdout.trim().split("\n").at(-1));
+const parseResults = ({ stdout }) => JSON.parse(stdout.trim().split("\n").at(-1));
 
-const ourRecipes =
+const vivariumRecipes =
   (checkout) =>
   async (...task) => {
     const worker = join(root, "benchmarks", "drivers", "recipes-worker.mjs");
-    return figuresOf(await must(process.execPath, ["--expose-gc", worker, checkout, ...recipeArgs(...task)]));
+    return parseResults(await must(process.execPath, ["--expose-gc", worker, checkout, ...recipeArgs(...task)]));
   };
 
-async function curatorsRecipes(...task) {
+async function curatorRecipes(...task) {
   await recipePartners.curator.prepare();
   // Use the JVM's defaults, so that no flag slows Curator down or limits its heap.
   const options = { logLevel: "off", extraClasspath: [cached("java", "classes")], jvm: [] };
-  return figuresOf(await must("java", await javaArgs("RecipeSpeed", recipeArgs(...task), options)));
+  return parseResults(await must("java", await javaArgs("RecipeSpeed", recipeArgs(...task), options)));
 }
 
 /** Runs a program and discards its standard output. */
-async function unheard(command, args) {
+async function runSilently(command, args) {
   const [code] = await once(spawn(command, args, { stdio: ["ignore", "ignore", "inherit"] }), "exit");
   if (code !== 0) throw new Error(`${command} ${args.join(" ")} exited with code ${code}`);
 }
 
-const ourLister = (checkout) => (file) =>
-  unheard(process.execPath, [join(cliPackageIn(checkout), "bin", "vivarium.js"), "log", "dump", file]);
+const vivariumLogDumper = (checkout) => (file) =>
+  runSilently(process.execPath, [join(cliPackageIn(checkout), "bin", "vivarium.js"), "log", "dump", file]);
 
-const apachesLister = async (file) =>
-  unheard("java", await javaArgs("org.apache.zookeeper.server.persistence.TxnLogToolkit", [file], { jvm: [] }));
+const apacheLogDumper = async (file) =>
+  runSilently("java", await javaArgs("org.apache.zookeeper.server.persistence.TxnLogToolkit", [file], { jvm: [] }));
 
-const ourShell = (checkout) => async (hosts) => {
+const vivariumShell = (checkout) => async (hosts) => {
   const bin = join(cliPackageIn(checkout), "bin", "vivarium.js");
-  const command = (...words) => [process.execPath, bin, "shell", hosts, ...words];
+  const command = (...args) => [process.execPath, bin, "shell", hosts, ...args];
   return {
     command,
     copy: ({ from, to, file }) => [command("export", from, "-f", file), command("import", file, "-u", to)],
@@ -89,17 +89,17 @@ const ourShell = (checkout) => async (hosts) => {
 };
 
 /** Returns the command lines for zkCli and zk-shell. zkCli gets the same heap size as in zkCli.sh. */
-async function theirShells(hosts) {
+async function apacheShells(hosts) {
   const zkCli = await javaArgs("org.apache.zookeeper.ZooKeeperMain", ["-server", hosts], { jvm: ["-Xmx256m"] });
   const zkShell = await zkShellProgram();
   return {
-    command: (...words) => ["java", ...zkCli, ...words],
+    command: (...args) => ["java", ...zkCli, ...args],
     copy: ({ from, to }) => [[zkShell, hosts, "--run-once", `mirror ${from} ${to} false false true`]],
   };
 }
 
 /** Creates a target whose servers are started by `start`. `readerOf` creates the stall reader for each server. */
-function contender({ name, role, start, kind, readerOf, runRecipe, listLog, backUp, shell, more = {} }) {
+function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp, shell, more = {} }) {
   const options = (reader) =>
     reader === undefined ? more : { ...more, env: reader.env, nodeFlags: [...reader.nodeFlags] };
   return {
@@ -107,7 +107,7 @@ function contender({ name, role, start, kind, readerOf, runRecipe, listLog, back
     role,
     remove,
     runRecipe,
-    listLog,
+    dumpLog,
     backUp,
     shell,
     async start(dataDir = makeDirectory(), settings = {}) {
@@ -142,21 +142,21 @@ function contender({ name, role, start, kind, readerOf, runRecipe, listLog, back
 }
 
 /** Vivarium, from this checkout or another one. */
-export const vivarium = ({ stallReader, name = "Vivarium", role = "ours", checkout = root }) =>
-  contender({
+export const vivarium = ({ stallReader, name = "Vivarium", role = "candidate", checkout = root }) =>
+  target({
     name,
     role,
     start: startVivarium,
     kind: "vivarium",
     more: { checkout },
     readerOf: (directory, name = "stall") => stallReader(join(directory, name)),
-    runRecipe: ourRecipes(checkout),
-    listLog: ourLister(checkout),
+    runRecipe: vivariumRecipes(checkout),
+    dumpLog: vivariumLogDumper(checkout),
     backUp: (url, folder) =>
       must(process.execPath, [join(cliPackageIn(checkout), "bin", "vivarium.js"), "backup", url, "--to", folder], {
         env: { ...process.env, VIVARIUM_AUTH: "bench:" },
       }),
-    shell: ourShell(checkout),
+    shell: vivariumShell(checkout),
   });
 
 /** The server on which client-side code is compared. fsync is off so that disk latency does not affect the results. */
@@ -168,16 +168,16 @@ export const common = {
 };
 
 export const apache = () =>
-  contender({
+  target({
     name: "Apache 3.9.6",
-    role: "theirs",
+    role: "baseline",
     start: startApache,
     kind: "apache",
     more: { jvm },
     readerOf: () => undefined,
-    runRecipe: curatorsRecipes,
-    listLog: apachesLister,
-    shell: theirShells,
+    runRecipe: curatorRecipes,
+    dumpLog: apacheLogDumper,
+    shell: apacheShells,
   });
 
 /** The server that only implements the framing. See benchmarks/src/comparison/bare-server.ts. */
@@ -202,7 +202,7 @@ export const bare = ({ stallReader }) => ({
   async shell() {
     throw new Error("the bare server has no shell");
   },
-  async listLog() {
+  async dumpLog() {
     throw new Error("the bare server has no log tool");
   },
 });
@@ -227,6 +227,6 @@ export function checkoutOf(commit) {
 }
 
 /** Removes a checkout created by `checkoutOf`. */
-export function forgetCheckout(checkout) {
+export function removeCheckout(checkout) {
   execFileSync("git", ["worktree", "remove", "--force", checkout], { cwd: root });
 }

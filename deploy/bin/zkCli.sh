@@ -1,3 +1,3 @@
 #!/bin/sh
-# For scripts that call Apache's script of this name. Needs `vivarium` on the PATH.
+# A replacement for Apache's zkCli.sh. Needs `vivarium` on the PATH.
 exec vivarium shell "$@"

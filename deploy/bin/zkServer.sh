@@ -1,5 +1,5 @@
 #!/bin/sh
-# For scripts and health checks that call Apache's script of this name. Needs `vivarium` on the PATH.
+# A replacement for Apache's zkServer.sh, for existing scripts and health checks. Needs `vivarium` on the PATH.
 set -eu
 
 folder=${ZOOCFGDIR:-${ZOO_CONF_DIR:-/etc/zookeeper}}
@@ -17,7 +17,7 @@ if [ -z "${VIVARIUM_ENV_FILES_SOURCED:-}" ] && { [ -e "$folder/zookeeper-env.sh"
   # shellcheck disable=SC2016 # Bash expands them.
   exec bash --norc -c '
     vivarium_command=("$@")
-    trap "echo \"zkServer.sh: \$vivarium_file could not be evaluated to its end; correct it\" >&2; exit 2" EXIT
+    trap "echo \"zkServer.sh: \$vivarium_file exited early or has a syntax error; correct it\" >&2; exit 2" EXIT
     for vivarium_file in "$ZOOCFGDIR/zookeeper-env.sh" "$ZOOCFGDIR/java.env"; do
       [ -e "$vivarium_file" ] || continue
       "$BASH" -n "$vivarium_file" || exit

@@ -1,5 +1,5 @@
 apiVersion: v2
 name: vivarium
-description: An ensemble of Vivarium, ZooKeeper on Node.js
+description: A Vivarium ensemble (ZooKeeper on Node.js)
 version: 0.1.0
 appVersion: "0.1.0"

@@ -1,14 +1,14 @@
-# What `docker build` has made of the repository, where the cluster finds it.
+# The image built from this repository's Dockerfile. The cluster must be able to pull it.
 image: vivarium:0.1.0
 imagePullSecrets: []
 
-# Choose it before there is data: see docs/deploy.md.
+# The ensemble size. Set it before the first install; see docs/deploy.md.
 servers: 3
 clusterDomain: cluster.local
 
 storage:
   size: 10Gi
-  # Empty: the cluster's default. Each write waits for this disk.
+  # Empty selects the cluster's default storage class. Write latency depends on this disk's fsync latency.
   className: ""
 
 # memoryLimit defaults to 90 % of this limit. Up to 60 % of that is reserved for buffers and garbage; see docs/memory.md.
@@ -16,7 +16,7 @@ resources:
   requests: { cpu: 250m, memory: 1Gi }
   limits: { memory: 1Gi }
 
-# Lines of zoo.cfg. Write numbers in quotes.
+# zoo.cfg settings. Quote numeric values.
 settings:
   tickTime: "2000"
   initLimit: "10"
@@ -38,7 +38,7 @@ networkPolicy:
   # Peers that may reach the quorum and election ports, such as the servers that you migrate from.
   quorumFrom: []
 
-# A Secret whose files are under /secrets, for key stores and a JAAS file.
+# A Secret to mount at /secrets, for key stores and a JAAS file.
 secretName: ""
 
 nodeSelector: {}

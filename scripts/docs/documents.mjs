@@ -11,7 +11,7 @@ const isPicture = (path) => /\.(png|svg|jpg|gif)$/.test(path);
 const languages = { ".mjs": "js", ".ts": "ts", ".yml": "yaml", ".yaml": "yaml" };
 
 /** Returns the site URL of a repository file. */
-export function addressOf(path) {
+export function urlOf(path) {
   if (isPicture(path)) return path;
   return `${path.replace(/README\.md$/, "index").replace(/\.md$/, "")}.html`;
 }
@@ -30,7 +30,7 @@ function markdownOf(path) {
  * @returns {{documents: {path: string, title: string, text: string}[], pictures: string[]}} Links are rewritten for the
  *   site.
  */
-export function collectDocuments(elsewhere) {
+export function collectDocuments(overrides) {
   const paths = new Set(allPages());
   const documents = [];
   // Linked files are added to the set during the iteration.
@@ -39,8 +39,8 @@ export function collectDocuments(elsewhere) {
     const text = withLinks(markdownOf(path), (link) => {
       const target = targetOf(path, link);
       // The link check reports missing files later, with the page that links to them.
-      if (!elsewhere.has(target) && existsSync(join(root, target))) paths.add(target);
-      return posix.relative(posix.dirname(path), elsewhere.get(target) ?? addressOf(target));
+      if (!overrides.has(target) && existsSync(join(root, target))) paths.add(target);
+      return posix.relative(posix.dirname(path), overrides.get(target) ?? urlOf(target));
     });
     documents.push({ path, title: titleOf(text) ?? path, text });
   }

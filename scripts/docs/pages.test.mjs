@@ -9,8 +9,8 @@ import { pathToFileURL } from "node:url";
 import * as client from "@vivarium/client";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { TestServer } from "@vivarium/testkit";
-import { commandsOf } from "./commands/shown.mjs";
-import { newStage } from "./commands/stage.mjs";
+import { commandsOf } from "./commands/page-commands.mjs";
+import { createSandbox } from "./commands/sandbox.mjs";
 import { patternOf } from "./commands/terminal.mjs";
 import { brokenLinks } from "./links.mjs";
 import { blocksOf, read, targetOf, withLinks } from "./pages.mjs";
@@ -21,7 +21,7 @@ for (const page of ["docs/guide.md", "docs/errors.md"]) {
     t.after(() => server.stop());
     const examples = blocksOf(read(page)).flatMap(({ language, code }) => (language === "js" ? [code] : []));
     assert.ok(examples.length > 2);
-    const file = join((await newStage(t)).folder, "page.mjs");
+    const file = join((await createSandbox(t)).folder, "page.mjs");
     writeFileSync(file, examples.join("").replace(/(zk\d:2181,?)+/g, server.connectString));
     await import(pathToFileURL(file));
   });
@@ -79,10 +79,10 @@ test("commands are found in all three forms", () => {
 test("a failing command or unexpected output is detected", {
   skip: process.platform === "win32",
 }, async (t) => {
-  const terminal = (await newStage(t)).newTerminal();
-  await terminal.type("seq 9 12", { output: patternOf("9\n…\n…2\n") });
-  await assert.rejects(terminal.type("false | cat"), /Exited with code 1/);
-  await assert.rejects(terminal.type("seq 2", { output: patternOf("1\n"), patienceMs: 100 }));
-  await assert.rejects(terminal.type("sleep 0.2; false", { patienceMs: 0 }));
-  await terminal.type("true");
+  const terminal = (await createSandbox(t)).newTerminal();
+  await terminal.run("seq 9 12", { output: patternOf("9\n…\n…2\n") });
+  await assert.rejects(terminal.run("false | cat"), /Exited with code 1/);
+  await assert.rejects(terminal.run("seq 2", { output: patternOf("1\n"), timeoutMs: 100 }));
+  await assert.rejects(terminal.run("sleep 0.2; false", { timeoutMs: 0 }));
+  await terminal.run("true");
 });

@@ -12,12 +12,12 @@ import { Page, Router, Theme } from "./theme.mjs";
 const here = join(root, "scripts", "docs");
 
 /** The packages in the API reference. */
-const rooms = ["client", "recipes", "testkit"];
-const entryPoints = rooms.flatMap((room) => {
-  const { exports } = JSON.parse(read(`packages/${room}/package.json`));
+const packages = ["client", "recipes", "testkit"];
+const entryPoints = packages.flatMap((name) => {
+  const { exports } = JSON.parse(read(`packages/${name}/package.json`));
   return Object.entries(exports)
     .filter(([subpath]) => subpath !== "./internal")
-    .map(([, { types }]) => join(root, "packages", room, types));
+    .map(([, { types }]) => join(root, "packages", name, types));
 });
 
 const options = {
@@ -74,8 +74,11 @@ export async function buildSite(folder) {
   if (project === undefined) return ["TypeDoc could not read the declarations: see above"];
 
   // A link to a package's entry point leads to its API reference.
-  const doors = rooms.map((room) => [`packages/${room}/src/index.ts`, `api/modules/_vivarium_${room}.html`]);
-  const { documents, pictures } = collectDocuments(new Map(doors));
+  const entryPointUrls = packages.map((name) => [
+    `packages/${name}/src/index.ts`,
+    `api/modules/_vivarium_${name}.html`,
+  ]);
+  const { documents, pictures } = collectDocuments(new Map(entryPointUrls));
   for (const document of documents) {
     const page = new Page(document, project);
     if (document.path === "README.md") project.readme = page.content;

@@ -1,7 +1,7 @@
 // Customizes TypeDoc's default theme: pages keep their paths, docs/README.md defines the navigation, the search indexes
 // sections, and Mermaid diagrams are rendered.
 import { DefaultTheme, DocumentReflection, IndexEvent, JSX, KindRouter, PageEvent, Slugger } from "typedoc";
-import { addressOf } from "./documents.mjs";
+import { urlOf } from "./documents.mjs";
 import { allPages, contents, read, sectionsOf, titleOf } from "./pages.mjs";
 
 /** The search weight of a page section relative to an API name. */
@@ -9,9 +9,9 @@ const PAGE_BOOST = 4;
 
 /** A page, or a section of a page, with an explicit URL. */
 export class Page extends DocumentReflection {
-  constructor({ path, title, text, address = addressOf(path) }, parent) {
+  constructor({ path, title, text, url = urlOf(path) }, parent) {
     super(title, parent, [{ kind: "text", text }], {});
-    Object.assign(this, { path, text, address, relevanceBoost: PAGE_BOOST });
+    Object.assign(this, { path, text, url, relevanceBoost: PAGE_BOOST });
   }
 
   sections() {
@@ -19,19 +19,19 @@ export class Page extends DocumentReflection {
     slugger.slug(this.name);
     return sectionsOf(this.text).map(({ heading, text }) => {
       const title = heading === "" ? this.name : `${this.name} › ${heading.replaceAll("`", "")}`;
-      const address = heading === "" ? this.address : `${this.address}#${slugger.slug(heading)}`;
-      return new Page({ path: this.path, title, text, address }, this.parent);
+      const url = heading === "" ? this.url : `${this.url}#${slugger.slug(heading)}`;
+      return new Page({ path: this.path, title, text, url }, this.parent);
     });
   }
 }
 
 export class Router extends KindRouter {
   getIdealBaseName(target) {
-    return target instanceof Page ? target.address.replace(/\.html$/, "") : `api/${super.getIdealBaseName(target)}`;
+    return target instanceof Page ? target.url.replace(/\.html$/, "") : `api/${super.getIdealBaseName(target)}`;
   }
 
   getFullUrl(target) {
-    return target instanceof Page ? target.address : super.getFullUrl(target);
+    return target instanceof Page ? target.url : super.getFullUrl(target);
   }
 }
 
@@ -46,7 +46,7 @@ function navigationOfPages() {
   const parentOf = (path) => path.replace(/\/[^/]*$/, ".md");
   const entry = ({ path, text = titleOf(read(path)) ?? path }) => {
     const children = others.filter((other) => other !== path && parentOf(other) === path).map(unnamed);
-    return { text, path: addressOf(path), ...(children.length > 0 && { children }) };
+    return { text, path: urlOf(path), ...(children.length > 0 && { children }) };
   };
   const unnamed = (path) => entry({ path });
   return [

@@ -9,8 +9,8 @@ class Command {
   #child;
   #closed;
 
-  constructor(folder, node, words, program = join(folder, "node_modules", ".bin", "vivarium")) {
-    this.#child = spawn(node, [program, ...words], { cwd: folder });
+  constructor(folder, node, args, program = join(folder, "node_modules", ".bin", "vivarium")) {
+    this.#child = spawn(node, [program, ...args], { cwd: folder });
     this.#closed = once(this.#child, "close");
     for (const stream of [this.#child.stdout, this.#child.stderr])
       stream.setEncoding("utf8").on("data", (text) => (this.output += text));
@@ -18,13 +18,13 @@ class Command {
 
   /** Waits for output that matches the pattern. Throws if the process exits first or a minute passes. */
   async printed(pattern) {
-    const late = AbortSignal.timeout(60_000);
+    const timeout = AbortSignal.timeout(60_000);
     for (;;) {
       const match = pattern.exec(this.output);
       if (match !== null) return match;
-      if (this.#child.exitCode !== null || late.aborted)
+      if (this.#child.exitCode !== null || timeout.aborted)
         throw new Error(`the command did not print ${pattern}:\n${this.output}`);
-      await Promise.race([this.#closed, once(this.#child.stdout, "data", { signal: late }).catch(() => {})]);
+      await Promise.race([this.#closed, once(this.#child.stdout, "data", { signal: timeout }).catch(() => {})]);
     }
   }
 
@@ -37,16 +37,16 @@ class Command {
 }
 
 /** Returns a random base port for an ensemble, below the operating system's ephemeral port range. */
-const somePort = () => 20_000 + Math.floor(Math.random() * 9_000);
+const randomPort = () => 20_000 + Math.floor(Math.random() * 9_000);
 
 async function tryOn(folder, node) {
   // Remove data from an earlier run, because that ensemble's configuration has fixed ports.
   rmSync(join(folder, "data"), { recursive: true, force: true });
-  const server = new Command(folder, node, ["server", "--port", "0", "--data-dir", "data/alone"]);
+  const server = new Command(folder, node, ["server", "--port", "0", "--data-dir", "data/standalone"]);
   await server.printed(/serves +127\.0\.0\.1:\d+\n/);
   const problems = [];
   if ((await server.end("SIGTERM")) !== 0) problems.push(`server: ${server.output}`);
-  const ensemble = new Command(folder, node, ["ensemble", "--servers", "3", "--port", String(somePort())]);
+  const ensemble = new Command(folder, node, ["ensemble", "--servers", "3", "--port", String(randomPort())]);
   const [, hosts] = await ensemble.printed(/connect +zkCli\.sh -server (\S+)\n/);
   await ensemble.printed(/ready/);
   const bench = new Command(folder, node, ["bench", hosts, "--only", "reads,mixed", "--seconds", "0.2"]);
@@ -74,7 +74,7 @@ export async function tryCommand(folder, nodes) {
  * @returns {Promise<string[]>} The problems found.
  */
 export async function trySingleFile(folder, nodes) {
-  const port = String(somePort());
+  const port = String(randomPort());
   const place = ["--port", port, "--data-dir", "data/single"];
   const steps = [
     [["start", ...place, "--http", "0", "--set", "admin.enableServer=true", "admin.serverPort=0"], /STARTED/],
@@ -83,9 +83,9 @@ export async function trySingleFile(folder, nodes) {
   ];
   const problems = [];
   for (const node of nodes) {
-    for (const [words, wanted] of steps) {
-      const command = new Command(folder, node, words, "vivarium.mjs");
-      if ((await command.end()) !== 0 || !wanted.test(command.output)) problems.push(`${words[0]}: ${command.output}`);
+    for (const [args, expected] of steps) {
+      const command = new Command(folder, node, args, "vivarium.mjs");
+      if ((await command.end()) !== 0 || !expected.test(command.output)) problems.push(`${args[0]}: ${command.output}`);
     }
   }
   return problems;

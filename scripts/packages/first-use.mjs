@@ -27,7 +27,7 @@ function program(type) {
   const lines = example.replace('process.argv[2] ?? "127.0.0.1:2181"', "server.connectString").split("\n");
   const isImport = (line) => line.startsWith("import ");
   // These exports make the test also compile the recipes' declarations and load their code.
-  const others = ['export { Mutex } from "@vivarium/recipes";', 'export { TreeCache } from "@vivarium/recipes";'];
+  const others = ['export { Mutex, TreeCache } from "@vivarium/recipes";'];
   const imports = [...lines.filter(isImport), 'import { TestServer } from "@vivarium/testkit";', ...others];
   const body = [
     "const server = await TestServer.start();",

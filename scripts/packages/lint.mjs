@@ -7,8 +7,8 @@ import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 
 /** The allowed top-level entries of a package. */
-const wanted = new Set(["package.json", "README.md", "LICENSE", "bin", "bundle", "dist", "docs", "examples"]);
-const unwanted = /\.test\.(js|d\.ts)|tsbuildinfo|^dist\/testing\/|\.d\.ts\.map$|node_modules/;
+const allowed = new Set(["package.json", "README.md", "LICENSE", "bin", "bundle", "dist", "docs", "examples"]);
+const forbidden = /\.test\.(js|d\.ts)|tsbuildinfo|^dist\/testing\/|\.d\.ts\.map$|node_modules/;
 
 /** @returns {Promise<string[]>} The problems that a consumer would have with the package's types. */
 async function typeProblems(pack) {
@@ -52,11 +52,11 @@ export async function lintTarball(file, files) {
   const pack = open(file);
   const { buffer } = new Uint8Array(readFileSync(file));
   const { messages, pkg } = await publint({ pack: { tarball: buffer }, strict: true });
-  const strange = pathsOf(pack).filter((path) => !wanted.has(path.split("/")[0]) || unwanted.test(path));
+  const unexpected = pathsOf(pack).filter((path) => !allowed.has(path.split("/")[0]) || forbidden.test(path));
   return [
     ...messages.map((message) => `publint: ${formatMessage(message, pkg, { color: false })}`),
     ...(await typeProblems(pack)),
-    ...strange.map((path) => `${path} should not be published`),
+    ...unexpected.map((path) => `${path} should not be published`),
     ...deadLinks(pack, published),
   ].map((problem) => `${pack.packageName}: ${problem}`);
 }

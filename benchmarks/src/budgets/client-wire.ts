@@ -2,23 +2,23 @@ import type { Clock, Connection } from "@vivarium/core/runtime";
 import type { Counts } from "./counts.ts";
 
 const ERR_OFFSET = 16;
-const nothing = (): void => {};
+const noop = (): void => {};
 
 /**
  * A fake client connection, as seen by the server. The benchmark feeds it request bytes and counts the packets that the
  * server writes, so that only the server is measured. It never applies backpressure.
  */
-export class ClientWire implements Connection {
+export class FakeConnection implements Connection {
   readonly remoteAddress = "127.0.0.1";
   readonly remotePort: number;
   readonly localAddress = "127.0.0.1";
   readonly localPort = 2181;
   readonly bufferedBytes = 0;
-  onConnect: () => void = nothing;
-  onData: (chunk: Uint8Array) => void = nothing;
-  onDrain: () => void = nothing;
-  onEnd: () => void = nothing;
-  onClose: (error: Error | null) => void = nothing;
+  onConnect: () => void = noop;
+  onData: (chunk: Uint8Array) => void = noop;
+  onDrain: () => void = noop;
+  onEnd: () => void = noop;
+  onClose: (error: Error | null) => void = noop;
   /** Number of packets received: the ConnectResponse, replies and watch events. */
   packets = 0;
   /** The error that invalidates the measurement, if one occurred. */
@@ -44,7 +44,8 @@ export class ClientWire implements Connection {
       at += 4 + int(bytes, at);
       this.packets++;
     }
-    if (at !== bytes.length) this.problem = "a packet was split across several writes, which the fake connection does not support";
+    if (at !== bytes.length)
+      this.problem = "a packet was split across several writes, which the fake connection does not support";
     return true;
   }
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compare } from "./compare.ts";
-import type { FigureName, Figures } from "./figures.ts";
+import type { MetricName, MetricValues } from "./figures.ts";
 
-const budget: Figures = {
+const budget: MetricValues = {
   heap: 1000,
   buffers: 0,
   copied: 1024,
@@ -22,15 +22,15 @@ const allocators = [
 ];
 
 /** Compares a measurement in which only one metric differs from the budget. */
-function verdictOn(figure: FigureName, value: number, { judgesHeap = true, allowed = budget } = {}) {
-  const measured = { figures: { ...allowed, [figure]: value }, allocators };
-  const { worse, better } = compare({ workload: "setData", measured, budget: allowed, judgesHeap });
-  const names = (findings: readonly { figure: string }[]) => findings.map((finding) => finding.figure);
+function compareWith(metric: MetricName, value: number, { checksHeap = true, allowed = budget } = {}) {
+  const measured = { metrics: { ...allowed, [metric]: value }, allocators };
+  const { worse, better } = compare({ workload: "setData", measured, budget: allowed, checksHeap });
+  const names = (findings: readonly { metric: string }[]) => findings.map((finding) => finding.metric);
   return { worse: names(worse), better: names(better) };
 }
 
 const same = { worse: [], better: [] };
-const table: [figure: FigureName, value: number, expected: { worse: string[]; better: string[] }][] = [
+const table: [metric: MetricName, value: number, expected: { worse: string[]; better: string[] }][] = [
   ["heap", 1000, same],
   ["heap", 1020, same],
   ["heap", 1021, { worse: ["heap"], better: [] }],
@@ -43,24 +43,24 @@ const table: [figure: FigureName, value: number, expected: { worse: string[]; be
   ["timers", 1, { worse: ["timers"], better: [] }],
 ];
 
-for (const [figure, value, expected] of table) {
-  test(`${figure} ${value} with a budget of ${budget[figure]}`, () => {
-    assert.deepEqual(verdictOn(figure, value), expected);
+for (const [metric, value, expected] of table) {
+  test(`${metric} ${value} with a budget of ${budget[metric]}`, () => {
+    assert.deepEqual(compareWith(metric, value), expected);
   });
 }
 
 test("the heap budget is ignored on another V8 version", () => {
-  assert.deepEqual(verdictOn("heap", 5000, { judgesHeap: false }), same);
+  assert.deepEqual(compareWith("heap", 5000, { checksHeap: false }), same);
 });
 
 test("with a tiny heap budget, one extra small object is a regression but a smaller difference is not", () => {
   const allowed = { ...budget, heap: 34 };
-  assert.deepEqual(verdictOn("heap", 42, { allowed }), same);
-  assert.deepEqual(verdictOn("heap", 50, { allowed }), { worse: ["heap"], better: [] });
+  assert.deepEqual(compareWith("heap", 42, { allowed }), same);
+  assert.deepEqual(compareWith("heap", 50, { allowed }), { worse: ["heap"], better: [] });
 });
 
 test("a finding names the workload, metric, measured value, budget and top allocators", () => {
-  const measured = { figures: { ...budget, heap: 1100, copied: 512 }, allocators };
+  const measured = { metrics: { ...budget, heap: 1100, copied: 512 }, allocators };
   const { worse, better } = compare({ workload: "setData", measured, budget });
   assert.deepEqual(
     worse.map(({ text }) => text),

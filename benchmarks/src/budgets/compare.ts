@@ -1,18 +1,18 @@
-import { type Figures, figures } from "./figures.ts";
+import { type MetricValues, metrics } from "./figures.ts";
 import type { Measured } from "./measure.ts";
 
 /** The relative improvement above which the budget should be lowered. */
-const CLEARLY_BETTER = 0.05;
+const IMPROVEMENT_THRESHOLD = 0.05;
 
 export interface Finding {
   readonly workload: string;
-  readonly figure: string;
+  readonly metric: string;
   readonly measured: number;
   readonly budget: number;
   readonly text: string;
 }
 
-export interface Verdict {
+export interface BudgetResult {
   readonly worse: readonly Finding[];
   readonly better: readonly Finding[];
 }
@@ -20,28 +20,28 @@ export interface Verdict {
 export interface CompareOptions {
   readonly workload: string;
   readonly measured: Measured;
-  readonly budget: Figures;
+  readonly budget: MetricValues;
   /** Set to false if the heap budget was measured with another V8 version. Default: true. */
-  readonly judgesHeap?: boolean;
+  readonly checksHeap?: boolean;
 }
 
 /**
  * Compares a measurement with its budget. Returns the metrics that are over budget, and those that improved enough to
  * lower the budget.
  */
-export function compare({ workload, measured, budget, judgesHeap = true }: CompareOptions): Verdict {
+export function compare({ workload, measured, budget, checksHeap = true }: CompareOptions): BudgetResult {
   const worse: Finding[] = [];
   const better: Finding[] = [];
-  for (const { name, about, per, tolerance, slack = 0 } of figures) {
-    if (name === "heap" && !judgesHeap) continue;
-    const now = measured.figures[name];
+  for (const { name, about, per, tolerance, slack = 0 } of metrics) {
+    if (name === "heap" && !checksHeap) continue;
+    const now = measured.metrics[name];
     const allowed = budget[name];
     const what = `${workload}: ${name} ${now}, budget ${allowed} (${about} per ${per === 1 ? "request" : `${per} requests`})`;
-    const found = { workload, figure: name, measured: now, budget: allowed };
+    const found = { workload, metric: name, measured: now, budget: allowed };
     if (now - allowed > Math.max(allowed * tolerance, slack)) {
       const most = name === "heap" ? measured.allocators.map(({ where, bytes }) => `\n    ${bytes} ${where}`) : [];
       worse.push({ ...found, text: [what, ...most].join("") });
-    } else if (allowed - now > Math.max(allowed * CLEARLY_BETTER, slack)) {
+    } else if (allowed - now > Math.max(allowed * IMPROVEMENT_THRESHOLD, slack)) {
       better.push({ ...found, text: `${what}: lower the budget to ${now}` });
     }
   }

@@ -71,13 +71,13 @@ export class CopyMeter {
   #replace({ owner, name, bytes }: Copier): void {
     const original = Reflect.get(owner, name) as Method;
     const meter = this;
-    const standIn: Method = function (...args) {
+    const replacement: Method = function (...args) {
       // If one patched function calls another, count the copy only once.
       const result = meter.without(() => original.apply(this, args));
       meter.#count(bytes(args, result, this));
       return result;
     };
-    Reflect.set(owner, name, standIn);
+    Reflect.set(owner, name, replacement);
     this.#restore.push(() => Reflect.set(owner, name, original));
   }
 

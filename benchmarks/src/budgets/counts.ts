@@ -55,8 +55,8 @@ export class CountedClock implements Clock {
  */
 export function countedDisk({ disk, clock, counts }: { disk: Disk; clock: Clock; counts: Counts }): Disk {
   const open = async (path: string, mode: OpenMode): Promise<DiskFile> => {
-    const forgets = mode === "create" && /\/log\.[0-9a-f]+$/.test(path);
-    const file = forgets ? new ForgetfulFile(path, clock) : await disk.open(path, mode);
+    const discards = mode === "create" && /\/log\.[0-9a-f]+$/.test(path);
+    const file = discards ? new DiscardingFile(path, clock) : await disk.open(path, mode);
     return countedFile(file, counts);
   };
   return {
@@ -103,7 +103,7 @@ function countedFile(file: DiskFile, counts: Counts): DiskFile {
 }
 
 /** A file that discards all writes and completes them one event-loop turn later. */
-class ForgetfulFile implements DiskFile {
+class DiscardingFile implements DiskFile {
   readonly path: string;
   readonly #clock: Clock;
   #size = 0;

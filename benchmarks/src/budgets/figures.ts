@@ -1,10 +1,10 @@
 import type { CountName } from "./counts.ts";
 
-export type FigureName = "heap" | "buffers" | "copied" | CountName;
-export type Figures = Readonly<Record<FigureName, number>>;
+export type MetricName = "heap" | "buffers" | "copied" | CountName;
+export type MetricValues = Readonly<Record<MetricName, number>>;
 
-export interface Figure {
-  readonly name: FigureName;
+export interface Metric {
+  readonly name: MetricName;
   readonly about: string;
   /** The value is reported per this many requests. */
   readonly per: 1 | 1000;
@@ -18,7 +18,7 @@ export interface Figure {
 const HEAP_SLACK_BYTES = 8;
 
 /** The metrics that make up the cost of a request. Lower is better for all of them. */
-export const figures: readonly Figure[] = [
+export const metrics: readonly Metric[] = [
   { name: "heap", about: "bytes allocated on the JavaScript heap", per: 1, tolerance: 0.02, slack: HEAP_SLACK_BYTES },
   { name: "buffers", about: "bytes of ArrayBuffers allocated", per: 1, tolerance: 0.05 },
   { name: "copied", about: "bytes copied", per: 1, tolerance: 0 },

@@ -4,51 +4,51 @@ import { before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { budgets } from "./budgets.ts";
 import { compare } from "./compare.ts";
-import { figures } from "./figures.ts";
+import { metrics } from "./figures.ts";
 import type { Measured } from "./measure.ts";
 import { measureAll } from "./run-guard.ts";
-import type { PlantName } from "./testing/plants.ts";
+import type { RegressionName } from "./testing/plants.ts";
 import { workloads } from "./workloads.ts";
 
 const WORKLOAD = "setData 1 KiB";
-const plantedMain = fileURLToPath(new URL("./testing/planted-main.js", import.meta.url));
+const regressionMain = fileURLToPath(new URL("./testing/planted-main.js", import.meta.url));
 
-async function measured(plant: PlantName): Promise<Measured> {
-  const found = await measureAll({ names: [WORKLOAD], program: [plantedMain, plant] });
+async function measured(regression: RegressionName): Promise<Measured> {
+  const found = await measureAll({ names: [WORKLOAD], program: [regressionMain, regression] });
   return found.get(WORKLOAD) as Measured;
 }
 
-let sound: Measured;
+let baseline: Measured;
 before(async () => {
-  sound = await measured("none");
+  baseline = await measured("none");
 });
 
-async function worseFigures(plant: PlantName): Promise<string[]> {
-  const { worse } = compare({ workload: WORKLOAD, measured: await measured(plant), budget: sound.figures });
-  return worse.map(({ figure }) => figure);
+async function regressedMetrics(regression: RegressionName): Promise<string[]> {
+  const { worse } = compare({ workload: WORKLOAD, measured: await measured(regression), budget: baseline.metrics });
+  return worse.map(({ metric }) => metric);
 }
 
 /** The metrics that each regression must exceed. Others may be exceeded too, because extra work also allocates. */
-const expected: readonly [plant: PlantName, figures: string[]][] = [
-  ["copies what arrives", ["buffers", "copied"]],
+const expected: readonly [regression: RegressionName, metrics: string[]][] = [
+  ["copies its input", ["buffers", "copied"]],
   ["a closure per write", ["heap"]],
-  ["another turn per write", ["deferred"]],
+  ["a deferred callback per write", ["deferred"]],
   ["a timer per write", ["timers"]],
   ["syncs twice", ["diskSyncs", "turns"]],
 ];
 
-for (const [plant, figures] of expected) {
-  test(`the regression "${plant}" exceeds the budget for ${figures.join(" and ")}`, async () => {
-    const found = await worseFigures(plant);
+for (const [regression, metrics] of expected) {
+  test(`the regression "${regression}" exceeds the budget for ${metrics.join(" and ")}`, async () => {
+    const found = await regressedMetrics(regression);
     assert.deepEqual(
-      figures.filter((figure) => found.includes(figure)),
-      figures,
+      metrics.filter((metric) => found.includes(metric)),
+      metrics,
     );
   });
 }
 
 test("a repeated measurement gives the same counts and a heap value within the tolerance", async () => {
-  assert.deepEqual(await worseFigures("none"), []);
+  assert.deepEqual(await regressedMetrics("none"), []);
 });
 
 test("there is exactly one budget for each workload and metric", () => {
@@ -57,5 +57,5 @@ test("there is exactly one budget for each workload and metric", () => {
     workloads.map(({ name }) => name),
   );
   for (const [workload, budget] of budgets)
-    for (const { name } of figures) assert.equal(typeof budget[name], "number", `${workload}: ${name}`);
+    for (const { name } of metrics) assert.equal(typeof budget[name], "number", `${workload}: ${name}`);
 });

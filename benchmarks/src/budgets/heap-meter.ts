@@ -28,7 +28,8 @@ export async function allocatedBy(work: () => Promise<void>): Promise<Allocated>
   await work();
   const after = inUse();
   const collections = profiler.stop().statistics.length;
-  if (collections > 0) throw new Error(`V8 ran ${collections} garbage collections during one measurement; use a shorter workload`);
+  if (collections > 0)
+    throw new Error(`V8 ran ${collections} garbage collections during one measurement; use a shorter workload`);
   return { heap: after.heap - before.heap, buffers: after.buffers - before.buffers };
 }
 
@@ -67,7 +68,7 @@ export async function allocatorsOf(work: () => Promise<void>): Promise<Allocator
   session.disconnect();
   const bytes = new Map<string, number>();
   const add = ({ callFrame, selfSize, children }: HeapProfiler.SamplingHeapProfileNode): void => {
-    const where = placeOf(callFrame);
+    const where = formatCallFrame(callFrame);
     const isMeter = callFrame.url === "node:inspector";
     if (!isMeter) bytes.set(where, (bytes.get(where) ?? 0) + selfSize);
     for (const child of children) add(child);
@@ -77,7 +78,15 @@ export async function allocatorsOf(work: () => Promise<void>): Promise<Allocator
 }
 
 /** Formats a call frame. V8's line numbers are zero-based, and built-in functions have no file. */
-function placeOf({ functionName, url, lineNumber }: { functionName: string; url: string; lineNumber: number }): string {
+function formatCallFrame({
+  functionName,
+  url,
+  lineNumber,
+}: {
+  functionName: string;
+  url: string;
+  lineNumber: number;
+}): string {
   const name = functionName === "" ? "(anonymous)" : functionName;
   if (url === "") return name;
   const file = url.replace(/^.*\/packages\//, "").replace("/dist/", "/");

@@ -1,12 +1,12 @@
 import { type CountName, noCounts } from "./counts.ts";
-import { type FigureName, type Figures, figures } from "./figures.ts";
+import { type MetricName, type MetricValues, metrics } from "./figures.ts";
 import { type Allocated, type Allocator, allocatedBy, allocatorsOf } from "./heap-meter.ts";
 import { chunkOf } from "./requests.ts";
-import { type Plant, Stage } from "./stage.ts";
+import { MeasuredCluster, type Regression } from "./stage.ts";
 import type { Workload } from "./workloads.ts";
 
 export interface Measured {
-  readonly figures: Figures;
+  readonly metrics: MetricValues;
   /** The functions that allocate the most, in bytes per request. */
   readonly allocators: readonly Allocator[];
 }
@@ -26,18 +26,18 @@ const countNames = [...(Object.keys(noCounts()) as CountName[]), "copied"] as co
  * Measures the cost of one workload. Allocations are measured first, without other instrumentation. The counters and
  * the copy meter follow. Must run in a dedicated process started with `vmFlags`.
  */
-export async function measure(workload: Workload, plant?: Plant): Promise<Measured> {
-  const stage = await Stage.open({ ...workload, plant });
-  for (const request of workload.prepare) await stage.play([[chunkOf([request])]], [1]);
-  const next = player(stage, workload);
-  while (stage.packets < WARM_UP_PACKETS) await next()();
+export async function measure(workload: Workload, regression?: Regression): Promise<Measured> {
+  const cluster = await MeasuredCluster.open({ ...workload, regression });
+  for (const request of workload.prepare) await cluster.sendRounds([[chunkOf([request])]], [1]);
+  const next = measurementFactory(cluster, workload);
+  while (cluster.packets < WARM_UP_PACKETS) await next()();
 
-  const allocated = await memoryOf(stage, next);
+  const allocated = await memoryOf(cluster, next);
   const allocators = await allocatorsOf(next());
-  const counted = await countsOf(stage, next);
+  const counted = await countsOf(cluster, next);
   const requests = workload.requestsPerRound * workload.rounds;
   return {
-    figures: inUnits({ ...allocated, ...counted }, requests),
+    metrics: inUnits({ ...allocated, ...counted }, requests),
     allocators: allocators
       .slice(0, ALLOCATORS_SHOWN)
       .map(({ where, bytes }) => ({ where, bytes: Math.round(bytes / requests) })),
@@ -45,27 +45,27 @@ export async function measure(workload: Workload, plant?: Plant): Promise<Measur
 }
 
 /** Returns a factory. Each call encodes the requests for one measurement and returns a function that sends them. */
-function player(stage: Stage, { connections, rounds, packets, sends }: Workload): () => Work {
-  const everyone = Array.from({ length: connections }, (_, connection) => connection);
-  const wanted = everyone.map(packets);
+function measurementFactory(cluster: MeasuredCluster, { connections, rounds, packets, sends }: Workload): () => Work {
+  const connectionIds = Array.from({ length: connections }, (_, connection) => connection);
+  const wanted = connectionIds.map(packets);
   let round = 0;
   return () => {
     const chunks = Array.from({ length: rounds }, () => {
       const now = round++;
-      return everyone.map((connection) => chunkOf(sends(connection, now)));
+      return connectionIds.map((connection) => chunkOf(sends(connection, now)));
     });
-    return () => stage.play(chunks, wanted);
+    return () => cluster.sendRounds(chunks, wanted);
   };
 }
 
-async function memoryOf(stage: Stage, next: () => Work): Promise<Allocated> {
+async function memoryOf(cluster: MeasuredCluster, next: () => Work): Promise<Allocated> {
   const measured: Allocated[] = [];
   for (let i = 0; i < HEAP_MEASUREMENTS; i++) {
-    const before = stage.counts.turns;
-    const busy = await allocatedBy(next());
+    const before = cluster.counts.turns;
+    const active = await allocatedBy(next());
     // Subtract the allocations of the measurement itself and of the idle event loop.
-    const idle = await allocatedBy(() => stage.idle(stage.counts.turns - before));
-    measured.push({ heap: busy.heap - idle.heap, buffers: busy.buffers - idle.buffers });
+    const idle = await allocatedBy(() => cluster.idle(cluster.counts.turns - before));
+    measured.push({ heap: active.heap - idle.heap, buffers: active.buffers - idle.buffers });
   }
   // One buffer often serves many requests, so use the mean instead of the median.
   const buffers = measured.reduce((sum, one) => sum + one.buffers, 0) / HEAP_MEASUREMENTS;
@@ -73,7 +73,7 @@ async function memoryOf(stage: Stage, next: () => Work): Promise<Allocated> {
 }
 
 /** Returns the median of each counter, which excludes periodic work such as a once-per-second timer. */
-async function countsOf({ counts, copies }: Stage, next: () => Work): Promise<Counted> {
+async function countsOf({ counts, copies }: MeasuredCluster, next: () => Work): Promise<Counted> {
   const totals = (): Counted => ({ ...counts, copied: copies.bytes });
   const measured: Counted[] = [];
   copies.start();
@@ -88,9 +88,9 @@ async function countsOf({ counts, copies }: Stage, next: () => Work): Promise<Co
   return mapped(countNames, (name) => median(measured.map((one) => one[name])));
 }
 
-function inUnits(totals: Readonly<Record<FigureName, number>>, requests: number): Figures {
-  const values = figures.map(({ name, per }) => [name, Math.round((totals[name] / requests) * per * 10) / 10]);
-  return Object.fromEntries(values) as Figures;
+function inUnits(totals: Readonly<Record<MetricName, number>>, requests: number): MetricValues {
+  const values = metrics.map(({ name, per }) => [name, Math.round((totals[name] / requests) * per * 10) / 10]);
+  return Object.fromEntries(values) as MetricValues;
 }
 
 function mapped<K extends string>(names: readonly K[], value: (name: K) => number): Record<K, number> {

@@ -1,14 +1,14 @@
 /** Formats measurements as a table for reading, or as source code for `budgets.ts`. */
-import { type Figures, figures } from "./figures.ts";
+import { type MetricValues, metrics } from "./figures.ts";
 
-type ByWorkload = ReadonlyMap<string, Figures>;
+type ByWorkload = ReadonlyMap<string, MetricValues>;
 
 /** Formats one line per workload. A value that differs from its budget is followed by the budget in parentheses. */
-export function besideBudgets(measured: ByWorkload, budgets: ByWorkload): string {
-  const head = ["", ...figures.map(({ name, per }) => (per === 1 ? name : `${name}/k`))];
+export function formatWithBudgets(measured: ByWorkload, budgets: ByWorkload): string {
+  const head = ["", ...metrics.map(({ name, per }) => (per === 1 ? name : `${name}/k`))];
   const rows = [...measured].map(([workload, values]) => {
     const budget = budgets.get(workload);
-    const cells = figures.map(({ name }) =>
+    const cells = metrics.map(({ name }) =>
       values[name] === budget?.[name] ? `${values[name]}` : `${values[name]} (${budget?.[name] ?? "no budget"})`,
     );
     return [workload, ...cells];
@@ -17,10 +17,10 @@ export function besideBudgets(measured: ByWorkload, budgets: ByWorkload): string
 }
 
 /** Formats the measurements as rows for the table in `budgets.ts`. */
-export function asCode(measured: ByWorkload): string {
-  const head = ["  //", ...figures.map(({ name }) => name)];
+export function formatAsCode(measured: ByWorkload): string {
+  const head = ["  //", ...metrics.map(({ name }) => name)];
   const rows = [...measured].map(([workload, values]) => {
-    const cells = figures.map(({ name }, index) => `${values[name]}${index === figures.length - 1 ? "]," : ","}`);
+    const cells = metrics.map(({ name }, index) => `${values[name]}${index === metrics.length - 1 ? "]," : ","}`);
     return [`  [${JSON.stringify(workload)},`, ...cells];
   });
   return aligned([head, ...rows], " ");

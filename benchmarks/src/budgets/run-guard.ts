@@ -9,7 +9,7 @@ import { vmFlags } from "./vm-flags.ts";
 const DEADLINE_MS = 300_000;
 const MAX_OUTPUT_BYTES = 1 << 20;
 
-export interface GuardOptions {
+export interface MeasureAllOptions {
   /** Names of workloads. */
   readonly names: readonly string[];
   /** The script that measures a workload, and its leading arguments. The workload's name is appended. */
@@ -21,12 +21,15 @@ export interface GuardOptions {
  *
  * @throws Error if a workload fails. The error includes the output of its process.
  */
-export async function measureAll({ names, program = [measureMain] }: GuardOptions): Promise<Map<string, Measured>> {
+export async function measureAll({
+  names,
+  program = [measureMain],
+}: MeasureAllOptions): Promise<Map<string, Measured>> {
   const found = new Map<string, Measured>();
   const left = [...names];
   const worker = async (): Promise<void> => {
     for (let name = left.shift(); name !== undefined; name = left.shift()) {
-      found.set(name, await measureApart([...program, name]));
+      found.set(name, await measureInChildProcess([...program, name]));
     }
   };
   await Promise.all(Array.from({ length: availableParallelism() }, worker));
@@ -35,7 +38,7 @@ export async function measureAll({ names, program = [measureMain] }: GuardOption
 
 const measureMain = fileURLToPath(new URL("./measure-main.js", import.meta.url));
 
-async function measureApart(command: readonly string[]): Promise<Measured> {
+async function measureInChildProcess(command: readonly string[]): Promise<Measured> {
   const { stdout } = await promisify(execFile)(process.execPath, [...vmFlags, ...command], {
     timeout: DEADLINE_MS,
     maxBuffer: MAX_OUTPUT_BYTES,

@@ -1,30 +1,29 @@
-
 import { MemoryDisk, MemoryNetwork, type Network, SeededRandom, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { loadMembership, startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer, ServerPorts } from "@vivarium/server/internal/service";
-import { ClientWire } from "./client-wire.ts";
+import { FakeConnection } from "./client-wire.ts";
 import { CopyMeter } from "./copy-meter.ts";
 import { CountedClock, countedDisk, noCounts } from "./counts.ts";
 import { connectFrame } from "./requests.ts";
-import { TurnLoop } from "./turn-loop.ts";
+import { VirtualEventLoop } from "./turn-loop.ts";
 
 // Load this module up front: a dynamic import takes real time, which the virtual clock does not wait for.
 await loadMembership();
 
 const CLIENT_PORT = 2181;
-const FIRST_WIRE_PORT = 40_000;
+const FIRST_REMOTE_PORT = 40_000;
 
 /** The chunks sent in one event-loop turn, one per connection. */
 export type Round = readonly Uint8Array[];
 
 /** Modifies a server's environment. Tests use it to inject a performance regression. */
-export type Plant = (ports: Partial<ServerPorts>) => Partial<ServerPorts>;
+export type Regression = (ports: Partial<ServerPorts>) => Partial<ServerPorts>;
 
-export interface StageOptions {
+export interface MeasuredClusterOptions {
   readonly servers: 1 | 3;
   readonly connections: number;
-  readonly plant?: Plant | undefined;
+  readonly regression?: Regression | undefined;
 }
 
 /**
@@ -34,33 +33,42 @@ export interface StageOptions {
  *   rounds ─► FakeConnection ─► server ─► CountedClock, countedDisk, FakeConnection   (all add to one Counts)
  *                                 └─► other servers, over a MemoryNetwork
  */
-export class Stage {
+export class MeasuredCluster {
   readonly counts = noCounts();
   readonly copies = new CopyMeter();
-  readonly loop = new TurnLoop();
+  readonly loop = new VirtualEventLoop();
   readonly #network = new MemoryNetwork({ clock: this.loop });
-  readonly #accept: ((wire: ClientWire) => void)[] = [];
-  readonly #wires: ClientWire[] = [];
+  readonly #accept: ((client: FakeConnection) => void)[] = [];
+  readonly #clients: FakeConnection[] = [];
 
   private constructor() {}
 
   /** Starts the servers, waits until they serve clients, and opens a session on each connection. */
-  static async open({ servers, connections, plant = (ports) => ports }: StageOptions): Promise<Stage> {
-    const stage = new Stage();
-    const starting = hosts(servers).map((host, index) => stage.#start({ host, index, servers, plant }));
-    const running = await stage.loop.until(Promise.all(starting));
-    await stage.loop.run(() => running.every(isInService), { waits: true });
-    for (let i = 0; i < connections; i++) stage.#connect(i);
-    await stage.#answered(stage.#wires.map(() => 1));
-    return stage;
+  static async open({
+    servers,
+    connections,
+    regression = (ports) => ports,
+  }: MeasuredClusterOptions): Promise<MeasuredCluster> {
+    const cluster = new MeasuredCluster();
+    const starting = hosts(servers).map((host, index) => cluster.#start({ host, index, servers, regression }));
+    const running = await cluster.loop.until(Promise.all(starting));
+    await cluster.loop.run(() => running.every(isServing), { waits: true });
+    for (let i = 0; i < connections; i++) cluster.#connect(i);
+    await cluster.#waitForPackets(cluster.#clients.map(() => 1));
+    return cluster;
   }
 
-  #start(options: { host: string; index: number; servers: number; plant: Plant }): Promise<RunningServer> {
-    const { host, index, servers, plant } = options;
+  #start(options: { host: string; index: number; servers: number; regression: Regression }): Promise<RunningServer> {
+    const { host, index, servers, regression } = options;
     const { loop, counts } = this;
     const random = new SeededRandom(index + 1);
     const disk = countedDisk({ disk: new MemoryDisk({ clock: loop, random }), clock: loop, counts });
-    const ports = plant({ clock: new CountedClock(loop, counts), random, disk, network: this.#networkOf(host, index) });
+    const ports = regression({
+      clock: new CountedClock(loop, counts),
+      random,
+      disk,
+      network: this.#networkOf(host, index),
+    });
     const { config } = parseConfig({
       file: "zoo.cfg",
       text: zooCfg(host, servers),
@@ -100,25 +108,25 @@ export class Stage {
   #connect(index: number): void {
     const accept = this.#accept[index % this.#accept.length];
     if (accept === undefined) throw new Error("no server is listening for clients");
-    const wire = new ClientWire({ port: FIRST_WIRE_PORT + index, clock: this.loop, counts: this.counts });
-    this.#wires.push(wire);
-    accept(wire);
-    wire.feed(connectFrame());
+    const client = new FakeConnection({ port: FIRST_REMOTE_PORT + index, clock: this.loop, counts: this.counts });
+    this.#clients.push(client);
+    accept(client);
+    client.feed(connectFrame());
   }
 
   /** Number of replies and watch events received so far. */
   get packets(): number {
-    return this.#wires.reduce((sum, wire) => sum + wire.packets, 0);
+    return this.#clients.reduce((sum, client) => sum + client.packets, 0);
   }
 
   /**
    * Sends the rounds in order. A round starts when each connection `i` has received `packets[i]` for the previous one.
    */
-  async play(rounds: readonly Round[], packets: readonly number[]): Promise<void> {
-    const wanted = this.#wires.map((wire) => wire.packets);
+  async sendRounds(rounds: readonly Round[], packets: readonly number[]): Promise<void> {
+    const wanted = this.#clients.map((client) => client.packets);
     let next = 0;
     const done = (): boolean => {
-      if (!this.#have(wanted)) return false;
+      if (!this.#hasReceived(wanted)) return false;
       const round = rounds[next++];
       if (round === undefined) return true;
       for (let i = 0; i < round.length; i++) wanted[i] = (wanted[i] as number) + (packets[i] as number);
@@ -135,18 +143,18 @@ export class Stage {
   }
 
   #feed(index: number, chunk: Uint8Array): void {
-    if (chunk.length > 0) (this.#wires[index] as ClientWire).feed(chunk);
+    if (chunk.length > 0) (this.#clients[index] as FakeConnection).feed(chunk);
   }
 
-  async #answered(wanted: readonly number[]): Promise<void> {
-    await this.loop.run(() => this.#have(wanted), { waits: true });
+  async #waitForPackets(wanted: readonly number[]): Promise<void> {
+    await this.loop.run(() => this.#hasReceived(wanted), { waits: true });
   }
 
-  #have(wanted: readonly number[]): boolean {
+  #hasReceived(wanted: readonly number[]): boolean {
     for (let i = 0; i < wanted.length; i++) {
-      const wire = this.#wires[i] as ClientWire;
-      if (wire.problem !== null) throw new Error(`connection ${i}: ${wire.problem}`);
-      if (wire.packets < (wanted[i] as number)) return false;
+      const client = this.#clients[i] as FakeConnection;
+      if (client.problem !== null) throw new Error(`connection ${i}: ${client.problem}`);
+      if (client.packets < (wanted[i] as number)) return false;
     }
     return true;
   }
@@ -171,7 +179,7 @@ function zooCfg(host: string, servers: number): string {
   ].join("\n");
 }
 
-function isInService(running: RunningServer): boolean {
+function isServing(running: RunningServer): boolean {
   try {
     return running.server !== undefined;
   } catch {

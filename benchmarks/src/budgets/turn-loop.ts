@@ -19,7 +19,7 @@ interface Waiting extends Timer {
  *
  * Time advances only with turns. With the `waits` option, it jumps to the next timer when the loop is idle.
  */
-export class TurnLoop implements Clock {
+export class VirtualEventLoop implements Clock {
   #nowMs = TURN_MS;
   #deferred: (() => void)[] = [];
   #running: (() => void)[] = [];

@@ -27,13 +27,13 @@ const CHILDREN = 100;
 const WATCHERS = 100;
 const OPS = 10;
 
-const node = (index: number): string => `/guard/n${String(index % NODES).padStart(7, "0")}`;
+const node = (index: number): string => `/bench/n${String(index % NODES).padStart(7, "0")}`;
 const nodes = (size: number): Request[] => [
-  requests.create("/guard", 0),
+  requests.create("/bench", 0),
   ...Array.from({ length: NODES }, (_, index) => requests.create(node(index), size)),
 ];
 
-interface Busy {
+interface PipelinedOptions {
   readonly servers?: 1 | 3;
   readonly connections?: number;
   readonly window?: number;
@@ -42,7 +42,7 @@ interface Busy {
 }
 
 /** Creates a workload with `window` requests in flight per connection. `of` builds a request from a unique number. */
-function busy(name: string, of: (number: number) => Request, options: Busy = {}): Workload {
+function pipelined(name: string, of: (number: number) => Request, options: PipelinedOptions = {}): Workload {
   const { servers = 1, connections = 50, window = 20, rounds = 1, prepare = nodes(VALUE_BYTES) } = options;
   return {
     name,
@@ -59,7 +59,7 @@ function busy(name: string, of: (number: number) => Request, options: Busy = {})
   };
 }
 
-const alone = { connections: 1, window: 1, rounds: 500 };
+const sequential = { connections: 1, window: 1, rounds: 500 };
 const getData = (number: number): Request => requests.getData(node(number));
 const setData = (number: number): Request => requests.setData(node(number), VALUE_BYTES);
 
@@ -77,24 +77,24 @@ const fanOut: Workload = {
 };
 
 export const workloads: readonly Workload[] = [
-  busy("ping", () => requests.ping()),
-  busy("exists", (number) => requests.exists(node(number))),
-  busy("getData 1 KiB", getData),
-  busy("getData 1 KiB, alone", getData, alone),
-  busy("getChildren of 100", () => requests.getChildren("/guard/parent"), {
+  pipelined("ping", () => requests.ping()),
+  pipelined("exists", (number) => requests.exists(node(number))),
+  pipelined("getData 1 KiB", getData),
+  pipelined("getData 1 KiB, serial", getData, sequential),
+  pipelined("getChildren of 100", () => requests.getChildren("/bench/parent"), {
     prepare: [
-      requests.create("/guard", 0),
-      requests.create("/guard/parent", 0),
+      requests.create("/bench", 0),
+      requests.create("/bench/parent", 0),
       ...Array.from({ length: CHILDREN }, (_, index) =>
-        requests.create(`/guard/parent/child-${String(index).padStart(4, "0")}`, 0),
+        requests.create(`/bench/parent/child-${String(index).padStart(4, "0")}`, 0),
       ),
     ],
   }),
-  busy("setData 1 KiB", setData),
-  busy("setData 1 KiB, alone", setData, alone),
-  busy("create 100 B", (number) => requests.create(`/guard/c${number}`, SMALL_BYTES), { rounds: 5 }),
-  busy("2:1 reads and sets", (number) => (number % 3 === 2 ? setData(number) : getData(number))),
-  busy(
+  pipelined("setData 1 KiB", setData),
+  pipelined("setData 1 KiB, serial", setData, sequential),
+  pipelined("create 100 B", (number) => requests.create(`/bench/c${number}`, SMALL_BYTES), { rounds: 5 }),
+  pipelined("2:1 reads and sets", (number) => (number % 3 === 2 ? setData(number) : getData(number))),
+  pipelined(
     "multi of 10 sets",
     (number) => {
       const paths = Array.from({ length: OPS }, (_, index) => node(number * OPS + index));
@@ -103,5 +103,5 @@ export const workloads: readonly Workload[] = [
     { connections: 10 },
   ),
   fanOut,
-  busy("setData 1 KiB, 3 servers", setData, { servers: 3, connections: 30 }),
+  pipelined("setData 1 KiB, 3 servers", setData, { servers: 3, connections: 30 }),
 ];

@@ -13,7 +13,7 @@ const MAX_FRAME_BYTES = 1 << 21;
 const SESSION_TIMEOUT_MS = 30_000;
 const PASSWORD_BYTES = 16;
 /** The size of a request header (xid and op code). Shorter frames are ignored. */
-const LEAST_REQUEST_BYTES = 8;
+const MIN_REQUEST_BYTES = 8;
 
 export interface BareServerOptions {
   readonly network: Network;
@@ -95,10 +95,10 @@ export class BareServer {
 }
 
 /** Clients whose replies are flushed at the end of this event-loop turn. */
-const gathered: Client[] = [];
+const pendingFlush: Client[] = [];
 
-function flushGathered(): void {
-  for (const client of gathered.splice(0)) client.flush();
+function flushPending(): void {
+  for (const client of pendingFlush.splice(0)) client.flush();
 }
 
 class Client {
@@ -107,8 +107,8 @@ class Client {
   readonly #replyTo: (type: number) => Uint8Array;
   readonly #frames = new FrameBuffer(MAX_FRAME_BYTES);
   #out = new Writer(1 << 12);
-  #isGreeted = false;
-  #isGathered = false;
+  #isConnected = false;
+  #isFlushPending = false;
   /** Number of requests waiting for a group commit. */
   waiting = 0;
 
@@ -124,17 +124,17 @@ class Client {
     const frames = this.#frames;
     frames.append(chunk);
     while (frames.next()) {
-      if (!this.#isGreeted) this.#greet();
-      else if (frames.end - frames.start >= LEAST_REQUEST_BYTES) this.#request(frames.bytes, frames.start, frames.end);
+      if (!this.#isConnected) this.#acceptSession();
+      else if (frames.end - frames.start >= MIN_REQUEST_BYTES) this.#request(frames.bytes, frames.start, frames.end);
     }
     frames.keep();
-    if (this.#isGathered || this.#out.length === 0) return;
-    this.#isGathered = true;
-    if (gathered.push(this) === 1) setImmediate(flushGathered);
+    if (this.#isFlushPending || this.#out.length === 0) return;
+    this.#isFlushPending = true;
+    if (pendingFlush.push(this) === 1) setImmediate(flushPending);
   }
 
-  #greet(): void {
-    this.#isGreeted = true;
+  #acceptSession(): void {
+    this.#isConnected = true;
     const out = this.#out;
     out.int(4 + 4 + 8 + 4 + PASSWORD_BYTES + 1);
     out.int(0);
@@ -164,7 +164,7 @@ class Client {
   }
 
   flush(): void {
-    this.#isGathered = false;
+    this.#isFlushPending = false;
     if (this.#out.length === 0) return;
     this.#connection.write(this.#out.written());
     if (this.#connection.bufferedBytes === 0) this.#out.reset();
@@ -234,7 +234,7 @@ class Log {
       this.#group = this.#spare;
       this.#spare = group;
       const { length } = group.records;
-      await this.#makeRoom(this.#length + length);
+      await this.#preallocate(this.#length + length);
       if (length > 0) await this.#file.writeDurably(group.records.written(), this.#length);
       this.#length += length;
       group.answer();
@@ -242,7 +242,7 @@ class Log {
     this.#syncing = null;
   }
 
-  async #makeRoom(needed: number): Promise<void> {
+  async #preallocate(needed: number): Promise<void> {
     if (needed <= this.#size) return;
     this.#size = needed + STEP_BYTES;
     await this.#file.truncate(this.#size);

@@ -1,4 +1,3 @@
-
 /** How long a server's event loop was blocked, in milliseconds. */
 export interface Stall {
   /** The longest wall-clock delay between two event-loop turns. */
@@ -30,7 +29,7 @@ export interface RunningEnsemble {
  * `candidate` is the system being evaluated, and `baseline` is the system it is compared with. `bare` is a server that
  * only implements the framing and shows the upper bound for Node.js.
  */
-export type Role = "ours" | "theirs" | "bare";
+export type Role = "candidate" | "baseline" | "bare";
 
 /** The recipe benchmarks. See suites/recipes.ts. */
 export type RecipeTask = "lock" | "passedLock" | "queue" | "count" | "countAtOnce" | "cache";
@@ -39,7 +38,7 @@ export interface RecipeLoad {
   /** Duration of the measurement, excluding warm-up. */
   readonly seconds: number;
   /** Number of concurrent waiters, consumers or increments. */
-  readonly crowd: number;
+  readonly concurrency: number;
   /** Number of queue items added at once. */
   readonly batch: number;
 }
@@ -52,13 +51,13 @@ export type Program = readonly [file: string, ...args: string[]];
 /** The command lines that run a target's shell. */
 export interface ShellPrograms {
   /** Runs one zkCli command, or the interactive prompt if there are no arguments. */
-  command(...words: string[]): Program;
+  command(...args: string[]): Program;
   /** Commands that copy a subtree when run in order. They may use `file` for intermediate data. */
   copy(task: { from: string; to: string; file: string }): Program[];
 }
 
 /** A system under test. Each run starts a new process in an empty directory, and targets never run concurrently. */
-export interface Contender {
+export interface Target {
   readonly name: string;
   readonly role: Role;
   /** Starts a server process without waiting until it is ready. Uses a new empty directory by default. */
@@ -72,7 +71,7 @@ export interface Contender {
     load: RecipeLoad,
   ): Promise<Readonly<Record<string, number>>>;
   /** Dumps a transaction log with this target's tool and discards the output. */
-  listLog(file: string): Promise<void>;
+  dumpLog(file: string): Promise<void>;
   /** Runs `vivarium backup` against the admin server of a running server. Vivarium only. */
   backUp?(url: string, folder: string): Promise<void>;
   /** Returns this target's shell commands, installing the shells if necessary. */

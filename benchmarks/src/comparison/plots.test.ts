@@ -7,8 +7,8 @@ test("only the last round is plotted", () => {
   assert.deepEqual(
     linesOf(results, "memory").map(({ role, points }) => [role, points[0]?.[1]]),
     [
-      ["ours", 51],
-      ["theirs", 200],
+      ["candidate", 51],
+      ["baseline", 200],
     ],
   );
 });

@@ -4,7 +4,7 @@
  */
 import * as echarts from "echarts";
 import type { Role } from "./contender.ts";
-import type { DrawnLine, Results } from "./results.ts";
+import type { Results, TargetSeries } from "./results.ts";
 
 const WIDTH = 760;
 const HEIGHT = 420;
@@ -28,7 +28,7 @@ export interface Plot {
 }
 
 /** Converts a quantile to its number of nines (0.99 gives 2), so that each step on the axis is ten times rarer. */
-const nines = (share: number) => -Math.log10(1 - share);
+const nines = (quantile: number) => -Math.log10(1 - quantile);
 const percentileText = (at: number) => `${Number((100 * (1 - 10 ** -at)).toPrecision(6))} %`;
 const thousands = (value: number) => (value >= 1000 ? `${value / 1000} k` : String(value));
 
@@ -60,11 +60,11 @@ export const plots: readonly Plot[] = [
   },
 ];
 
-const colours: Readonly<Record<Role, string>> = { ours: "#1b6ca8", theirs: "#c4572e", bare: "#6b6b6b" };
+const colours: Readonly<Record<Role, string>> = { candidate: "#1b6ca8", baseline: "#c4572e", bare: "#6b6b6b" };
 const strokes = ["solid", "dashed", "dotted"] as const;
 
 /** Returns the series of one plot. If a series was measured in several rounds, the last round is used. */
-export function linesOf({ lines }: Pick<Results, "lines">, plot: string): DrawnLine[] {
+export function linesOf({ lines }: Pick<Results, "lines">, plot: string): TargetSeries[] {
   const last = new Map(lines.filter((line) => line.plot === plot).map((line) => [`${line.role} ${line.name}`, line]));
   return [...last.values()];
 }

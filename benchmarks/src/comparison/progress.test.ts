@@ -4,7 +4,7 @@ import { Progress } from "./progress.ts";
 
 test("the remaining time is estimated from earlier steps of the same kind", () => {
   let nowMs = 0;
-  const steps = [1, 2].flatMap((turn) => ["a", "b"].map((name) => ({ part: "speed", turn, name })));
+  const steps = [1, 2].flatMap((round) => ["a", "b"].map((name) => ({ suite: "speed", round, name })));
   const progress = new Progress(steps, () => nowMs);
   assert.equal(progress.line("reads"), "░░░░░░░░░░░░░░░░░░░░ 0/4 0:00  speed, round 1, a: reads");
   nowMs = 60_000;

@@ -1,7 +1,6 @@
-
 export interface Step {
-  readonly part: string;
-  readonly turn: number;
+  readonly suite: string;
+  readonly round: number;
   readonly name: string;
 }
 
@@ -34,13 +33,13 @@ export class Progress {
   }
 
   /** Formats the progress line. */
-  line(doing: string): string {
+  line(status: string): string {
     const step = this.#steps[this.#at];
-    const share = this.#at / this.#steps.length;
-    const filled = Math.round(share * BAR);
+    const fraction = this.#at / this.#steps.length;
+    const filled = Math.round(fraction * BAR);
     const bar = `${"█".repeat(filled)}${"░".repeat(BAR - filled)}`;
-    const where = step === undefined ? "" : `${step.part}, round ${step.turn}, ${step.name}: `;
-    return `${bar} ${this.#at}/${this.#steps.length} ${clock(this.#nowMs() - this.#startMs)}${this.#left()}  ${where}${doing}`;
+    const where = step === undefined ? "" : `${step.suite}, round ${step.round}, ${step.name}: `;
+    return `${bar} ${this.#at}/${this.#steps.length} ${clock(this.#nowMs() - this.#startMs)}${this.#left()}  ${where}${status}`;
   }
 
   /** Formats the remaining time. A kind of step that has not run yet is assumed to take the mean duration. */
@@ -54,4 +53,4 @@ export class Progress {
   }
 }
 
-const kindOf = ({ part, name }: Step) => `${part} ${name}`;
+const kindOf = ({ suite, name }: Step) => `${suite} ${name}`;

@@ -5,28 +5,28 @@ import { ResultsCollector, resultsText } from "./results.ts";
 
 test("results are serialized as JSON with one measurement per line", () => {
   const about = { date: "2026-01-02", machine: "m", commit: "c", scale: scales.quick };
-  const contenders = [
-    { role: "ours", name: "vivarium" },
-    { role: "theirs", name: "Apache" },
+  const targets = [
+    { role: "candidate", name: "vivarium" },
+    { role: "baseline", name: "Apache" },
   ] as const;
-  const collector = new ResultsCollector(about, contenders);
+  const collector = new ResultsCollector(about, targets);
   const reads = { key: "reads", title: "reads", unit: "ops/s", better: "more" } as const;
-  collector.record({ part: "speed", role: "ours", turn: 1 }, { ...reads, value: 123_456.789 });
-  collector.record({ part: "speed", role: "theirs", turn: 1 }, { ...reads, value: 2 });
-  collector.draw("ours", { plot: "memory", name: "resident", points: [[1, 1 / 3]] });
+  collector.record({ suite: "speed", role: "candidate", round: 1 }, { ...reads, value: 123_456.789 });
+  collector.record({ suite: "speed", role: "baseline", round: 1 }, { ...reads, value: 2 });
+  collector.draw("candidate", { plot: "memory", name: "resident", points: [[1, 1 / 3]] });
   collector.remark("vivarium", "the generator was busy");
   collector.remark("vivarium", "the generator was busy");
   const text = resultsText(collector.results);
   assert.deepEqual(JSON.parse(text), {
     ...about,
-    names: { ours: "vivarium", theirs: "Apache" },
-    figures: { reads: { title: "reads", unit: "ops/s", better: "more", part: "speed" } },
+    names: { candidate: "vivarium", baseline: "Apache" },
+    metrics: { reads: { title: "reads", unit: "ops/s", better: "more", suite: "speed" } },
     measurements: [
-      { role: "ours", turn: 1, key: "reads", value: 123_457 },
-      { role: "theirs", turn: 1, key: "reads", value: 2 },
+      { role: "candidate", round: 1, key: "reads", value: 123_457 },
+      { role: "baseline", round: 1, key: "reads", value: 2 },
     ],
-    lines: [{ plot: "memory", name: "resident", points: [[1, 0.333333]], role: "ours" }],
+    lines: [{ plot: "memory", name: "resident", points: [[1, 0.333333]], role: "candidate" }],
     remarks: ["vivarium: the generator was busy"],
   });
-  assert.ok(text.includes('\n    {"role":"ours","turn":1,"key":"reads","value":123457},\n'));
+  assert.ok(text.includes('\n    {"role":"candidate","round":1,"key":"reads","value":123457},\n'));
 });

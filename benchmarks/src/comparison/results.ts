@@ -1,24 +1,24 @@
 import type { Figure, Unit } from "../../../packages/cli/dist/load-generator/index.js";
-import type { Contender, Role } from "./contender.ts";
-import type { Line, Scale } from "./part.ts";
+import type { Role, Target } from "./contender.ts";
+import type { Scale, Series } from "./part.ts";
 
-export interface FigureInfo {
+export interface MetricInfo {
   readonly title: string;
   readonly unit: Unit;
   readonly better: "more" | "less";
-  readonly part: string;
+  readonly suite: string;
 }
 
 /** One value measured for one target in one round. */
 export interface Measurement {
   readonly role: Role;
   /** One-based. */
-  readonly turn: number;
+  readonly round: number;
   readonly key: string;
   readonly value: number;
 }
 
-export interface DrawnLine extends Line {
+export interface TargetSeries extends Series {
   readonly role: Role;
 }
 
@@ -29,9 +29,9 @@ export interface Results {
   readonly commit: string;
   readonly names: Readonly<Partial<Record<Role, string>>>;
   readonly scale: Scale;
-  readonly figures: Record<string, FigureInfo>;
+  readonly metrics: Record<string, MetricInfo>;
   readonly measurements: Measurement[];
-  readonly lines: DrawnLine[];
+  readonly lines: TargetSeries[];
   /** Caveats to show with the results, without duplicates. */
   readonly remarks: string[];
 }
@@ -44,20 +44,20 @@ export class ResultsCollector {
 
   constructor(
     about: Pick<Results, "date" | "machine" | "commit" | "scale">,
-    contenders: readonly Pick<Contender, "role" | "name">[],
+    targets: readonly Pick<Target, "role" | "name">[],
   ) {
-    const names = Object.fromEntries(contenders.map(({ role, name }) => [role, name]));
-    this.results = { ...about, names, figures: {}, measurements: [], lines: [], remarks: [] };
+    const names = Object.fromEntries(targets.map(({ role, name }) => [role, name]));
+    this.results = { ...about, names, metrics: {}, measurements: [], lines: [], remarks: [] };
   }
 
-  record(where: { part: string; role: Role; turn: number }, { key, title, unit, better, value }: Figure): void {
-    const { part, role, turn } = where;
-    const { figures, measurements } = this.results;
-    figures[key] ??= { title, unit, better, part };
-    measurements.push({ role, turn, key, value: rounded(value) });
+  record(where: { suite: string; role: Role; round: number }, { key, title, unit, better, value }: Figure): void {
+    const { suite, role, round } = where;
+    const { metrics, measurements } = this.results;
+    metrics[key] ??= { title, unit, better, suite };
+    measurements.push({ role, round, key, value: rounded(value) });
   }
 
-  draw(role: Role, line: Line): void {
+  draw(role: Role, line: Series): void {
     const points = line.points.map(([x, y]) => [rounded(x), rounded(y)] as const);
     this.results.lines.push({ ...line, role, points });
   }

@@ -1,8 +1,8 @@
 /** The median, minimum and maximum of a list of values. */
 export interface Spread {
   readonly median: number;
-  readonly least: number;
-  readonly most: number;
+  readonly min: number;
+  readonly max: number;
 }
 
 export function spread(values: readonly number[]): Spread {
@@ -10,10 +10,10 @@ export function spread(values: readonly number[]): Spread {
   const middle = sorted.length / 2;
   const upper = sorted[Math.floor(middle)];
   const lower = sorted[Math.ceil(middle) - 1];
-  const least = sorted[0];
-  const most = sorted.at(-1);
-  if (upper === undefined || lower === undefined || least === undefined || most === undefined) {
+  const min = sorted[0];
+  const max = sorted.at(-1);
+  if (upper === undefined || lower === undefined || min === undefined || max === undefined) {
     throw new RangeError("no values to summarise");
   }
-  return { median: (lower + upper) / 2, least, most };
+  return { median: (lower + upper) / 2, min, max };
 }

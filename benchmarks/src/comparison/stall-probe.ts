@@ -37,19 +37,19 @@ if (isMainThread && file !== undefined) {
     beforeMs = nowMs;
   };
   setInterval(turnEnded, RESOLUTION_MS).unref();
-  const look = () => {
+  const sample = () => {
     const stallMs = delays.count === 0 ? 0 : Math.max(0, delays.max / 1e6 - RESOLUTION_MS);
     const stall: Stall = { stallMs, turnMs: longestTurnMs };
     delays.reset();
     longestTurnMs = 0;
     // After a reset, the histogram's first tick only starts the measurement. Report after that tick.
-    setTimeout(tell, TICK_MS, stall);
+    setTimeout(report, TICK_MS, stall);
   };
-  const tell = (stall: Stall) => {
+  const report = (stall: Stall) => {
     // Write and rename, so that the reader never sees a partial file.
     writeFileSync(`${file}.new`, JSON.stringify(stall));
     renameSync(`${file}.new`, file);
   };
   // Signal handlers run before timers, so wait until a stall that just ended has been recorded.
-  process.on("SIGUSR2", () => setTimeout(look, TICK_MS));
+  process.on("SIGUSR2", () => setTimeout(sample, TICK_MS));
 }

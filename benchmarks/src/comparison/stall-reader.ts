@@ -27,7 +27,8 @@ export function stallReader(file: string): StallReader {
       process.kill(pid, "SIGUSR2");
       const deadline = performance.now() + DEADLINE_MS;
       while (!existsSync(file)) {
-        if (performance.now() > deadline) throw new Error(`process ${pid} did not report its stalls within ${DEADLINE_MS} ms`);
+        if (performance.now() > deadline)
+          throw new Error(`process ${pid} did not report its stalls within ${DEADLINE_MS} ms`);
         await new Promise((resolve) => setTimeout(resolve, POLL_MS));
       }
       return JSON.parse(readFileSync(file, "utf8")) as Stall;

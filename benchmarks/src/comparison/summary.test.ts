@@ -4,14 +4,14 @@ import { goalRows, otherRows } from "./summary.ts";
 import { table } from "./table.ts";
 import { results } from "./testing/results.ts";
 
-const names = { ours: "Vivarium", theirs: "Apache 3.9.5" };
+const names = { candidate: "Vivarium", baseline: "Apache 3.9.5" };
 const near = (value: number | undefined) => (value === undefined ? undefined : Number(value.toFixed(4)));
 
 test("a goal is checked against the ratio of the medians if both sides were measured", () => {
   const rows = goalRows(results).map(({ title, peer, ratio, goal, isReached }) => ({
     title,
     peer: peer?.name ?? peer?.spread.median,
-    ratio: [near(ratio?.median), near(ratio?.least), near(ratio?.most)],
+    ratio: [near(ratio?.median), near(ratio?.min), near(ratio?.max)],
     goal,
     isReached,
   }));
@@ -39,7 +39,7 @@ test("a goal is checked against the ratio of the medians if both sides were meas
 });
 
 test("a metric without a goal gets a row, even if only the candidate has it", () => {
-  const rows = otherRows(results).map(({ title, ours, ratio }) => [title, ours.median, ratio]);
+  const rows = otherRows(results).map(({ title, candidate, ratio }) => [title, candidate.median, ratio]);
   assert.deepEqual(rows, [
     ["getChildren of 10,000 children", 10, undefined],
     ["multis of 10 setData", 5, undefined],
@@ -57,7 +57,7 @@ test("a table has two header lines and one line per row, all of equal length", (
       ?.split("|")
       .map((text) => text.trim())
       .filter((text) => text !== "");
-  assert.deepEqual(cells(0), ["median (least–most)", "unit", "Vivarium", "Apache 3.9.5", "ratio", "goal", "reached"]);
+  assert.deepEqual(cells(0), ["median (min–max)", "unit", "Vivarium", "Apache 3.9.5", "ratio", "goal", "reached"]);
   assert.deepEqual(cells(2), [
     "reads",
     "ops/s",

@@ -9,7 +9,7 @@ import { STALL, TURN } from "./with-server.ts";
 export interface Row {
   readonly title: string;
   readonly unit: Unit;
-  readonly ours: Spread;
+  readonly candidate: Spread;
   /** The reference value. It has a name only if that differs from the column heading. */
   readonly peer?: { readonly name?: string; readonly spread: Spread };
   /** The ratio of the medians (candidate ÷ peer), and its range over the rounds. */
@@ -21,30 +21,30 @@ export interface Row {
 const BARE = "bare Node.js";
 
 /** Returns a metric's value in each round: the median, or the maximum for event-loop stalls and turns. */
-function byTurn({ measurements }: Results, role: Role, key: string): Map<number, number> {
-  const turns = new Map<number, number[]>();
+function byRound({ measurements }: Results, role: Role, key: string): Map<number, number> {
+  const rounds = new Map<number, number[]>();
   for (const one of measurements) {
     if (one.role !== role || one.key !== key) continue;
-    turns.set(one.turn, [...(turns.get(one.turn) ?? []), one.value]);
+    rounds.set(one.round, [...(rounds.get(one.round) ?? []), one.value]);
   }
   const isWorst = key.startsWith(STALL) || key.startsWith(TURN);
   const one = (values: readonly number[]) => (isWorst ? Math.max(...values) : spread(values).median);
-  return new Map([...turns].map(([turn, values]) => [turn, one(values)]));
+  return new Map([...rounds].map(([round, values]) => [round, one(values)]));
 }
 
 /** Returns the ratio of the medians, with the range of the per-round ratios. */
-function ratioOf(ours: Map<number, number>, theirs: Map<number, number>, per = 1): Spread {
-  const median = spread([...ours.values()]).median / spread([...theirs.values()]).median / per;
-  const single = [...ours].flatMap(([turn, value]) => {
-    const other = theirs.get(turn);
+function ratioOf(candidate: Map<number, number>, baseline: Map<number, number>, per = 1): Spread {
+  const median = spread([...candidate.values()]).median / spread([...baseline.values()]).median / per;
+  const single = [...candidate].flatMap(([round, value]) => {
+    const other = baseline.get(round);
     return other === undefined ? [] : [value / other / per];
   });
-  const { least, most } = spread([...single, median]);
-  return { median, least, most };
+  const { min, max } = spread([...single, median]);
+  return { median, min, max };
 }
 
-function goalText({ atLeast, atMost, over, judges }: Goal): string {
-  const sign = over === "nothing" || judges === "median" ? "" : "×";
+function goalText({ atLeast, atMost, relativeTo, appliesTo }: Goal): string {
+  const sign = relativeTo === "none" || appliesTo === "median" ? "" : "×";
   return atLeast === undefined ? `at most ${atMost}${sign}` : `at least ${atLeast}${sign}`;
 }
 
@@ -52,30 +52,37 @@ const reaches = ({ atLeast = Number.NEGATIVE_INFINITY, atMost = Number.POSITIVE_
   value >= atLeast && value <= atMost;
 
 function goalRow(results: Results, goal: Goal): Row[] {
-  const { key, over } = goal;
-  if (over === "nothing" && goal.judges !== "median") return worstRow(results, goal);
-  const info = results.figures[key];
-  const our = byTurn(results, "ours", key);
-  if (info === undefined || our.size === 0) return [];
-  const row = { title: info.title, unit: info.unit, ours: spread([...our.values()]), goal: goalText(goal) };
-  if (over === "nothing") return [{ ...row, isReached: reaches(goal, row.ours.median) }];
-  const their = "role" in over ? byTurn(results, over.role, key) : byTurn(results, "ours", over.key);
-  if (their.size === 0) return [];
-  const ratio = ratioOf(our, their, "per" in over ? over.per : 1);
-  const name = "role" in over ? (over.role === "bare" ? BARE : undefined) : results.figures[over.key]?.title;
-  const peer = { spread: spread([...their.values()]), ...(name === undefined ? {} : { name }) };
-  const judged = goal.judges === "median" ? row.ours : ratio;
+  const { key, relativeTo } = goal;
+  if (relativeTo === "none" && goal.appliesTo !== "median") return worstRow(results, goal);
+  const info = results.metrics[key];
+  const candidateValues = byRound(results, "candidate", key);
+  if (info === undefined || candidateValues.size === 0) return [];
+  const row = {
+    title: info.title,
+    unit: info.unit,
+    candidate: spread([...candidateValues.values()]),
+    goal: goalText(goal),
+  };
+  if (relativeTo === "none") return [{ ...row, isReached: reaches(goal, row.candidate.median) }];
+  const peerValues =
+    "role" in relativeTo ? byRound(results, relativeTo.role, key) : byRound(results, "candidate", relativeTo.key);
+  if (peerValues.size === 0) return [];
+  const ratio = ratioOf(candidateValues, peerValues, "per" in relativeTo ? relativeTo.per : 1);
+  const name =
+    "role" in relativeTo ? (relativeTo.role === "bare" ? BARE : undefined) : results.metrics[relativeTo.key]?.title;
+  const peer = { spread: spread([...peerValues.values()]), ...(name === undefined ? {} : { name }) };
+  const judged = goal.appliesTo === "median" ? row.candidate : ratio;
   return [{ ...row, peer, ratio, isReached: reaches(goal, judged.median) }];
 }
 
 /** Returns a row that checks the worst value of all metrics whose key starts with the goal's key. */
-function worstRow({ figures, measurements }: Results, goal: Goal): Row[] {
-  const values = measurements.filter(({ role, key }) => role === "ours" && key.startsWith(goal.key));
-  const info = Object.entries(figures).find(([key]) => key.startsWith(goal.key))?.[1];
+function worstRow({ metrics, measurements }: Results, goal: Goal): Row[] {
+  const values = measurements.filter(({ role, key }) => role === "candidate" && key.startsWith(goal.key));
+  const info = Object.entries(metrics).find(([key]) => key.startsWith(goal.key))?.[1];
   if (info === undefined || values.length === 0) return [];
-  const ours = spread(values.map(({ value }) => value));
+  const candidate = spread(values.map(({ value }) => value));
   const title = goal.key === STALL ? "longest event-loop stall in any run" : info.title;
-  return [{ title, unit: info.unit, ours, goal: goalText(goal), isReached: reaches(goal, ours.most) }];
+  return [{ title, unit: info.unit, candidate, goal: goalText(goal), isReached: reaches(goal, candidate.max) }];
 }
 
 /** Returns a row for each goal for which both sides were measured. */
@@ -85,16 +92,16 @@ export function goalRows(results: Results): Row[] {
 
 /** Returns a row for each metric without a goal, in the order of measurement. */
 export function otherRows(results: Results, { except = goalsOf(results.scale).map(({ key }) => key) } = {}): Row[] {
-  return Object.entries(results.figures)
+  return Object.entries(results.metrics)
     .filter(([key]) => !except.includes(key))
     .flatMap(([key, { title, unit }]) => {
-      const our = byTurn(results, "ours", key);
-      if (our.size === 0) return [];
-      const row = { title, unit, ours: spread([...our.values()]) };
-      const role = byTurn(results, "theirs", key).size > 0 ? "theirs" : "bare";
-      const their = byTurn(results, role, key);
-      if (their.size === 0) return [row];
-      const peer = { spread: spread([...their.values()]), ...(role === "bare" ? { name: BARE } : {}) };
-      return [{ ...row, peer, ratio: ratioOf(our, their) }];
+      const candidateValues = byRound(results, "candidate", key);
+      if (candidateValues.size === 0) return [];
+      const row = { title, unit, candidate: spread([...candidateValues.values()]) };
+      const role = byRound(results, "baseline", key).size > 0 ? "baseline" : "bare";
+      const peerValues = byRound(results, role, key);
+      if (peerValues.size === 0) return [row];
+      const peer = { spread: spread([...peerValues.values()]), ...(role === "bare" ? { name: BARE } : {}) };
+      return [{ ...row, peer, ratio: ratioOf(candidateValues, peerValues) }];
     });
 }

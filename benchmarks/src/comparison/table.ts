@@ -6,8 +6,8 @@ const amount = (value: number) => {
   return value < 9.995 ? value.toFixed(2) : Math.round(value).toLocaleString("en-US");
 };
 
-function cell({ median, least, most }: Spread, suffix = ""): string {
-  const [middle, from, to] = [amount(median), amount(least), amount(most)];
+function cell({ median, min, max }: Spread, suffix = ""): string {
+  const [middle, from, to] = [amount(median), amount(min), amount(max)];
   return from === to ? `${middle}${suffix}` : `${middle}${suffix} (${from}–${to})`;
 }
 
@@ -20,17 +20,21 @@ const ratioCell = ({ ratio }: Row) => (ratio === undefined ? "" : cell(ratio, "�
 const reachedCell = ({ isReached }: Row) => (isReached === undefined ? "" : isReached ? "yes" : "**no**");
 
 /** Formats rows as an aligned Markdown table. The `goals` option adds the columns "goal" and "reached". */
-export function table(rows: readonly Row[], names: { ours: string; theirs: string }, { goals = false } = {}): string {
+export function table(
+  rows: readonly Row[],
+  names: { candidate: string; baseline: string },
+  { goals = false } = {},
+): string {
   const head = [
-    "median (least–most)",
+    "median (min–max)",
     "unit",
-    names.ours,
-    names.theirs,
+    names.candidate,
+    names.baseline,
     "ratio",
     ...(goals ? ["goal", "reached"] : []),
   ];
   const body = rows.map((row) => {
-    const cells = [row.title, row.unit, cell(row.ours), peerCell(row), ratioCell(row)];
+    const cells = [row.title, row.unit, cell(row.candidate), peerCell(row), ratioCell(row)];
     return goals ? [...cells, row.goal ?? "", reachedCell(row)] : cells;
   });
   const widths = head.map((title, column) => Math.max(title.length, ...body.map((row) => row[column]?.length ?? 0)));

@@ -1,25 +1,25 @@
 /** Starts a server, runs `work` once it is ready, records its stalls, then stops it and removes its data. */
 import { milliseconds } from "../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer, Settings } from "./contender.ts";
-import type { Stage } from "./part.ts";
+import type { RunContext } from "./part.ts";
 import { untilServing } from "./server-view.ts";
 
 export async function withServer(
-  stage: Stage,
+  context: RunContext,
   work: (server: RunningServer) => Promise<void>,
   settings?: Settings,
 ): Promise<void> {
-  const { contender } = stage;
-  const server = await contender.start(undefined, settings);
+  const { target } = context;
+  const server = await target.start(undefined, settings);
   try {
     await untilServing(server.port);
     // Discard the stalls during startup, which delay no client.
     await server.longestStall();
     await work(server);
-    await recordStall(stage, [server]);
+    await recordStall(context, [server]);
   } finally {
     await server.stop();
-    contender.remove(server.dataDir);
+    target.remove(server.dataDir);
   }
 }
 
@@ -28,12 +28,12 @@ export const STALL = "stall.";
 export const TURN = "turn.";
 
 /** Records each server's longest stall since the previous reading. */
-export async function recordStall(stage: Stage, servers: readonly RunningServer[]): Promise<void> {
-  const { part } = stage;
+export async function recordStall(context: RunContext, servers: readonly RunningServer[]): Promise<void> {
+  const { suite } = context;
   for (const server of servers) {
     const stall = await server.longestStall();
     if (stall === undefined) continue;
-    stage.record(milliseconds(`${STALL}${part}`, `longest stall of the event loop: ${part}`, stall.stallMs));
-    stage.record(milliseconds(`${TURN}${part}`, `CPU time of the longest event-loop turn: ${part}`, stall.turnMs));
+    context.record(milliseconds(`${STALL}${suite}`, `longest stall of the event loop: ${suite}`, stall.stallMs));
+    context.record(milliseconds(`${TURN}${suite}`, `CPU time of the longest event-loop turn: ${suite}`, stall.turnMs));
   }
 }

@@ -77,26 +77,26 @@ export async function runLoad(program: string, ports: readonly number[], load: L
   const running = run(program, [...args, "-j"]);
   const busy = watchCpu(running.child.pid);
   const { stdout } = await running.finally(() => busy.stop());
-  return { ...(JSON.parse(stdout) as Omit<LoadResult, "busy">), busy: busy.share() };
+  return { ...(JSON.parse(stdout) as Omit<LoadResult, "busy">), busy: busy.utilization() };
 }
 
 /** Samples the generator's CPU utilization while it runs. */
-function watchCpu(pid: number | undefined): { stop(): void; share(): number } {
-  const shares: number[] = [];
+function watchCpu(pid: number | undefined): { stop(): void; utilization(): number } {
+  const samples: number[] = [];
   let before: { atMs: number; seconds: number } | undefined;
-  const look = () => {
+  const sample = () => {
     const seconds = pid === undefined ? undefined : cpuSecondsIfAlive(pid);
     if (seconds === undefined) return;
     const now = { atMs: performance.now(), seconds };
-    if (before !== undefined) shares.push(((now.seconds - before.seconds) / (now.atMs - before.atMs)) * 1000);
+    if (before !== undefined) samples.push(((now.seconds - before.seconds) / (now.atMs - before.atMs)) * 1000);
     before = now;
   };
-  const timer = setInterval(look, SAMPLE_MS);
+  const timer = setInterval(sample, SAMPLE_MS);
   return {
     stop: () => clearInterval(timer),
     // Ignore the first and last quarter, in which zkload creates znodes and sorts latencies.
-    share() {
-      const middle = shares.slice(Math.floor(shares.length / 4), Math.ceil((shares.length * 3) / 4));
+    utilization() {
+      const middle = samples.slice(Math.floor(samples.length / 4), Math.ceil((samples.length * 3) / 4));
       return middle.length === 0 ? 0 : spread(middle).median;
     },
   };

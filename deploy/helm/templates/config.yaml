@@ -1,4 +1,4 @@
-{{- if lt (int .Values.servers) 1 }}{{ fail "servers: write 1, 3 or 5" }}{{ end }}
+{{- if lt (int .Values.servers) 1 }}{{ fail "servers must be at least 1; use 1, 3 or 5" }}{{ end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -6,7 +6,7 @@ metadata:
 spec:
   serviceName: {{ .Release.Name }}-members
   replicas: {{ .Values.servers }}
-  # The first is not ready without the second. Updates still go one by one.
+  # Start all pods at once, because none is ready without a quorum. Updates still roll one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{ include "vivarium.labels" . }}
@@ -35,7 +35,7 @@ spec:
       containers:
         - name: vivarium
           image: {{ .Values.image | quote }}
-          # Pods count from 0, servers from 1.
+          # Pod ordinals start at 0, and server IDs start at 1.
           command: [sh, -c, 'export ZOO_MY_ID=`expr ${POD##*-} + 1`; exec /docker-entrypoint.sh zkServer.sh start-foreground']
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }

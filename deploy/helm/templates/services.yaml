@@ -1,4 +1,4 @@
-# For clients: the servers that are ready.
+# The client service. It routes only to ready servers.
 apiVersion: v1
 kind: Service
 metadata:
@@ -9,7 +9,7 @@ spec:
   ports:
     - { name: client, port: 2181 }
 ---
-# For the servers, which have to find each other before any is ready.
+# The headless service for the ensemble. Servers must resolve each other before any of them is ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -20,21 +20,21 @@
 const SERVES = /serving clients/;
 const LISTENS = /gateway: listening|http:\/\/127/;
 const npm = 'npm --prefix "$CHECKOUT"';
-const ownPlaces = '--port 2181 --http 9998 --set admin.serverPort=8080 --data-dir "$PWD/data"';
+const explicitOptions = '--port 2181 --http 9998 --set admin.serverPort=8080 --data-dir "$PWD/data"';
 
 /** @type {Rule[]} */
-export const everywhere = [
-  { when: /^npm start$/, as: `${npm} start -- ${ownPlaces}`, apart: true, until: LISTENS },
-  { when: /^(npx )?vivarium server.*/, as: "$& --port 2181", apart: true, until: SERVES },
+export const commonRules = [
+  { when: /^npm start$/, as: `${npm} start -- ${explicitOptions}`, isolated: true, until: LISTENS },
+  { when: /^(npx )?vivarium server.*/, as: "$& --port 2181", isolated: true, until: SERVES },
   { when: /^(npx )?vivarium gateway.*/, as: "$& --port 0", until: LISTENS },
   { when: /^npm (run sim .*--count) \d+/, as: `${npm} $1 2` },
   { when: /^npm(?= run sim )/, as: npm },
   {
-    when: /\bnpm (test|run (check|docs|packages|nodes|interop))\b|^\.ci\/run/,
-    not: "covered by a step of .ci/run",
+    when: /\bnpm (test|run (check|docs|packages|node-versions|interop))\b|^\.ci\/run/,
+    skip: "covered by a step of .ci/run",
   },
-  { when: /^npm run bench\b/, not: "takes minutes and needs an idle machine" },
-  { when: /^npm install/, not: "nothing is published yet; npm run packages installs the tarballs" },
+  { when: /^npm run bench\b/, skip: "takes minutes and needs an idle machine" },
+  { when: /^npm install/, skip: "nothing is published yet; npm run packages installs the tarballs" },
 ];
 
 const nodes = (...paths) => `printf 'create %s 1\\n' ${paths.join(" ")} | vivarium shell zk1:2181`;
@@ -46,17 +46,17 @@ const ensembleOfOne = `mkdir data; echo 1 >data/myid
 const shownCommands = "packages/cli/src/commands/shown-commands.test.ts";
 
 /** @type {Record<string, Fixture>} */
-export const scenes = {
-  "CONTRIBUTING.md": { rules: [{ when: /^npm run fix/, not: "modifies the checkout" }] },
+export const fixtures = {
+  "CONTRIBUTING.md": { rules: [{ when: /^npm run fix/, skip: "modifies the checkout" }] },
   "docs/backup.md": { testedBy: "packages/cli/src/commands/backup/backup-page.test.ts" },
   "docs/bindings.md": { testedBy: "tests/interop/bindings.mjs" },
   "docs/compatibility.md": {
-    rules: [{ when: /^node tests\/interop/, not: "needs Java; npm run interop runs it with fewer seeds" }],
+    rules: [{ when: /^node tests\/interop/, skip: "needs Java; npm run interop runs it with fewer seeds" }],
   },
   "docs/deploy.md": {
     testedBy: "packages/cli/src/commands/service/service-command.test.ts",
     rules: [
-      { when: /^(useradd|cp|systemctl|docker|helm) /, not: "modifies the machine, or needs Docker or Kubernetes" },
+      { when: /^(useradd|cp|systemctl|docker|helm) /, skip: "modifies the machine, or needs Docker or Kubernetes" },
     ],
   },
   "docs/doctor.md": {
@@ -84,7 +84,12 @@ export const scenes = {
   },
   "docs/membership.md": {
     testedBy: "packages/cli/src/commands/membership-page.test.ts",
-    rules: [{ when: /learner_master/, not: "needs an observer connected to a follower; covered by the admin server's tests" }],
+    rules: [
+      {
+        when: /learner_master/,
+        skip: "needs an observer connected to a follower; covered by the admin server's tests",
+      },
+    ],
   },
   "docs/memory.md": {
     rules: [{ when: /(.*) packages\/…/, as: '(cd "$CHECKOUT"; $1 packages/cli/bin/vivarium.js help)' }],
@@ -94,7 +99,7 @@ export const scenes = {
     rules: [
       {
         when: /vivarium migrate|zkServer|^kill/,
-        not: "needs Apache ZooKeeper; covered by tests/interop/membership/migrate.mjs",
+        skip: "needs Apache ZooKeeper; covered by tests/interop/membership/migrate.mjs",
       },
     ],
   },
@@ -107,7 +112,7 @@ export const scenes = {
   "docs/releasing.md": {
     given:
       '(cd "$CHECKOUT"; git ls-files "*package*.json" "scripts/*.mjs" "*/version.ts" "*deploy*" | tar c -T -) | tar x',
-    rules: [{ when: /^git |^npm publish/, not: "publishes a release" }],
+    rules: [{ when: /^git |^npm publish/, skip: "publishes a release" }],
   },
   "docs/shell.md": {
     given: `${nodes("/app", "/app/port", "/app/config")}; ${scripts("backup.sh", "report.sh", "reload.sh")}
@@ -124,9 +129,9 @@ export const scenes = {
       { when: /\.100000001/, as: ".?" },
     ],
   },
-  "docs/testkit-jest.md": { rules: [{ when: /^node /, not: "covered by npm run interop -- --only jest" }] },
+  "docs/testkit-jest.md": { rules: [{ when: /^node /, skip: "covered by npm run interop -- --only jest" }] },
   "docs/testkit-node-test.md": { given: 'cp "$CHECKOUT"/examples/testing-node-test/* .' },
-  "docs/testkit-vitest.md": { rules: [{ when: /^npx /, not: "covered by npm run interop -- --only vitest" }] },
+  "docs/testkit-vitest.md": { rules: [{ when: /^npx /, skip: "covered by npm run interop -- --only vitest" }] },
   "docs/tls.md": {
     before: `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=admin -addext subjectAltName=IP:zk1 -keyout key.pem -out ca.pem
       cat key.pem ca.pem >admin.pem

@@ -9,7 +9,7 @@ import { root } from "../../setup.mjs";
 import { Terminal } from "./terminal.mjs";
 
 /** The client, admin, gateway, quorum and election ports, and those of the tutorial's two service instances. */
-const USUAL_PORTS = [2181, 8080, 9998, 2888, 3888, 8001, 8002];
+const DEFAULT_PORTS = [2181, 8080, 9998, 2888, 3888, 8001, 8002];
 
 const zooCfg = `dataDir=data
 clientPort=2181
@@ -29,9 +29,9 @@ gateway.port=9998
  * Creates a sandbox with a zoo.cfg but no running server. It is removed when the test ends. In its terminals, $CHECKOUT
  * is the repository root.
  */
-export async function newStage(t) {
+export async function createSandbox(t) {
   const folder = mkdtempSync(join(tmpdir(), "vivarium-page-"));
-  const ports = await freePorts(USUAL_PORTS.length);
+  const ports = await freePorts(DEFAULT_PORTS.length);
   const terminals = [];
   t.after(async () => {
     await Promise.all(terminals.map((terminal) => terminal.close()));
@@ -39,10 +39,10 @@ export async function newStage(t) {
   });
 
   /** Replaces the hosts, ports and paths in text from a page with those of this sandbox. */
-  const here = (text) =>
+  const localize = (text) =>
     text
       .replace(/\b(zk\d|host-\d)\b/g, "127.0.0.1")
-      .replace(/\b\d{4}\b/g, (port) => ports[USUAL_PORTS.indexOf(Number(port))] ?? port)
+      .replace(/\b\d{4}\b/g, (port) => ports[DEFAULT_PORTS.indexOf(Number(port))] ?? port)
       .replaceAll("/etc/zookeeper/", "")
       .replaceAll("/var/lib/zookeeper", "data")
       .replaceAll("npx vivarium", "vivarium");
@@ -55,6 +55,6 @@ export async function newStage(t) {
   }
 
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
-  writeFileSync(join(folder, "zoo.cfg"), here(zooCfg));
-  return { folder, here, newTerminal };
+  writeFileSync(join(folder, "zoo.cfg"), localize(zooCfg));
+  return { folder, localize, newTerminal };
 }

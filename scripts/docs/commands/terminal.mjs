@@ -3,7 +3,7 @@ import { once } from "node:events";
 import process from "node:process";
 
 /** The default timeout of a command, long enough for a heavily loaded machine. */
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 /** The notice that bash prints, at an unpredictable time, when a signal terminates a job. */
 const JOB_NOTICE = /^bash: line \d+: +\d+ (Killed|Terminated).*\n/gm;
 
@@ -21,7 +21,7 @@ export class Terminal {
   #bash;
   #closed;
   #text = "";
-  #typed = 0;
+  #commandCount = 0;
 
   /** @param {{cwd: string, env?: NodeJS.ProcessEnv}} options */
   constructor(options) {
@@ -38,13 +38,13 @@ export class Terminal {
    * @returns {Promise<string>} The output.
    * @throws If the exit code is unexpected or the output does not appear in time.
    */
-  async type(command, { output = /^/, code = 0, patienceMs = PATIENCE_MS } = {}) {
+  async run(command, { output = /^/, code = 0, timeoutMs = TIMEOUT_MS } = {}) {
     this.#text = "";
     // The end marker is numbered, so that a late marker from a timed-out command is not mistaken for this one.
-    const mark = `␄${++this.#typed}:`;
+    const mark = `␄${++this.#commandCount}:`;
     const end = new RegExp(`${mark}(\\d+)\n`);
     this.#bash.stdin.write(`{ ${command}\n} </dev/null 2>&1; echo "${mark}$?"\n`);
-    const signal = AbortSignal.timeout(patienceMs);
+    const signal = AbortSignal.timeout(timeoutMs);
     for (;;) {
       const ended = end.exec(this.#text);
       const printed = this.#text.replace(end, "").replace(JOB_NOTICE, "");

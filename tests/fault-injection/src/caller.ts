@@ -21,7 +21,7 @@ export interface Session {
   readonly password: Uint8Array;
 }
 
-export interface CallerOptions {
+export interface CheckingClientOptions {
   readonly port: number;
   /** A session to resume. Default: a new session. */
   readonly session?: Session;
@@ -43,29 +43,29 @@ interface Waiter {
  * closes. The client checks that replies arrive in request order and that zxids never decrease. It retains no packets,
  * so it is suitable for long tests.
  */
-export class Caller {
+export class CheckingClient {
   /** Watch events received. */
   events = 0;
   readonly #client: RawClient;
   readonly #waiting: Waiter[] = [];
   /** Frames queued in the current event-loop turn. They are sent in one write. */
-  #leaving: Uint8Array[] = [];
+  #outgoing: Uint8Array[] = [];
   #closed: Error | null = null;
   #xid = 0;
   /** The highest zxid in any reply. */
   #lastZxid = 0;
   /** Called when the ConnectResponse arrives or the connection fails. */
-  #greeted: (error?: Error) => void = () => {};
+  #onHandshake: (error?: Error) => void = () => {};
 
   private constructor(port: number) {
     const connection = network.connect({ host: "127.0.0.1", port });
     this.#client = new RawClient(connection);
-    this.#client.onPacket = (packet) => this.#hear(packet);
+    this.#client.onPacket = (packet) => this.#onPacket(packet);
     const { onData } = connection;
     connection.onData = (chunk) => {
       try {
         onData(chunk);
-        if (this.#client.greeting !== undefined) this.#greeted();
+        if (this.#client.greeting !== undefined) this.#onHandshake();
       } catch (error) {
         this.#end(error as Error);
       }
@@ -74,21 +74,26 @@ export class Caller {
   }
 
   /** @throws ConnectionLost, or SessionExpired if the session cannot be resumed. */
-  static async connect({ port, session, sessionTimeoutMs = 30_000, tls }: CallerOptions): Promise<Caller> {
-    const caller = new Caller(port);
-    const client = caller.#client;
+  static async connect({
+    port,
+    session,
+    sessionTimeoutMs = 30_000,
+    tls,
+  }: CheckingClientOptions): Promise<CheckingClient> {
+    const client = new CheckingClient(port);
+    const raw = client.#client;
     const resumed = session === undefined ? {} : { sessionId: session.id, passwd: session.password };
     await new Promise<void>((resolve, reject) => {
-      caller.#greeted = (error) => (error === undefined ? resolve() : reject(error));
-      const { connection } = client;
-      const begin = () => client.sendHello({ timeOut: sessionTimeoutMs, ...resumed });
+      client.#onHandshake = (error) => (error === undefined ? resolve() : reject(error));
+      const { connection } = raw;
+      const begin = () => raw.sendHello({ timeOut: sessionTimeoutMs, ...resumed });
       connection.onConnect = tls === undefined ? begin : () => secure(connection, tls, begin);
     });
-    if ((client.greeting?.timeOut ?? 0) <= 0) {
-      caller.destroy();
+    if ((raw.greeting?.timeOut ?? 0) <= 0) {
+      client.destroy();
       throw new SessionExpired("the server reports that the session has expired");
     }
-    return caller;
+    return client;
   }
 
   get session(): Session {
@@ -109,8 +114,8 @@ export class Caller {
         return;
       }
       this.#waiting.push({ xid, type, resolve, reject });
-      if (this.#leaving.length === 0) queueMicrotask(() => this.#flush());
-      this.#leaving.push(requestFrame({ type, record }, xid));
+      if (this.#outgoing.length === 0) queueMicrotask(() => this.#flush());
+      this.#outgoing.push(requestFrame({ type, record }, xid));
     });
   }
 
@@ -120,12 +125,12 @@ export class Caller {
   }
 
   #flush(): void {
-    const frames = this.#leaving;
-    this.#leaving = [];
+    const frames = this.#outgoing;
+    this.#outgoing = [];
     if (this.#closed === null) this.#client.sendBytes(Buffer.concat(frames));
   }
 
-  #hear(packet: Packet): void {
+  #onPacket(packet: Packet): void {
     if (this.#closed !== null) return;
     if (packet.kind === "event") {
       this.events++;
@@ -152,7 +157,7 @@ export class Caller {
     if (this.#closed !== null) return;
     this.#closed = error;
     this.#client.connection.destroy();
-    this.#greeted(error);
+    this.#onHandshake(error);
     for (const waiter of this.#waiting.splice(0)) waiter.reject(error);
   }
 }
@@ -161,6 +166,6 @@ function secure(connection: Connection, tls: SecureContextOptions, onSecure: () 
   connection.onConnect = onSecure;
   const options = { ...tls, servername: "localhost" };
   startTls(connection, {
-    wrap: (socket, tellSecure) => connectTls({ ...options, socket }).once("secureConnect", tellSecure),
+    wrap: (socket, onHandshake) => connectTls({ ...options, socket }).once("secureConnect", onHandshake),
   });
 }

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { Caller } from "./caller.ts";
+import { CheckingClient } from "./caller.ts";
 
 /** The entry point of the `vivarium` command. */
 export const COMMAND = fileURLToPath(new URL("../../../packages/cli/bin/vivarium.js", import.meta.url));
@@ -64,7 +64,7 @@ export class ServerProcess {
     while (performance.now() - this.#startedMs < START_DEADLINE_MS) {
       if (this.#ended) throw new Error(`the server exited (${await this.#exit}) before it was ready:\n${this.#output}`);
       try {
-        const client = await Caller.connect({ port: this.port });
+        const client = await CheckingClient.connect({ port: this.port });
         const tookMs = performance.now() - this.#startedMs;
         client.destroy();
         return tookMs;
@@ -76,11 +76,11 @@ export class ServerProcess {
   }
 
   /** Waits until the output contains this text. */
-  async said(words: string): Promise<void> {
+  async waitForOutput(text: string): Promise<void> {
     const untilMs = performance.now() + START_DEADLINE_MS;
-    while (!this.#output.includes(words)) {
+    while (!this.#output.includes(text)) {
       if (this.#ended || performance.now() > untilMs)
-        throw new Error(`the server did not print "${words}":\n${this.#output}`);
+        throw new Error(`the server did not print "${text}":\n${this.#output}`);
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
   }

@@ -1,12 +1,12 @@
 import net from "node:net";
 
-const COMES_BACK_MS = 500;
+const RECONNECT_MS = 500;
 
 /** A connection that sends nothing and reconnects whenever the server closes it. */
-export class Stranger {
+export class IdleConnection {
   readonly #port: number;
   #socket: net.Socket | null = null;
-  #isGone = false;
+  #isClosed = false;
 
   constructor(port: number) {
     this.#port = port;
@@ -14,14 +14,14 @@ export class Stranger {
   }
 
   #connect(): void {
-    if (this.#isGone) return;
+    if (this.#isClosed) return;
     this.#socket = net.connect({ port: this.#port, host: "127.0.0.1" });
     this.#socket.on("error", () => {});
-    this.#socket.on("close", () => setTimeout(() => this.#connect(), COMES_BACK_MS));
+    this.#socket.on("close", () => setTimeout(() => this.#connect(), RECONNECT_MS));
   }
 
-  leave(): void {
-    this.#isGone = true;
+  close(): void {
+    this.#isClosed = true;
     this.#socket?.destroy();
   }
 }

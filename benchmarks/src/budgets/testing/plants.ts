@@ -1,36 +1,36 @@
 import type { Connection, Network } from "@vivarium/core/runtime";
-import type { Plant } from "../stage.ts";
+import type { Regression } from "../stage.ts";
 
-const nothing = (): void => {};
+const noop = (): void => {};
 
 /** Adds work to every transaction that the server applies. */
 const forEachWrite =
-  (act: (ports: Parameters<Plant>[0]) => () => void): Plant =>
+  (act: (ports: Parameters<Regression>[0]) => () => void): Regression =>
   (ports) => ({ ...ports, onApplied: act(ports) });
 
 /** Keeps the latest closure reachable, so that V8 cannot optimize the allocation away. */
-let kept: () => unknown = nothing;
+let kept: () => unknown = noop;
 
 /** Small performance regressions that the budget check must detect. */
-export const plants = {
+export const regressions = {
   none: (ports) => ports,
-  "copies what arrives": (ports) => ({ ...ports, network: copying(ports.network) }),
+  "copies its input": (ports) => ({ ...ports, network: copying(ports.network) }),
   "a closure per write": forEachWrite(() => {
     let count = 0;
     return () => {
       const number = count++;
-      kept = () => number + Number(kept === nothing);
+      kept = () => number + Number(kept === noop);
     };
   }),
-  "another turn per write": forEachWrite(
+  "a deferred callback per write": forEachWrite(
     ({ clock }) =>
       () =>
-        clock?.defer(nothing),
+        clock?.defer(noop),
   ),
   "a timer per write": forEachWrite(
     ({ clock }) =>
       () =>
-        clock?.setTimer(1000, nothing).cancel(),
+        clock?.setTimer(1000, noop).cancel(),
   ),
   "syncs twice": (ports) => {
     const { disk } = ports;
@@ -45,9 +45,9 @@ export const plants = {
     };
     return { ...ports, disk: { ...disk, open } };
   },
-} satisfies Record<string, Plant>;
+} satisfies Record<string, Regression>;
 
-export type PlantName = keyof typeof plants;
+export type RegressionName = keyof typeof regressions;
 
 function copying(network: Network | undefined): Network {
   if (network === undefined) throw new Error("the environment has no network to wrap");

@@ -9,7 +9,7 @@ import {
   seconds,
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import { driveServer } from "../load-server.ts";
-import { oneTurn, type Part } from "../part.ts";
+import { oneRound, type Suite } from "../part.ts";
 import { adminSettings, hostsOf, network, settle, untilServing } from "../server-view.ts";
 import { recordStall } from "../with-server.ts";
 import { filledPath } from "./memory.ts";
@@ -17,21 +17,21 @@ import { filledPath } from "./memory.ts";
 const ZNODE_BYTES = 100;
 const POLL_MS = 10;
 /** A light load with one request in flight per connection, so that stalls show up as latency. */
-const CROWD = { connections: 4, window: 1, seconds: 1 };
+const LOAD = { connections: 4, window: 1, seconds: 1 };
 
 /** Measures how long a backup of a running server takes, and its effect on request latency. */
-export const archive: Part = {
+export const archive: Suite = {
   name: "archive",
   about:
     "the first backup of a large tree, by archive.folder and by vivarium backup over HTTP, and its effect on latency",
-  roles: ["ours"],
-  turns: oneTurn,
-  async run(stage) {
-    const { contender, record, scale, doing } = stage;
-    let server = await contender.start();
+  roles: ["candidate"],
+  rounds: oneRound,
+  async run(context) {
+    const { target, record, scale, setStatus } = context;
+    let server = await target.start();
     try {
       await untilServing(server.port);
-      doing("filling");
+      setStatus("filling");
       const [address] = hostsOf(server);
       if (address === undefined) throw new RangeError("no server");
       const session = await LoadSession.open(network, address);
@@ -40,7 +40,7 @@ export const archive: Part = {
       await server.stop();
       const folder = join(server.dataDir, "archive");
       const admin = await adminSettings();
-      server = await contender.start(server.dataDir, {
+      server = await target.start(server.dataDir, {
         ...admin.settings,
         "archive.folder": folder,
         "archive.interval": 8000,
@@ -54,33 +54,35 @@ export const archive: Part = {
         void Promise.allSettled([work]).then(() => (isDone = true));
         let slowestUs = 0;
         while (!isDone) {
-          const { all } = await driveServer(stage, key, server, { traffic, ...CROWD });
+          const { all } = await driveServer(context, key, server, { traffic, ...LOAD });
           slowestUs = Math.max(slowestUs, all.percentileUs(0.99));
         }
         record(seconds(key, title, (await work) / 1000));
         record(
-          microseconds(`${key}.p99`, "reads and writes during the backup, 99th percentile of the worst second", slowestUs),
+          microseconds(
+            `${key}.p99`,
+            "reads and writes during the backup, 99th percentile of the worst second",
+            slowestUs,
+          ),
         );
-        await recordStall({ ...stage, part: key }, [server]);
+        await recordStall({ ...context, suite: key }, [server]);
       };
       const znodes = `${scale.znodes.toLocaleString("en-US")} znodes`;
       await underLoad("archive", `archiving ${znodes} for the first time`, durationOf(folder));
       const startMs = performance.now();
-      const backup = contender
-        .backUp?.(admin.url, join(server.dataDir, "backup"))
-        .then(() => performance.now() - startMs);
+      const backup = target.backUp?.(admin.url, join(server.dataDir, "backup")).then(() => performance.now() - startMs);
       if (backup !== undefined) await underLoad("backup", `a backup of ${znodes} over HTTP`, backup);
     } finally {
       await server.stop();
-      contender.remove(server.dataDir);
+      target.remove(server.dataDir);
     }
   },
 };
 
 /** Returns the milliseconds from the creation of the folder until its first backup is complete. */
 async function durationOf(folder: string): Promise<number> {
-  const until = async (isSo: () => boolean) => {
-    while (!isSo()) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  const until = async (condition: () => boolean) => {
+    while (!condition()) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     return performance.now();
   };
   const startMs = await until(() => existsSync(folder));

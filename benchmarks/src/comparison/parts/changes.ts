@@ -10,20 +10,20 @@ import {
 } from "@vivarium/core/protocol";
 import { dataOf, LoadSession, milliseconds, ServerError } from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer } from "../contender.ts";
-import { oneTurn, type Part } from "../part.ts";
+import { oneRound, type Suite } from "../part.ts";
 import { HOST, modeOf, network } from "../server-view.ts";
 
 /** Number of times that each change is measured. */
-const ROUNDS = 7;
+const REPETITIONS = 7;
 /** Pause between a client's writes. At full speed, the gaps would measure the disk. */
 const PAUSE_MS = 1;
 const QUIET_MS = 500;
 const RETRY_MS = 5;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 /** How long to wait for a reconfig to take effect before retrying. Its response may be lost even if it succeeded. */
-const ASK_AGAIN_MS = 2000;
-const LOOK_MS = 20;
-const PASSING: readonly number[] = [ErrorCode.NEWCONFIGNOQUORUM, ErrorCode.RECONFIGINPROGRESS];
+const RESEND_MS = 2000;
+const POLL_MS = 20;
+const TRANSIENT_ERRORS: readonly number[] = [ErrorCode.NEWCONFIGNOQUORUM, ErrorCode.RECONFIGINPROGRESS];
 
 const settings = { reconfigEnabled: true, standaloneEnabled: false, skipACL: "yes" };
 
@@ -94,7 +94,7 @@ class Members {
 
   /** Returns the configuration lines of the voting members, by ID. */
   async voters(): Promise<Map<number, string>> {
-    const reader = await this.#ask(OpCode.getData, (writer) => {
+    const reader = await this.#requestLeader(OpCode.getData, (writer) => {
       WatchedPathRequest.write(writer, { path: "/zookeeper/config", watch: false });
     });
     const text = Buffer.from(GetDataResponse.read(reader).data ?? []).toString();
@@ -110,25 +110,25 @@ class Members {
    *
    * @throws ServerError if the reconfig fails permanently.
    */
-  async change(request: { joining?: string; leaving?: string }, isSo: () => Promise<boolean>): Promise<void> {
+  async change(request: { joining?: string; leaving?: string }, isApplied: () => Promise<boolean>): Promise<void> {
     const { joining: joiningServers = null, leaving: leavingServers = null } = request;
-    const whole = { joiningServers, leavingServers, newMembers: null, curConfigId: -1 };
-    for (const deadlineMs = performance.now() + PATIENCE_MS; performance.now() < deadlineMs; ) {
+    const reconfig = { joiningServers, leavingServers, newMembers: null, curConfigId: -1 };
+    for (const deadlineMs = performance.now() + TIMEOUT_MS; performance.now() < deadlineMs; ) {
       try {
-        await this.#ask(OpCode.reconfig, (writer) => ReconfigRequest.write(writer, whole));
+        await this.#requestLeader(OpCode.reconfig, (writer) => ReconfigRequest.write(writer, reconfig));
       } catch (error) {
-        if (error instanceof ServerError && !PASSING.includes(error.code)) throw error;
+        if (error instanceof ServerError && !TRANSIENT_ERRORS.includes(error.code)) throw error;
       }
-      for (let waitedMs = 0; waitedMs < ASK_AGAIN_MS; waitedMs += LOOK_MS) {
-        if (await isSo().catch(() => false)) return;
-        await wait(LOOK_MS);
+      for (let waitedMs = 0; waitedMs < RESEND_MS; waitedMs += POLL_MS) {
+        if (await isApplied().catch(() => false)) return;
+        await wait(POLL_MS);
       }
     }
-    throw new Error(`the membership did not change within ${PATIENCE_MS} ms`);
+    throw new Error(`the membership did not change within ${TIMEOUT_MS} ms`);
   }
 
   /** Sends one request to the leader in a new session. */
-  async #ask(type: number, write: (writer: Writer) => void): Promise<Reader> {
+  async #requestLeader(type: number, write: (writer: Writer) => void): Promise<Reader> {
     const leader = this.#servers[(await this.leader()) - 1];
     if (leader === undefined) throw new Error("the ensemble has no leader");
     const address = { host: HOST, port: leader.port };
@@ -138,14 +138,14 @@ class Members {
 }
 
 /** Transfers leadership. Apache ZooKeeper has no such request, so its leader is demoted to an observer instead. */
-async function handOver(members: Members, from: number, to: number): Promise<void> {
-  const isAnother = async () => ![0, from].includes(await members.leader());
+async function transferLeadership(members: Members, from: number, to: number): Promise<void> {
+  const hasNewLeader = async () => ![0, from].includes(await members.leader());
   try {
-    await members.change({ joining: `leader=${to}` }, isAnother);
+    await members.change({ joining: `leader=${to}` }, hasNewLeader);
   } catch (error) {
     if (!(error instanceof ServerError)) throw error;
     const line = (await members.voters()).get(from)?.replace(":participant", ":observer");
-    await members.change({ joining: line ?? "" }, isAnother);
+    await members.change({ joining: line ?? "" }, hasNewLeader);
   }
 }
 
@@ -153,18 +153,18 @@ async function handOver(members: Members, from: number, to: number): Promise<voi
  * Measures write unavailability during dynamic reconfiguration: removing a follower, adding it back, and transferring
  * leadership. One client per server writes continuously and resumes its session on the next server after a disconnect.
  */
-export const changes: Part = {
+export const changes: Suite = {
   name: "changes",
   about: "three servers: write unavailability while a server leaves, joins or takes over leadership",
-  roles: ["ours", "theirs"],
-  turns: oneTurn,
-  async run({ contender, record, doing }) {
-    doing("starting three servers");
-    const { servers, end } = await contender.startEnsemble(settings);
+  roles: ["candidate", "baseline"],
+  rounds: oneRound,
+  async run({ target, record, setStatus }) {
+    setStatus("starting three servers");
+    const { servers, end } = await target.startEnsemble(settings);
     const members = new Members(servers);
     const writers = new Writers(servers);
     const measure = async (key: string, title: string, change: () => Promise<void>) => {
-      doing(title);
+      setStatus(title);
       await wait(QUIET_MS);
       writers.takeGap();
       await change();
@@ -172,7 +172,7 @@ export const changes: Part = {
       record(milliseconds(`changes.${key}`, `longest time without a write: ${title}`, writers.takeGap()));
     };
     try {
-      for (let round = 0; round < ROUNDS; round++) {
+      for (let repetition = 0; repetition < REPETITIONS; repetition++) {
         const all = await members.voters();
         const leader = await members.leader();
         const other = (leader % servers.length) + 1;
@@ -183,7 +183,7 @@ export const changes: Part = {
         await measure("add", "a server joins", () =>
           members.change({ joining: all.get(other) ?? "" }, () => votes(other)),
         );
-        await measure("handOver", "leadership transfer", () => handOver(members, leader, other));
+        await measure("handOver", "leadership transfer", () => transferLeadership(members, leader, other));
         if (!(await votes(leader))) await members.change({ joining: all.get(leader) ?? "" }, () => votes(leader));
       }
     } finally {

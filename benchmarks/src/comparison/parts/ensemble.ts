@@ -1,23 +1,24 @@
 import { megabytes, microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
-import { everyTurn, type Part } from "../part.ts";
+import { allRounds, type Suite } from "../part.ts";
 import { residentMegabytes, settle } from "../server-view.ts";
 import { recordStall } from "../with-server.ts";
 
-const crowd = { connections: 30, window: 20, sizeBytes: 1024 };
+const pipelined = { connections: 30, window: 20, sizeBytes: 1024 };
 const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + value, 0) / values.length;
 
 /** Measures a three-server ensemble on one machine. Memory is sampled after the load. */
-export const ensemble: Part = {
+export const ensemble: Suite = {
   name: "ensemble",
   about: "three servers: reads, writes and 2:1 with 30 connections × 20 in flight, and memory per server",
-  roles: ["ours", "theirs"],
-  turns: everyTurn,
-  async run(stage) {
-    const { record } = stage;
-    stage.doing("starting three servers");
-    const { servers, end } = await stage.contender.startEnsemble();
-    const load = (doing: string, readPercent: number) => loadServers(stage, doing, servers, { ...crowd, readPercent });
+  roles: ["candidate", "baseline"],
+  rounds: allRounds,
+  async run(context) {
+    const { record } = context;
+    context.setStatus("starting three servers");
+    const { servers, end } = await context.target.startEnsemble();
+    const load = (activity: string, readPercent: number) =>
+      loadServers(context, activity, servers, { ...pipelined, readPercent });
     try {
       for (const server of servers) await server.longestStall();
       await load("warming up", 50);
@@ -29,7 +30,7 @@ export const ensemble: Part = {
       await settle();
       const resident = mean(servers.map(({ pid }) => residentMegabytes(pid)));
       record(megabytes("ensemble.memory", "three servers: mean memory per server", resident));
-      await recordStall(stage, servers);
+      await recordStall(context, servers);
     } finally {
       await end();
     }

@@ -2,7 +2,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { LoadSession, makeNode, milliseconds } from "../../../../packages/cli/dist/load-generator/index.js";
 import type { Settings } from "../contender.ts";
 import { loadServers } from "../load-server.ts";
-import { fewerTurns, type Part, type Stage } from "../part.ts";
+import { halfTheRounds, type RunContext, type Suite } from "../part.ts";
 import { hostsOf, network, untilServing } from "../server-view.ts";
 
 const LOAD = { connections: 30, window: 20, sizeBytes: 1024, readPercent: 50 };
@@ -20,7 +20,7 @@ function detecting(kind: string, marginMs: number): { title: string; settings: S
   return { title, settings: { syncLimit: 5, "failureDetector.leader": `${title} warmUp=3` } };
 }
 
-const WAYS = [
+const CONFIGURATIONS = [
   { key: "usual", title: "syncLimit=5", settings: { syncLimit: 5 } },
   { key: "shortest", title: "syncLimit=1", settings: { syncLimit: 1 } },
   { key: "phi", ...detecting("phi", FAILOVER_MARGINS_MS.short) },
@@ -37,44 +37,44 @@ const WAYS = [
  * from a simulated day with bursts of congestion. The real network here has no congestion, and any false positive,
  * under load or idle, fails the run.
  */
-export const failover: Part = {
+export const failover: Suite = {
   name: "failover",
   about: "three servers: failover time after the leader stops responding, with fixed timeouts and with phi",
-  roles: ["ours"],
-  turns: fewerTurns,
-  async run(stage) {
-    for (const { key, title, settings } of WAYS) {
-      const tookMs = await failoverMs(stage, title, settings);
-      stage.record(milliseconds(`failover.${key}`, `failover with ${title}, no false positives`, tookMs));
+  roles: ["candidate"],
+  rounds: halfTheRounds,
+  async run(context) {
+    for (const { key, title, settings } of CONFIGURATIONS) {
+      const tookMs = await failoverMs(context, title, settings);
+      context.record(milliseconds(`failover.${key}`, `failover with ${title}, no false positives`, tookMs));
     }
   },
 };
 
-async function failoverMs(stage: Stage, title: string, settings: Settings): Promise<number> {
-  const ensemble = await stage.contender.startEnsemble(settings);
-  const witnesses: LoadSession[] = [];
+async function failoverMs(context: RunContext, title: string, settings: Settings): Promise<number> {
+  const ensemble = await context.target.startEnsemble(settings);
+  const followerSessions: LoadSession[] = [];
   try {
     const leader = await ensemble.leader();
     const followers = ensemble.servers.filter((server) => server !== leader);
-    for (const address of hostsOf(...followers)) witnesses.push(await LoadSession.open(network, address));
-    await loadServers(stage, title, ensemble.servers, LOAD);
+    for (const address of hostsOf(...followers)) followerSessions.push(await LoadSession.open(network, address));
+    await loadServers(context, title, ensemble.servers, LOAD);
     await wait(REST_MS);
     // A follower that suspects its leader disconnects its clients, so these writes would fail.
-    await Promise.all(witnesses.map((session) => makeNode(session, "/before"))).catch((cause) => {
+    await Promise.all(followerSessions.map((session) => makeNode(session, "/before"))).catch((cause) => {
       throw new Error(`false positive with ${title}: a healthy leader was declared dead`, { cause });
     });
     process.kill(leader.pid, "SIGSTOP");
     const diedMs = performance.now();
     try {
       // These writes fail when the followers drop their connections. A client that connected earlier would block too.
-      await Promise.allSettled(witnesses.map((session) => makeNode(session, "/meanwhile")));
+      await Promise.allSettled(followerSessions.map((session) => makeNode(session, "/meanwhile")));
       await Promise.all(followers.map(({ port }) => untilServing(port, "/after")));
       return performance.now() - diedMs;
     } finally {
       process.kill(leader.pid, "SIGKILL");
     }
   } finally {
-    for (const session of witnesses) session.drop();
+    for (const session of followerSessions) session.drop();
     await ensemble.end();
   }
 }

@@ -1,5 +1,5 @@
 /** All suites, in the order in which they run. */
-import type { Part } from "../part.ts";
+import type { Suite } from "../part.ts";
 import { archive } from "./archive.ts";
 import { changes } from "./changes.ts";
 import { curves } from "./curves.ts";
@@ -11,14 +11,14 @@ import { metrics } from "./metrics.ts";
 import { observers } from "./observers.ts";
 import { opening } from "./opening.ts";
 import { recipes } from "./recipes.ts";
-import { shellParts } from "./shell.ts";
+import { shellSuites } from "./shell.ts";
 import { snapshots } from "./snapshots.ts";
 import { speed } from "./speed.ts";
 import { start } from "./start.ts";
 import { handshakes, tls } from "./tls.ts";
-import { workloadParts } from "./workloads.ts";
+import { workloadSuites } from "./workloads.ts";
 
-export const parts: readonly Part[] = [
+export const suites: readonly Suite[] = [
   speed,
   tls,
   handshakes,
@@ -32,9 +32,9 @@ export const parts: readonly Part[] = [
   failover,
   opening,
   start,
-  ...workloadParts,
+  ...workloadSuites,
   recipes,
   logs,
-  ...shellParts,
+  ...shellSuites,
   curves,
 ];

@@ -9,7 +9,7 @@ import {
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer } from "../contender.ts";
 import { driveServer, loadServers } from "../load-server.ts";
-import { fewerTurns, type Part, type Stage } from "../part.ts";
+import { halfTheRounds, type RunContext, type Suite } from "../part.ts";
 import { hostsOf, network, peakMegabytes, residentMegabytes, settle, untilServing } from "../server-view.ts";
 import { recordStall } from "../with-server.ts";
 
@@ -18,7 +18,7 @@ const FOLDER = 1000;
 const ROOT = "/fill";
 /** Number of points in the plot. */
 const SAMPLES = 20;
-const CROWD = { connections: 50, window: 20, sizeBytes: ZNODE_BYTES };
+const LOAD = { connections: 50, window: 20, sizeBytes: ZNODE_BYTES };
 
 /**
  * Returns the path of the nth znode: first the root, then groups of 1,000 in which the parent precedes its children.
@@ -34,48 +34,54 @@ export function filledPath(index: number): string {
  * Measures a server with a large tree: fill rate, peak memory, restart time, memory after the restart, and throughput
  * relative to a tree of 1,000 znodes.
  */
-export const memory: Part = {
+export const memory: Suite = {
   name: "memory",
   about: "a large tree of 100 B znodes: peak memory, restart time, memory after the restart, read and write throughput",
-  roles: ["ours", "theirs"],
-  turns: fewerTurns,
-  async run(stage) {
-    const { contender, record, scale } = stage;
+  roles: ["candidate", "baseline"],
+  rounds: halfTheRounds,
+  async run(context) {
+    const { target, record, scale } = context;
     const znodes = scale.znodes.toLocaleString("en-US");
-    let server = await contender.start();
+    let server = await target.start();
     try {
       await untilServing(server.port);
       await server.longestStall();
-      if (contender.role === "ours") await grown(stage, server, "small", "1,000 znodes");
-      stage.doing("filling");
-      const rate = await fill(stage, server);
+      if (target.role === "candidate") await measureHotSet(context, server, "small", "1,000 znodes");
+      context.setStatus("filling");
+      const rate = await fill(context, server);
       record(opsPerSecond("fill", "creating 100 B znodes over one connection", rate));
       await settle();
       record(megabytes("memory.peak", `memory with ${znodes} znodes of 100 B, at peak`, peakMegabytes(server.pid)));
-      await recordStall(stage, [server]);
+      await recordStall(context, [server]);
       await server.stop();
-      stage.doing("restarting");
+      context.setStatus("restarting");
       const startMs = performance.now();
-      server = await contender.start(server.dataDir);
+      server = await target.start(server.dataDir);
       await untilServing(server.port);
-      record(seconds("restart", "restart with the large tree, until the first session", (performance.now() - startMs) / 1000));
+      record(
+        seconds(
+          "restart",
+          "restart with the large tree, until the first session",
+          (performance.now() - startMs) / 1000,
+        ),
+      );
       await server.longestStall();
       await settle();
       record(megabytes("memory.restarted", "memory after the restart", residentMegabytes(server.pid)));
-      if (contender.role === "ours") {
-        await grown(stage, server, "large", `${znodes} znodes`);
-        await scattered(stage, server, `${znodes} znodes`);
+      if (target.role === "candidate") {
+        await measureHotSet(context, server, "large", `${znodes} znodes`);
+        await measureScatteredReads(context, server, `${znodes} znodes`);
       }
-      await recordStall(stage, [server]);
+      await recordStall(context, [server]);
     } finally {
       await server.stop();
-      contender.remove(server.dataDir);
+      target.remove(server.dataDir);
     }
   },
 };
 
 /** Creates the large tree and returns the znodes created per second. */
-async function fill({ scale, draw, doing }: Stage, { port, pid }: RunningServer): Promise<number> {
+async function fill({ scale, draw, setStatus }: RunContext, { port, pid }: RunningServer): Promise<number> {
   const [address] = hostsOf({ port });
   if (address === undefined) throw new RangeError("no server");
   const session = await LoadSession.open(network, address);
@@ -86,7 +92,7 @@ async function fill({ scale, draw, doing }: Stage, { port, pid }: RunningServer)
     onProgress(done) {
       if (done < (points.length * scale.znodes) / SAMPLES) return;
       points.push([done, residentMegabytes(pid)]);
-      doing(`filling, ${Math.round((done / scale.znodes) * 100)} %`);
+      setStatus(`filling, ${Math.round((done / scale.znodes) * 100)} %`);
     },
   });
   const tookMs = performance.now() - startMs;
@@ -97,25 +103,30 @@ async function fill({ scale, draw, doing }: Stage, { port, pid }: RunningServer)
 }
 
 /** Measures reads and writes of 1,000 znodes at the current tree size. */
-async function grown(stage: Stage, server: RunningServer, key: string, size: string): Promise<void> {
-  const load = (doing: string, readPercent: number) =>
-    loadServers(stage, `${doing} with ${size}`, [server], { ...CROWD, readPercent });
+async function measureHotSet(context: RunContext, server: RunningServer, key: string, size: string): Promise<void> {
+  const load = (activity: string, readPercent: number) =>
+    loadServers(context, `${activity} with ${size}`, [server], { ...LOAD, readPercent });
   await load("warming up", 50);
-  stage.record(opsPerSecond(`grown.${key}.reads`, `reads of 100 B with ${size}`, (await load("reads", 100)).ops_s));
-  stage.record(opsPerSecond(`grown.${key}.writes`, `writes of 100 B with ${size}`, (await load("writes", 0)).ops_s));
+  context.record(opsPerSecond(`grown.${key}.reads`, `reads of 100 B with ${size}`, (await load("reads", 100)).ops_s));
+  context.record(opsPerSecond(`grown.${key}.writes`, `writes of 100 B with ${size}`, (await load("writes", 0)).ops_s));
 }
 
 /** Measures reads spread over the entire tree, using Vivarium's load generator. */
-async function scattered(stage: Stage, server: RunningServer, size: string): Promise<void> {
-  const { znodes, seconds: duration } = stage.scale;
+async function measureScatteredReads(context: RunContext, server: RunningServer, size: string): Promise<void> {
+  const { znodes, seconds: duration } = context.scale;
   for (const [key, count] of [
     ["small", FOLDER],
     ["large", znodes],
   ] as const) {
     const among = `reads among ${key === "small" ? "1,000" : size.split(" ")[0]} of ${size}`;
     const traffic = readsAndWritesAmong(count, filledPath, { readPercent: 100, sizeBytes: ZNODE_BYTES });
-    const { connections, window } = CROWD;
-    const { perSecond } = await driveServer(stage, among, server, { traffic, connections, window, seconds: duration });
-    stage.record(opsPerSecond(`scattered.${key}`, among, perSecond));
+    const { connections, window } = LOAD;
+    const { perSecond } = await driveServer(context, among, server, {
+      traffic,
+      connections,
+      window,
+      seconds: duration,
+    });
+    context.record(opsPerSecond(`scattered.${key}`, among, perSecond));
   }
 }

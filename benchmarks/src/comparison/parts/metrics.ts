@@ -1,4 +1,3 @@
-
 import { setTimeout as wait } from "node:timers/promises";
 import {
   createMany,
@@ -9,15 +8,15 @@ import {
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer } from "../contender.ts";
 import { loadServers } from "../load-server.ts";
-import { everyTurn, type Part, type Stage } from "../part.ts";
+import { allRounds, type RunContext, type Suite } from "../part.ts";
 import { adminSettings, hostsOf, network } from "../server-view.ts";
 import { spread } from "../spread.ts";
 import { withServer } from "../with-server.ts";
 
-const CROWD = { connections: 50, window: 20, sizeBytes: 100, readPercent: 67, seconds: 1 };
+const LOAD = { connections: 50, window: 20, sizeBytes: 100, readPercent: 67, seconds: 1 };
 const PAIRS = 8;
 /** Turn off fsync, because variation in disk latency would hide the CPU overhead. */
-const NO_DISK = { forceSync: "no" };
+const NO_FSYNC = { forceSync: "no" };
 const SCRAPES = 40;
 /** The maximum number of namespaces for which a server keeps separate metrics. */
 const NAMESPACES = 100;
@@ -31,41 +30,43 @@ const BETWEEN_SCRAPES_MS = 100;
  * Prometheus endpoint, and is scraped during each load. The loads alternate between the two, because the machine's
  * drift over time is larger than the overhead.
  */
-export const metrics: Part = {
+export const metrics: Suite = {
   name: "metrics",
   about: "2 reads : 1 write with and without metrics, and how long a scrape takes",
-  roles: ["ours"],
-  turns: everyTurn,
-  async run(stage) {
+  roles: ["candidate"],
+  rounds: allRounds,
+  async run(context) {
     const { url, settings } = await adminSettings();
     const all = {
-      ...NO_DISK,
+      ...NO_FSYNC,
       ...settings,
       "jvm.pause.monitor": true,
       "metricsProvider.className": "PrometheusMetricsProvider",
       "metricsProvider.httpPort": 0,
     };
-    await withServer(stage, (off) => withServer(stage, (on) => compare(stage, { off, on }, url), all), NO_DISK);
+    await withServer(context, (off) => withServer(context, (on) => compare(context, { off, on }, url), all), NO_FSYNC);
   },
 };
 
-async function compare(stage: Stage, servers: Record<"on" | "off", RunningServer>, url: string): Promise<void> {
+async function compare(context: RunContext, servers: Record<"on" | "off", RunningServer>, url: string): Promise<void> {
   const rates = { off: [] as number[], on: [] as number[] };
   for (let pair = 0; pair <= PAIRS; pair++) {
     for (const name of pair % 2 === 0 ? (["on", "off"] as const) : (["off", "on"] as const)) {
       const scraped = name === "on" && wait(SCRAPE_AFTER_MS).then(() => scrapeMs(url));
-      const [load] = await Promise.all([loadServers(stage, `metrics ${name}`, [servers[name]], CROWD), scraped]);
+      const [load] = await Promise.all([loadServers(context, `metrics ${name}`, [servers[name]], LOAD), scraped]);
       if (pair > 0) rates[name].push(load.ops_s);
     }
   }
-  stage.record(opsPerSecond("metrics.off", "2:1 without metrics", spread(rates.off).median));
-  stage.record(opsPerSecond("metrics.on", "2:1 with metrics, scraped during each load", spread(rates.on).median));
+  context.record(opsPerSecond("metrics.off", "2:1 without metrics", spread(rates.off).median));
+  context.record(opsPerSecond("metrics.on", "2:1 with metrics, scraped during each load", spread(rates.on).median));
   await withSessions(network, hostsOf(servers.on), { count: 1 }, async ([session]) => {
     if (session !== undefined) await createMany(session, NAMESPACES, (at) => `/space-${at}`, { data: dataOf(1) });
   });
   const times = [];
   while (times.length < SCRAPES) times.push(await wait(BETWEEN_SCRAPES_MS).then(() => scrapeMs(url)));
-  stage.record(milliseconds("metrics.scrape", `a scrape with ${NAMESPACES} namespaces, median`, spread(times).median));
+  context.record(
+    milliseconds("metrics.scrape", `a scrape with ${NAMESPACES} namespaces, median`, spread(times).median),
+  );
 }
 
 async function scrapeMs(url: string): Promise<number> {

@@ -1,5 +1,5 @@
 import { createMany, dataOf, kilobytes, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
-import { oneTurn, type Part } from "../part.ts";
+import { oneRound, type Suite } from "../part.ts";
 import { hostsOf, network, writtenBytes } from "../server-view.ts";
 
 const OBSERVERS = 6;
@@ -19,15 +19,15 @@ const ensembles = [
  * Measures the leader's cost of replicating to observers, directly and through followers (`observerMasterPort`). It
  * counts bytes written, which do not depend on the load on the machine.
  */
-export const observers: Part = {
+export const observers: Suite = {
   name: "observers",
   about: `three servers and ${OBSERVERS} observers: bytes that the leader writes to disk and network per 1 KiB write`,
-  roles: ["ours"],
-  turns: oneTurn,
-  async run(stage) {
+  roles: ["candidate"],
+  rounds: oneRound,
+  async run(context) {
     for (const { key, title, observers, settings } of ensembles) {
-      stage.doing(`starting three servers with ${title}`);
-      const ensemble = await stage.contender.startEnsemble(settings, { observers });
+      context.setStatus(`starting three servers with ${title}`);
+      const ensemble = await context.target.startEnsemble(settings, { observers });
       try {
         const leader = await ensemble.leader();
         const data = dataOf(SIZE_BYTES);
@@ -35,10 +35,10 @@ export const observers: Part = {
           if (session === undefined) throw new RangeError("no session");
           await createMany(session, WARM_UP, (index) => `/before-${index}`, { data });
           const before = writtenBytes(leader.pid);
-          stage.doing(`${WRITES} writes with ${title}`);
+          context.setStatus(`${WRITES} writes with ${title}`);
           await createMany(session, WRITES, (index) => `/n-${index}`, { data });
           const bytes = (writtenBytes(leader.pid) - before) / WRITES;
-          stage.record(kilobytes(key, `leader's output per 1 KiB write, with ${title}`, bytes / 1024));
+          context.record(kilobytes(key, `leader's output per 1 KiB write, with ${title}`, bytes / 1024));
         });
       } finally {
         await ensemble.end();

@@ -1,30 +1,30 @@
 import { openSessions, opsPerSecond, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
-import { fewerTurns, type Part } from "../part.ts";
+import { halfTheRounds, type Suite } from "../part.ts";
 import { hostsOf, network } from "../server-view.ts";
 
 /** Number of warm-up sessions. */
 const WARM_UP = 1000;
 
 /** Measures how fast an ensemble opens thousands of sessions at once, both global (replicated) and local. */
-export const opening: Part = {
+export const opening: Suite = {
   name: "opening",
   about: "three servers: rate of opening thousands of global and local sessions",
-  roles: ["ours", "theirs"],
-  turns: fewerTurns,
-  async run(stage) {
+  roles: ["candidate", "baseline"],
+  rounds: halfTheRounds,
+  async run(context) {
     for (const kind of ["global", "local"]) {
-      stage.doing(`starting three servers for ${kind} sessions`);
-      const { servers, end } = await stage.contender.startEnsemble({ localSessionsEnabled: kind === "local" });
+      context.setStatus(`starting three servers for ${kind} sessions`);
+      const { servers, end } = await context.target.startEnsemble({ localSessionsEnabled: kind === "local" });
       try {
         const hosts = hostsOf(...servers);
         await withSessions(network, hosts, { count: WARM_UP }, async () => {});
-        const { sessions: count } = stage.scale;
-        stage.doing(`opening ${count} ${kind} sessions`);
+        const { sessions: count } = context.scale;
+        context.setStatus(`opening ${count} ${kind} sessions`);
         const startMs = performance.now();
         const opened = await openSessions(network, hosts, count);
         const perSecond = (count * 1000) / (performance.now() - startMs);
         for (const session of opened) session.drop();
-        stage.record(opsPerSecond(`sessions.${kind}`, `three servers: ${kind} sessions opened`, perSecond));
+        context.record(opsPerSecond(`sessions.${kind}`, `three servers: ${kind} sessions opened`, perSecond));
       } finally {
         await end();
       }

@@ -11,14 +11,14 @@ import {
   seconds,
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
-import { atTerminal, usualEnvironment } from "../at-terminal.ts";
+import { cleanEnvironment, runInTerminal } from "../at-terminal.ts";
 import type { Program, RunningServer } from "../contender.ts";
-import { fewerTurns, oneTurn, type Part, type Stage } from "../part.ts";
+import { halfTheRounds, oneRound, type RunContext, type Suite } from "../part.ts";
 import { HOST, hostsOf, network, untilServing } from "../server-view.ts";
 import { filledPath } from "./memory.ts";
 
 /** Number of repetitions for commands that take less than a second. */
-const ROUNDS = 5;
+const REPETITIONS = 5;
 const TOP = filledPath(0);
 
 /**
@@ -28,7 +28,7 @@ const TOP = filledPath(0);
  */
 async function timeOf([file, ...args]: Program): Promise<number> {
   const startMs = performance.now();
-  await promisify(execFile)(file, args, { env: usualEnvironment });
+  await promisify(execFile)(file, args, { env: cleanEnvironment });
   return performance.now() - startMs;
 }
 
@@ -47,38 +47,40 @@ function nodesOf(server: RunningServer): Promise<number> {
   });
 }
 
-const onCommonServer = (work: (stage: Stage, server: RunningServer) => Promise<void>) => async (stage: Stage) => {
-  const server = await stage.common.start();
-  try {
-    await untilServing(server.port);
-    await work(stage, server);
-  } finally {
-    await server.stop();
-    stage.common.remove(server.dataDir);
-  }
-};
+const onCommonServer =
+  (work: (context: RunContext, server: RunningServer) => Promise<void>) => async (context: RunContext) => {
+    const server = await context.common.start();
+    try {
+      await untilServing(server.port);
+      await work(context, server);
+    } finally {
+      await server.stop();
+      context.common.remove(server.dataDir);
+    }
+  };
 
 /**
  * Runs programs that should add `more` znodes, and returns their duration in seconds. zk-shell exits with 0 even on
  * failure, so success is checked by counting the znodes.
  */
-async function secondsOf(programs: readonly Program[], server: RunningServer, more: number): Promise<number> {
+async function secondsOf(programs: readonly Program[], server: RunningServer, added: number): Promise<number> {
   const before = await nodesOf(server);
   let tookMs = 0;
   for (const program of programs) tookMs += await timeOf(program);
-  if ((await nodesOf(server)) !== before + more) throw new Error("the shell did not create or delete the expected number of znodes");
+  if ((await nodesOf(server)) !== before + added)
+    throw new Error("the shell did not create or delete the expected number of znodes");
   return tookMs / 1000;
 }
 
-const besideZkCli: Part = {
+const zkCliSuite: Suite = {
   name: "shell",
   about: "vivarium shell compared with zkCli: one get, and deleteall",
-  roles: ["ours", "theirs"],
-  turns: fewerTurns,
-  run: onCommonServer(async ({ contender, scale: { children }, record }, server) => {
-    const shell = await contender.shell(`${HOST}:${server.port}`);
+  roles: ["candidate", "baseline"],
+  rounds: halfTheRounds,
+  run: onCommonServer(async ({ target, scale: { children }, record }, server) => {
+    const shell = await target.shell(`${HOST}:${server.port}`);
     await fill(server, children);
-    for (let round = 0; round < ROUNDS; round++) {
+    for (let repetition = 0; repetition < REPETITIONS; repetition++) {
       record(milliseconds("shell.get", "shell: one get, compared with zkCli", await timeOf(shell.command("get", TOP))));
     }
     const title = `shell: deleteall of ${children.toLocaleString("en-US")} znodes, compared with zkCli`;
@@ -86,13 +88,13 @@ const besideZkCli: Part = {
   }),
 };
 
-const besideZkShell: Part = {
+const zkShellSuite: Suite = {
   name: "mirror",
   about: "vivarium shell's export and import compared with zk-shell's mirror (takes minutes)",
-  roles: ["ours", "theirs"],
-  turns: oneTurn,
-  run: onCommonServer(async ({ contender, scale: { children }, record }, server) => {
-    const shell = await contender.shell(`${HOST}:${server.port}`);
+  roles: ["candidate", "baseline"],
+  rounds: oneRound,
+  run: onCommonServer(async ({ target, scale: { children }, record }, server) => {
+    const shell = await target.shell(`${HOST}:${server.port}`);
     await fill(server, children);
     const copy = shell.copy({ from: TOP, to: "/copy", file: join(server.dataDir, "tree.json") });
     const title = `shell: export and import of ${children.toLocaleString("en-US")} znodes, compared with zk-shell's mirror`;
@@ -100,28 +102,30 @@ const besideZkShell: Part = {
   }),
 };
 
-const alone: Part = {
+const terminalSuite: Suite = {
   name: "terminal",
   about: "vivarium shell in a terminal: startup time, and memory and progress output of tree and find on a large tree",
-  roles: ["ours"],
-  turns: oneTurn,
-  run: onCommonServer(async ({ contender, scale, record, doing }, server) => {
-    const shell = await contender.shell(`${HOST}:${server.port}`);
-    for (let round = 0; round < ROUNDS; round++) {
-      const bare = await atTerminal([process.execPath, "-p", '"> "']);
+  roles: ["candidate"],
+  rounds: oneRound,
+  run: onCommonServer(async ({ target, scale, record, setStatus }, server) => {
+    const shell = await target.shell(`${HOST}:${server.port}`);
+    for (let repetition = 0; repetition < REPETITIONS; repetition++) {
+      const bare = await runInTerminal([process.execPath, "-p", '"> "']);
       record(milliseconds("shell.start.node", "Node.js startup", bare.promptMs));
-      record(milliseconds("shell.start", "shell: time to the first prompt", (await atTerminal(shell.command())).promptMs));
+      record(
+        milliseconds("shell.start", "shell: time to the first prompt", (await runInTerminal(shell.command())).promptMs),
+      );
     }
     for (const [size, count] of Object.entries({ small: Math.ceil(scale.znodes / 10), large: scale.znodes })) {
-      doing("filling");
+      setStatus("filling");
       await fill(server, count);
-      for (const words of [
+      for (const args of [
         ["tree", TOP],
         ["find", TOP, "n"],
       ]) {
-        const [key, what] = [`shell.${words[0]}.${size}`, `${words[0]} of ${count.toLocaleString("en-US")} znodes`];
-        doing(what);
-        const seen = await atTerminal(shell.command(...words), { dropsOutput: true });
+        const [key, what] = [`shell.${args[0]}.${size}`, `${args[0]} of ${count.toLocaleString("en-US")} znodes`];
+        setStatus(what);
+        const seen = await runInTerminal(shell.command(...args), { dropsOutput: true });
         record(megabytes(key, `shell: memory of ${what}`, seen.peakMegabytes));
         if (size === "small") continue;
         record(seconds(`${key}.time`, `shell: ${what}`, seen.tookMs / 1000));
@@ -131,4 +135,4 @@ const alone: Part = {
   }),
 };
 
-export const shellParts: readonly Part[] = [besideZkCli, besideZkShell, alone];
+export const shellSuites: readonly Suite[] = [zkCliSuite, zkShellSuite, terminalSuite];

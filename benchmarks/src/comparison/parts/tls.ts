@@ -13,7 +13,7 @@ import {
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer } from "../contender.ts";
 import { loadServers } from "../load-server.ts";
-import { everyTurn, fewerTurns, type Part, type Stage } from "../part.ts";
+import { allRounds, halfTheRounds, type RunContext, type Suite } from "../part.ts";
 import { HOST, hostsOf, network, residentMegabytes, settle } from "../server-view.ts";
 import { withServer } from "../with-server.ts";
 import { buildZkload } from "../zkload.ts";
@@ -24,30 +24,30 @@ const WARM_UP = 200;
 
 const pem = (name: string) =>
   fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}.pem`, import.meta.url));
-const crowd = { connections: 50, window: 20, sizeBytes: 1024, certificate: pem("bob") };
+const pipelined = { connections: 50, window: 20, sizeBytes: 1024, certificate: pem("bob") };
 
 /** A server process and its TLS port. */
 type SecureServer = Pick<RunningServer, "pid" | "port">;
 
-export const tls: Part = {
+export const tls: Suite = {
   name: "tls",
   about: "one server over mutual TLS: reads and writes with 50 connections × 20 in flight",
-  roles: ["ours", "theirs"],
-  turns: everyTurn,
-  run: (stage) => withSecureServer(stage, requests),
+  roles: ["candidate", "baseline"],
+  rounds: allRounds,
+  run: (context) => withSecureServer(context, requests),
 };
 
-export const handshakes: Part = {
+export const handshakes: Suite = {
   name: "handshakes",
   about: "one server over mutual TLS: opening 2,000 connections, and the memory of each",
-  roles: ["ours", "theirs"],
-  turns: fewerTurns,
-  run: (stage) => withSecureServer(stage, connections),
+  roles: ["candidate", "baseline"],
+  rounds: halfTheRounds,
+  run: (context) => withSecureServer(context, connections),
 };
 
 async function withSecureServer(
-  stage: Stage,
-  work: (stage: Stage, server: SecureServer) => Promise<void>,
+  context: RunContext,
+  work: (context: RunContext, server: SecureServer) => Promise<void>,
 ): Promise<void> {
   const port = await freePort();
   const settings = {
@@ -58,13 +58,13 @@ async function withSecureServer(
     "ssl.trustStore.location": pem("ca"),
   };
   // Apache ZooKeeper opens the TLS port shortly after the plaintext port.
-  await withServer(stage, ({ pid }) => settle().then(() => work(stage, { pid, port })), settings);
+  await withServer(context, ({ pid }) => settle().then(() => work(context, { pid, port })), settings);
 }
 
-async function connections({ record, doing }: Stage, server: SecureServer): Promise<void> {
+async function connections({ record, setStatus }: RunContext, server: SecureServer): Promise<void> {
   const [secure, hosts] = [secureNetwork(), hostsOf(server)];
   const name = `${CONNECTIONS.toLocaleString("en-US")} connections`;
-  doing(`opening ${name}`);
+  setStatus(`opening ${name}`);
   await withSessions(secure, hosts, { count: WARM_UP }, async () => {});
   const before = residentMegabytes(server.pid);
   const startMs = performance.now();
@@ -76,13 +76,13 @@ async function connections({ record, doing }: Stage, server: SecureServer): Prom
   await closeSessions(held);
 }
 
-async function requests(stage: Stage, server: SecureServer): Promise<void> {
-  const zkload = await buildZkload(dirname(stage.zkload), "tls");
-  const load = (doing: string, readPercent: number) =>
-    loadServers({ ...stage, zkload }, doing, [server], { ...crowd, readPercent });
+async function requests(context: RunContext, server: SecureServer): Promise<void> {
+  const zkload = await buildZkload(dirname(context.zkload), "tls");
+  const load = (activity: string, readPercent: number) =>
+    loadServers({ ...context, zkload }, activity, [server], { ...pipelined, readPercent });
   await load("warming up", 50);
-  stage.record(opsPerSecond("tls.reads", "TLS: reads", (await load("reads", 100)).ops_s));
-  stage.record(opsPerSecond("tls.writes", "TLS: writes", (await load("writes", 0)).ops_s));
+  context.record(opsPerSecond("tls.reads", "TLS: reads", (await load("reads", 100)).ops_s));
+  context.record(opsPerSecond("tls.writes", "TLS: writes", (await load("writes", 0)).ops_s));
 }
 
 /**
@@ -90,17 +90,17 @@ async function requests(stage: Stage, server: SecureServer): Promise<void> {
  * down the load generator.
  */
 function secureNetwork(): Network {
-  const own = readFileSync(crowd.certificate);
+  const own = readFileSync(pipelined.certificate);
   const options = { secureContext: createSecureContext({ key: own, cert: own, ca: [] }), rejectUnauthorized: false };
   return {
     listen: (...given) => network.listen(...given),
     connect({ host, port }) {
       const connection = network.connect({ host, port });
       startTls(connection, {
-        wrap(socket, tellSecure) {
+        wrap(socket, onSecure) {
           // Report the connection to the session only after the handshake.
           socket.removeAllListeners("connect");
-          return connect({ ...options, socket }, tellSecure);
+          return connect({ ...options, socket }, onSecure);
         },
       });
       return connection;

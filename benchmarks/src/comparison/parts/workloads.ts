@@ -1,23 +1,23 @@
 import { runWorkloads, type Workload, workloads } from "../../../../packages/cli/dist/load-generator/index.js";
-import { fewerTurns, oneTurn, type Part } from "../part.ts";
+import { halfTheRounds, oneRound, type Suite } from "../part.ts";
 import { hostsOf, network, viewOf } from "../server-view.ts";
 import { withServer } from "../with-server.ts";
 
 /** Workloads that other suites measure with zkload. */
-const elsewhere = ["reads", "writes", "mixed", "sequential"];
+const measuredByZkload = ["reads", "writes", "mixed", "sequential"];
 
 /** Workloads that have a goal. */
-const judged = ["children", "expiry"];
+const withGoals = ["children", "expiry"];
 
-const partOf = (workload: Workload): Part => ({
+const suiteFor = (workload: Workload): Suite => ({
   name: workload.name,
   about: workload.about,
-  roles: ["ours", "theirs"],
-  turns: judged.includes(workload.name) ? fewerTurns : oneTurn,
-  run: (stage) =>
-    withServer(stage, async ({ port, pid }) => {
-      const { sessions, children, seconds } = stage.scale;
-      const figures = await runWorkloads({
+  roles: ["candidate", "baseline"],
+  rounds: withGoals.includes(workload.name) ? halfTheRounds : oneRound,
+  run: (context) =>
+    withServer(context, async ({ port, pid }) => {
+      const { sessions, children, seconds } = context.scale;
+      const results = await runWorkloads({
         network,
         hosts: hostsOf({ port }),
         root: "/bench",
@@ -33,12 +33,14 @@ const partOf = (workload: Workload): Part => ({
         },
         signal: new AbortController().signal,
         process: viewOf(pid),
-        onProgress: (_, doing) => stage.doing(doing),
-        onRemark: stage.remark,
+        onProgress: (_, status) => context.setStatus(status),
+        onRemark: context.remark,
       });
-      for (const figure of figures) stage.record(figure);
+      for (const result of results) context.record(result);
     }),
 });
 
 /** One suite for each workload of `vivarium bench`. Each uses a new server and Vivarium's load generator. */
-export const workloadParts: readonly Part[] = workloads.filter(({ name }) => !elsewhere.includes(name)).map(partOf);
+export const workloadSuites: readonly Suite[] = workloads
+  .filter(({ name }) => !measuredByZkload.includes(name))
+  .map(suiteFor);

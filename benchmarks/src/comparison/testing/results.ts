@@ -1,26 +1,26 @@
 import type { Role } from "../contender.ts";
 import { scales } from "../part.ts";
-import type { FigureInfo, Measurement, Results } from "../results.ts";
+import type { Measurement, MetricInfo, Results } from "../results.ts";
 
-const info = (title: string, unit: FigureInfo["unit"], better: FigureInfo["better"], part: string): FigureInfo => ({
+const info = (title: string, unit: MetricInfo["unit"], better: MetricInfo["better"], suite: string): MetricInfo => ({
   title,
   unit,
   better,
-  part,
+  suite,
 });
 
 /** Creates one measurement per round. */
-const values = (role: Role, key: string, ...turns: number[]): Measurement[] =>
-  turns.map((value, index) => ({ role, turn: index + 1, key, value }));
+const values = (role: Role, key: string, ...rounds: number[]): Measurement[] =>
+  rounds.map((value, index) => ({ role, round: index + 1, key, value }));
 
 /** Example results for tests. */
 export const results: Results = {
   date: "2026-01-02T03:04:05.678Z",
   machine: "a machine",
   commit: "abc",
-  names: { ours: "Vivarium", theirs: "Apache 3.9.5", bare: "bare Node.js" },
+  names: { candidate: "Vivarium", baseline: "Apache 3.9.5", bare: "bare Node.js" },
   scale: { ...scales.quick, children: 100_000 },
-  figures: {
+  metrics: {
     reads: info("reads", "ops/s", "more", "speed"),
     "reads.p99": info("reads, 99th percentile", "µs", "less", "speed"),
     "children.10000": info("getChildren of 10,000 children", "µs", "less", "children"),
@@ -31,24 +31,24 @@ export const results: Results = {
     "stall.memory": info("longest stall: memory", "ms", "less", "memory"),
   },
   measurements: [
-    ...values("ours", "reads", 600, 400, 500),
-    ...values("theirs", "reads", 100, 100, 50),
+    ...values("candidate", "reads", 600, 400, 500),
+    ...values("baseline", "reads", 100, 100, 50),
     ...values("bare", "reads", 1000),
-    ...values("ours", "reads.p99", 60),
-    ...values("theirs", "reads.p99", 100),
-    ...values("ours", "children.10000", 10),
-    ...values("ours", "children.100000", 120),
-    ...values("ours", "changes.add", 101, 99, 4),
-    ...values("theirs", "changes.add", 9),
-    ...values("ours", "multi", 5),
-    ...values("ours", "stall.speed", 5, 30),
-    ...values("ours", "stall.memory", 7),
+    ...values("candidate", "reads.p99", 60),
+    ...values("baseline", "reads.p99", 100),
+    ...values("candidate", "children.10000", 10),
+    ...values("candidate", "children.100000", 120),
+    ...values("candidate", "changes.add", 101, 99, 4),
+    ...values("baseline", "changes.add", 9),
+    ...values("candidate", "multi", 5),
+    ...values("candidate", "stall.speed", 5, 30),
+    ...values("candidate", "stall.memory", 7),
   ],
   lines: [
     {
       plot: "memory",
       name: "resident memory",
-      role: "ours",
+      role: "candidate",
       points: [
         [0, 50],
         [1000, 60],
@@ -57,7 +57,7 @@ export const results: Results = {
     {
       plot: "memory",
       name: "resident memory",
-      role: "theirs",
+      role: "baseline",
       points: [
         [0, 200],
         [1000, 300],
@@ -66,7 +66,7 @@ export const results: Results = {
     {
       plot: "memory",
       name: "resident memory",
-      role: "ours",
+      role: "candidate",
       points: [
         [0, 51],
         [1000, 61],
@@ -75,7 +75,7 @@ export const results: Results = {
     {
       plot: "latency",
       name: "reads",
-      role: "ours",
+      role: "candidate",
       points: [
         [0.5, 1],
         [0.99, 8],
@@ -84,7 +84,7 @@ export const results: Results = {
     {
       plot: "latency",
       name: "writes",
-      role: "ours",
+      role: "candidate",
       points: [
         [0.5, 10],
         [0.99, 80],

@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { auth, create, getData, type Request, setData } from "@vivarium/test-support";
-import { Caller } from "../caller.ts";
+import { CheckingClient } from "../caller.ts";
 import { EnsembleProcesses } from "../ensemble/ensemble-processes.ts";
 import { fourLetterWord } from "../four-letter-word.ts";
 import { freePort, ServerProcess } from "../server-process.ts";
 import {
-  type Abuse,
+  type Attack,
   Attacker,
-  allAbuses,
+  allAttacks,
   DEEP_BYTES,
   DEEP_LEVELS,
   deepNode,
@@ -66,7 +66,7 @@ interface Cluster {
  * @throws Error if a server's peak resident memory exceeds `memoryLimit`, or a well-behaved client gets an error or
  *   times out.
  */
-export async function abuseTrial(options: AbuseOptions): Promise<AbuseReport> {
+export async function runAbuseTest(options: AbuseOptions): Promise<AbuseReport> {
   const home = mkdtempSync(join(tmpdir(), "vivarium-abuse-"));
   const started: ServerProcess[] = [];
   try {
@@ -113,7 +113,7 @@ async function startCluster(home: string, options: AbuseOptions, started: Server
   }
   for (const [server, target] of targets) {
     if (server.port !== leaderPort) continue;
-    await server.said("gateway: listening");
+    await server.waitForOutput("gateway: listening");
     return { target, dataDirs, servers: [server, ...started.filter((other) => other !== server)] };
   }
   throw new Error(`no server listens on port ${leaderPort}`);
@@ -122,39 +122,39 @@ async function startCluster(home: string, options: AbuseOptions, started: Server
 async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOptions): Promise<AbuseReport> {
   const { seconds, limitBytes, deadlineMs, isEnsemble, onProgress } = options;
   const [server] = servers;
-  const caller = await Caller.connect({ port: target.port });
-  const over = new AbortController();
-  setMaxListeners(0, over.signal);
+  const client = await CheckingClient.connect({ port: target.port });
+  const finished = new AbortController();
+  setMaxListeners(0, finished.signal);
   try {
-    const treeBytes = await fillTree(caller, limitBytes);
+    const treeBytes = await fillTree(client, limitBytes);
     onProgress?.(
       `the tree is full at ${megabytes(treeBytes)}; the server uses ${megabytes(server.residentBytes ?? 0)}`,
     );
     const linesBefore = server.outputLines;
     const peaks = () => servers.map((one) => peakOf(one, limitBytes));
-    const attackers = allAbuses().map((abuse, i) => {
+    const attackers = allAttacks().map((abuse, i) => {
       return { abuse, attacker: new Attacker(target, abuse.sharesAddress ? "127.0.0.1" : `127.0.1.${i + 1}`) };
     });
-    const clients = wellBehavedClients(caller, target, deadlineMs).map((client) => ({
+    const clients = wellBehavedClients(client, target, deadlineMs).map((client) => ({
       ...client,
       rounds: 0,
       longestMs: 0,
     }));
     const stalled = isEnsemble ? servers.slice(-1) : [];
     const rounds: (() => Promise<unknown>)[] = [
-      ...attackers.map(({ abuse, attacker }) => abuseRound(abuse, attacker, over.signal)),
+      ...attackers.map(({ abuse, attacker }) => attackRound(abuse, attacker, finished.signal)),
       ...clients.map((client) => () => serve(client, deadlineMs)),
-      ...stalled.map((follower) => () => stall(follower, over.signal)),
+      ...stalled.map((follower) => () => stall(follower, finished.signal)),
       async () => sleep(200, peaks()),
       async () => {
-        await pause(10_000, over.signal);
+        await pause(10_000, finished.signal);
         for (const dataDir of dataDirs) purge(join(dataDir, "version-2"));
         onProgress?.(`resident ${megabytes(server.residentBytes ?? 0)}, peak ${peaks().map(megabytes).join(", ")}`);
       },
     ];
-    const timer = setTimeout(() => over.abort(), seconds * 1000);
+    const timer = setTimeout(() => finished.abort(), seconds * 1000);
     const loops = rounds.map(async (round) => {
-      while (!over.signal.aborted) await round();
+      while (!finished.signal.aborted) await round();
     });
     await Promise.all(loops).finally(() => clearTimeout(timer));
 
@@ -172,8 +172,8 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
     }
     return { treeBytes, peakResidentBytes: peaks(), served: clients, shed, logLines };
   } finally {
-    over.abort();
-    caller.destroy();
+    finished.abort();
+    client.destroy();
   }
 }
 
@@ -181,7 +181,7 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
  * Creates the znodes that the attacks use, then fills the tree until the server rejects writes. Returns the bytes of
  * filler.
  */
-async function fillTree(caller: Caller, limitBytes: number): Promise<number> {
+async function fillTree(client: CheckingClient, limitBytes: number): Promise<number> {
   const setup = [
     ...["/abuse", "/abuse/events", LONG_NODE, "/fill"].map((path) => create(path)),
     ...Array.from({ length: DEEP_LEVELS - 1 }, (_, level) => create(deepNode(level + 1))),
@@ -189,12 +189,12 @@ async function fillTree(caller: Caller, limitBytes: number): Promise<number> {
     create(LARGE_NODE, { data: new Uint8Array(LARGE_BYTES) }),
     create("/good", { data: new Uint8Array(FILL_BYTES) }),
   ];
-  await Promise.all(setup.map((request) => expectOk(caller, request)));
+  await Promise.all(setup.map((request) => expectOk(client, request)));
   const data = new Uint8Array(FILL_BYTES);
   let created = 0;
   for (let batch = 0; created * FILL_BYTES < limitBytes; batch++) {
     const replies = await Promise.all(
-      Array.from({ length: 20 }, (_, i) => caller.send(create(`/fill/${batch}-${i}`, { data }))),
+      Array.from({ length: 20 }, (_, i) => client.send(create(`/fill/${batch}-${i}`, { data }))),
     );
     created += replies.filter(({ err }) => err === ErrorCode.OK).length;
     const refusal = replies.find(({ err }) => err !== ErrorCode.OK);
@@ -211,7 +211,7 @@ interface WellBehavedClient {
 }
 
 function wellBehavedClients(
-  caller: Caller,
+  client: CheckingClient,
   { port, adminPort, gatewayPort }: Target,
   deadlineMs: number,
 ): WellBehavedClient[] {
@@ -221,17 +221,17 @@ function wellBehavedClients(
     {
       name: "long-lived session",
       async round() {
-        const { events } = caller;
+        const { events } = client;
         for (const request of [getData("/good", true), setData("/good", data), getData(LARGE_NODE)]) {
-          await expectOk(caller, request);
+          await expectOk(client, request);
         }
-        if (caller.events !== events + 1) throw new Error("a watch did not fire");
+        if (client.events !== events + 1) throw new Error("a watch did not fire");
       },
     },
     {
       name: "new session with a login",
       async round() {
-        const fresh = await Caller.connect({ port, sessionTimeoutMs: deadlineMs });
+        const fresh = await CheckingClient.connect({ port, sessionTimeoutMs: deadlineMs });
         try {
           // An auth reply carries no zxid, so it has to come before the others.
           for (const request of [auth("digest", "alice:secret"), getData("/good")]) await expectOk(fresh, request);
@@ -245,8 +245,8 @@ function wellBehavedClients(
   ];
 }
 
-async function expectOk(caller: Caller, request: Request): Promise<void> {
-  const { err } = await caller.send(request);
+async function expectOk(client: CheckingClient, request: Request): Promise<void> {
+  const { err } = await client.send(request);
   if (err !== ErrorCode.OK) throw new Error(`a request with op code ${request.type} failed with error ${err}`);
 }
 
@@ -280,19 +280,19 @@ async function serve(
   await sleep(200);
 }
 
-function abuseRound(abuse: Abuse, attacker: Attacker, over: AbortSignal): () => Promise<void> {
+function attackRound(abuse: Attack, attacker: Attacker, finished: AbortSignal): () => Promise<void> {
   return async () => {
     await abuse.round(attacker);
-    await pause(abuse.holdMs, over);
+    await pause(abuse.holdMs, finished);
     attacker.endRound();
   };
 }
 
-async function stall(follower: ServerProcess, over: AbortSignal): Promise<void> {
+async function stall(follower: ServerProcess, finished: AbortSignal): Promise<void> {
   follower.signal("SIGSTOP");
-  await pause(FOLLOWER_STALL_MS, over);
+  await pause(FOLLOWER_STALL_MS, finished);
   follower.signal("SIGCONT");
-  await pause(FOLLOWER_RUN_MS, over);
+  await pause(FOLLOWER_RUN_MS, finished);
 }
 
 /**
@@ -337,9 +337,9 @@ function purge(directory: string): void {
 }
 
 /** Waits for the delay, or until the test ends. */
-function pause(delayMs: number, over: AbortSignal): Promise<void> {
+function pause(delayMs: number, finished: AbortSignal): Promise<void> {
   // It rejects only when it is aborted.
-  return sleep(delayMs, undefined, { signal: over }).catch(() => {});
+  return sleep(delayMs, undefined, { signal: finished }).catch(() => {});
 }
 
 function megabytes(bytes: number): string {

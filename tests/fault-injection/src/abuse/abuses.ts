@@ -53,7 +53,7 @@ export class Attacker {
   }
 }
 
-export interface Abuse {
+export interface Attack {
   readonly name: string;
   /** How long the connections of a round stay open. */
   readonly holdMs: number;
@@ -83,7 +83,7 @@ const frame = (request: Request): Uint8Array => requestFrame(request, request.xi
 let serial = 0;
 
 /** Builds the frames once, so that attacking costs the test less than it costs the server. */
-export function allAbuses(): Abuse[] {
+export function allAttacks(): Attack[] {
   const overwrite = frame(setData(LARGE_NODE, new Uint8Array(LARGE_BYTES)));
   const read = frame(getData(LARGE_NODE));
   const watchEvents = frame(addWatch("/abuse/events", AddWatchMode.PERSISTENT_RECURSIVE));

@@ -8,25 +8,25 @@ import { COMMAND } from "../server-process.ts";
 export interface Run {
   readonly child: ChildProcess;
   /** Resolves with the exit status ("exit code 0" or a signal name) and the output. */
-  readonly ended: Promise<{ readonly how: string; readonly said: string }>;
+  readonly ended: Promise<{ readonly status: string; readonly output: string }>;
 }
 
-export function runVivarium(...words: string[]): Run {
-  const child = spawn(process.execPath, [COMMAND, ...words], { stdio: ["ignore", "pipe", "pipe"] });
-  let said = "";
+export function runVivarium(...args: string[]): Run {
+  const child = spawn(process.execPath, [COMMAND, ...args], { stdio: ["ignore", "pipe", "pipe"] });
+  let output = "";
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding("utf8").on("data", (text: string) => {
-      said += text;
+      output += text;
     });
   }
-  const ended = new Promise<{ how: string; said: string }>((resolve) => {
-    child.on("close", (code, signal) => resolve({ how: signal ?? `exit code ${code}`, said }));
+  const ended = new Promise<{ status: string; output: string }>((resolve) => {
+    child.on("close", (code, signal) => resolve({ status: signal ?? `exit code ${code}`, output }));
   });
   return { child, ended };
 }
 
 /** The guarantees in a backup's manifest, backup.json. */
-export interface Promised {
+export interface BackupGuarantees {
   readonly directory: string;
   /** The backup must contain every write acknowledged before this time. */
   readonly checkedMs: number;
@@ -42,7 +42,7 @@ interface Manifest {
 }
 
 /** Returns the newest backup in a folder, or null if there is none. */
-export function newestBackup(folder: string): Promised | null {
+export function newestBackup(folder: string): BackupGuarantees | null {
   const names = existsSync(folder) ? readdirSync(folder).sort().reverse() : [];
   const directory = names.map((name) => join(folder, name)).find((path) => existsSync(join(path, "backup.json")));
   if (directory === undefined) return null;

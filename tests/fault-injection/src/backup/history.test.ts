@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Observation } from "../crash/observation.ts";
 import type { Action, Operation } from "../crash/operation.ts";
-import { BrokenPromise } from "../crash/reconcile.ts";
+import { InvariantViolation } from "../crash/reconcile.ts";
 import { History } from "./history.ts";
 
 const data = (text: string) => new Uint8Array(Buffer.from(text));
@@ -33,7 +33,7 @@ test("a restored tree is compared with the state right after the restored transa
   };
   history.add(set("a", 10), 100);
   history.add(set("b", 20), 200);
-  history.mark();
+  history.saveCheckpoint();
   history.add(set("c", 30), 300);
   history.add(set("d", undefined), null);
   const states = [
@@ -51,7 +51,11 @@ test("a restored tree is compared with the state right after the restored transa
     [29, 4],
     [30, 2],
   ] as const) {
-    assert.throws(() => history.check(states[index]?.observation ?? new Map(), through), BrokenPromise, `${through}`);
+    assert.throws(
+      () => history.check(states[index]?.observation ?? new Map(), through),
+      InvariantViolation,
+      `${through}`,
+    );
   }
   assert.deepEqual(
     [99, 101, 250, 300, 301].map((ms) => history.acknowledgedBefore(ms)),

@@ -1,9 +1,9 @@
 import { Model } from "../crash/model.ts";
 import type { Observation } from "../crash/observation.ts";
 import type { Operation } from "../crash/operation.ts";
-import { BrokenPromise, reconcile } from "../crash/reconcile.ts";
+import { InvariantViolation, reconcile } from "../crash/reconcile.ts";
 
-interface Landmark {
+interface Checkpoint {
   /** Number of operations applied to the model. */
   readonly count: number;
   /** The highest zxid of those operations. */
@@ -17,12 +17,12 @@ interface Landmark {
  */
 export class History {
   readonly #done: Operation[] = [];
-  readonly #landmarks: Landmark[];
+  readonly #checkpoints: Checkpoint[];
   /** The time and zxid of each acknowledged write, oldest first. */
   readonly #acknowledged: { readonly ms: number; readonly zxid: number }[] = [];
 
   constructor(root: string, createdZxid: number) {
-    this.#landmarks = [{ count: 0, zxid: createdZxid, model: new Model(root, { zxid: createdZxid }) }];
+    this.#checkpoints = [{ count: 0, zxid: createdZxid, model: new Model(root, { zxid: createdZxid }) }];
   }
 
   /**
@@ -36,11 +36,11 @@ export class History {
   }
 
   /** Saves a checkpoint, so that `check` does not have to replay the earlier operations. */
-  mark(): void {
-    const { count, zxid, model } = this.#landmarks.at(-1) as Landmark;
+  saveCheckpoint(): void {
+    const { count, zxid, model } = this.#checkpoints.at(-1) as Checkpoint;
     const next = { count: this.#done.length, zxid: this.#lastKnown() ?? zxid, model: model.clone() };
     for (const operation of this.#done.slice(count)) next.model.apply(operation);
-    this.#landmarks.push(next);
+    this.#checkpoints.push(next);
   }
 
   #lastKnown(): number | undefined {
@@ -54,13 +54,14 @@ export class History {
 
   /** @throws InvariantViolation unless the observation equals the state after transaction `through`. */
   check(observation: Observation, through: number): void {
-    const landmark = this.#landmarks.findLast(({ zxid }) => zxid <= through);
-    if (landmark === undefined) throw new BrokenPromise(`zxid 0x${through.toString(16)} is before the start of the history`);
-    const later = this.#done.slice(landmark.count);
+    const checkpoint = this.#checkpoints.findLast(({ zxid }) => zxid <= through);
+    if (checkpoint === undefined)
+      throw new InvariantViolation(`zxid 0x${through.toString(16)} is before the start of the history`);
+    const later = this.#done.slice(checkpoint.count);
     const end = later.findIndex(({ stamp }) => stamp.zxid !== undefined && stamp.zxid > through);
     const past = end === -1 ? later : later.slice(0, end);
     const certain = past.findLastIndex(({ stamp }) => stamp.zxid !== undefined) + 1;
-    const model = landmark.model.clone();
+    const model = checkpoint.model.clone();
     for (const operation of past.slice(0, certain)) model.apply(operation);
     reconcile(observation, model, past.slice(certain));
   }

@@ -9,9 +9,9 @@ import {
   StatResponse,
 } from "@vivarium/core/protocol";
 import type { Reply } from "@vivarium/test-support";
-import { type Answer, type Outcome, statDifference } from "./model.ts";
+import { type ExpectedReply, type Outcome, statDifference } from "./model.ts";
 import type { Change, Operation } from "./operation.ts";
-import { BrokenPromise } from "./reconcile.ts";
+import { InvariantViolation } from "./reconcile.ts";
 
 const NOTHING = record({});
 
@@ -20,14 +20,15 @@ const NOTHING = record({});
  *
  * @throws InvariantViolation at the first difference.
  */
-export function checkReply({ action }: Operation, answer: Answer, reply: Reply): void {
+export function checkReply({ action }: Operation, answer: ExpectedReply, reply: Reply): void {
   if (action.kind === "closeSession") {
     decode(NOTHING, reply.body);
     return;
   }
   if (action.kind === "multi") {
     const results = decode(MultiResponse, reply.body);
-    if (results.length !== action.changes.length) throw new BrokenPromise(`multi: ${results.length} results, expected ${action.changes.length}`);
+    if (results.length !== action.changes.length)
+      throw new InvariantViolation(`multi: ${results.length} results, expected ${action.changes.length}`);
     for (const [index, result] of results.entries()) {
       checkResult(
         action.changes[index] as Change,
@@ -39,7 +40,7 @@ export function checkReply({ action }: Operation, answer: Answer, reply: Reply):
     return;
   }
   if (reply.err !== answer.err) {
-    throw new BrokenPromise(`${action.kind} ${action.path}: error ${reply.err}, expected ${answer.err}`);
+    throw new InvariantViolation(`${action.kind} ${action.path}: error ${reply.err}, expected ${answer.err}`);
   }
   if (reply.err !== ErrorCode.OK) return;
   checkSuccess(action, answer.outcomes[0] as Outcome, readSuccess(action, reply));
@@ -63,7 +64,7 @@ function checkResult(change: Change, outcome: Outcome, result: MultiResult, fail
   }
   const err = result.type === OpCode.error ? result.err : ErrorCode.OK;
   if (!failed || err !== outcome.err) {
-    throw new BrokenPromise(`multi: ${change.kind} ${change.path}: error ${err}, expected ${outcome.err}`);
+    throw new InvariantViolation(`multi: ${change.kind} ${change.path}: error ${err}, expected ${outcome.err}`);
   }
 }
 
@@ -71,8 +72,8 @@ function checkSuccess(change: Change, outcome: Outcome, { path, stat }: Success)
   if (!("node" in outcome)) return;
   const what = `${change.kind} ${change.path}`;
   if (path !== undefined && path !== outcome.path)
-    throw new BrokenPromise(`${what}: ${path}, expected ${outcome.path}`);
+    throw new InvariantViolation(`${what}: ${path}, expected ${outcome.path}`);
   if (stat === undefined) return;
   const wrong = statDifference(stat, outcome.node, outcome.numChildren, new Map());
-  if (wrong !== undefined) throw new BrokenPromise(`${what}: ${wrong}`);
+  if (wrong !== undefined) throw new InvariantViolation(`${what}: ${wrong}`);
 }

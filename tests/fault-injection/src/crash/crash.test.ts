@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ErrorCode } from "@vivarium/core/protocol";
-import { crashTrial } from "./crash-trial.ts";
+import { runCrashTest } from "./crash-trial.ts";
 import { Model } from "./model.ts";
 import type { Observation, SeenNode } from "./observation.ts";
 import type { Action, Operation } from "./operation.ts";
-import { BrokenPromise, reconcile } from "./reconcile.ts";
+import { InvariantViolation, reconcile } from "./reconcile.ts";
 
 const SESSION = 7n;
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
@@ -55,22 +55,22 @@ const setA: Action = { kind: "setData", path: "/w/a", data: bytes("new"), versio
 const deleteA: Action = { kind: "delete", path: "/w/a", version: -1 };
 const both: Action = { kind: "multi", changes: [create("/w/b"), create("/w/c")] };
 
-const explained: { name: string; kept: Action[]; inDoubt: Action[]; carriedOut: Action[] }[] = [
-  { name: "nothing in doubt", kept: [a], inDoubt: [], carriedOut: [] },
-  { name: "none applied", kept: [a], inDoubt: [setA, deleteA], carriedOut: [] },
-  { name: "a prefix applied", kept: [a], inDoubt: [setA, deleteA], carriedOut: [setA] },
-  { name: "all applied", kept: [a], inDoubt: [setA, deleteA], carriedOut: [setA, deleteA] },
-  { name: "a complete multi", kept: [a], inDoubt: [both], carriedOut: [both] },
+const explained: { name: string; kept: Action[]; inDoubt: Action[]; applied: Action[] }[] = [
+  { name: "nothing in doubt", kept: [a], inDoubt: [], applied: [] },
+  { name: "none applied", kept: [a], inDoubt: [setA, deleteA], applied: [] },
+  { name: "a prefix applied", kept: [a], inDoubt: [setA, deleteA], applied: [setA] },
+  { name: "all applied", kept: [a], inDoubt: [setA, deleteA], applied: [setA, deleteA] },
+  { name: "a complete multi", kept: [a], inDoubt: [both], applied: [both] },
 ];
-for (const { name, kept, inDoubt, carriedOut } of explained) {
+for (const { name, kept, inDoubt, applied } of explained) {
   test(`reconcile accepts the state after a crash: ${name}`, () => {
-    const observation = seen(model(...kept, ...carriedOut));
+    const observation = seen(model(...kept, ...applied));
     const found = reconcile(
       observation,
       model(...kept),
       inDoubt.map((action) => operation(action)),
     );
-    assert.equal(found, carriedOut.length);
+    assert.equal(found, applied.length);
   });
 }
 
@@ -90,7 +90,7 @@ const broken: { name: string; kept: Action[]; inDoubt: Action[]; observation: Ob
 for (const { name, kept, inDoubt, observation } of broken) {
   test(`reconcile rejects the state after a crash: ${name}`, () => {
     const doubts = inDoubt.map((action) => operation(action));
-    assert.throws(() => reconcile(observation, model(...kept), doubts), BrokenPromise);
+    assert.throws(() => reconcile(observation, model(...kept), doubts), InvariantViolation);
   });
 }
 
@@ -132,7 +132,7 @@ test("sequence numbers count the creates under a parent", () => {
 });
 
 test("a server that is killed repeatedly loses no acknowledged write", { timeout: 60_000 }, async () => {
-  const report = await crashTrial({ rounds: 4, seed: 11, secondsPerRound: 0.3 });
+  const report = await runCrashTest({ rounds: 4, seed: 11, secondsPerRound: 0.3 });
   assert.equal(report.rounds, 4);
   assert.ok(report.acknowledged > 0);
 });

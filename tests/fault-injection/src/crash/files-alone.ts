@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runVivarium } from "../backup/command.ts";
 import { freePort, ServerProcess } from "../server-process.ts";
-import { BrokenPromise } from "./reconcile.ts";
+import { InvariantViolation } from "./reconcile.ts";
 
-export interface FilesAloneOptions {
+export interface StandaloneRecoveryOptions {
   /** The server's name in messages, such as "server 2". */
   readonly name: string;
   /** The data directory of a stopped server. It is not changed. */
@@ -25,7 +25,7 @@ export interface FilesAloneOptions {
  *
  * @throws InvariantViolation
  */
-export async function checkFilesAlone({ name, dataDir, compare }: FilesAloneOptions): Promise<void> {
+export async function checkStandaloneRecovery({ name, dataDir, compare }: StandaloneRecoveryOptions): Promise<void> {
   await verifyLogs(name, dataDir);
   const copy = mkdtempSync(join(tmpdir(), "vivarium-files-alone-"));
   let server: ServerProcess | undefined;
@@ -35,10 +35,12 @@ export async function checkFilesAlone({ name, dataDir, compare }: FilesAloneOpti
     await server.serving();
     await compare(server.port);
     // A digest mismatch during the replay, for example.
-    const complaint = / ERROR .*/.exec(server.output);
-    if (complaint !== null) throw new BrokenPromise(`recovery logged an error:${complaint[0]}`);
+    const errorLine = / ERROR .*/.exec(server.output);
+    if (errorLine !== null) throw new InvariantViolation(`recovery logged an error:${errorLine[0]}`);
   } catch (error) {
-    throw new BrokenPromise(`standalone recovery from the files of ${name} failed: ${(error as Error).message}`, { cause: error });
+    throw new InvariantViolation(`standalone recovery from the files of ${name} failed: ${(error as Error).message}`, {
+      cause: error,
+    });
   } finally {
     await server?.kill();
     rmSync(copy, { recursive: true, force: true });
@@ -49,10 +51,12 @@ export async function checkFilesAlone({ name, dataDir, compare }: FilesAloneOpti
  * @throws InvariantViolation if a log file of the stopped server is corrupt, or transactions are missing between files.
  */
 export async function verifyLogs(name: string, dataDir: string): Promise<void> {
-  const { how, said } = await runVivarium("log", "verify", dataDir).ended;
-  if (how === "exit code 0") return;
-  const problems = said.split("\n").filter((line) => !line.endsWith("whole to its end"));
-  throw new BrokenPromise(`vivarium log verify failed for ${name} (${how}):\n${problems.slice(0, 30).join("\n")}`);
+  const { status, output } = await runVivarium("log", "verify", dataDir).ended;
+  if (status === "exit code 0") return;
+  const problems = output.split("\n").filter((line) => !line.endsWith("whole to its end"));
+  throw new InvariantViolation(
+    `vivarium log verify failed for ${name} (${status}):\n${problems.slice(0, 30).join("\n")}`,
+  );
 }
 
 /**
@@ -62,5 +66,5 @@ export async function verifyLogs(name: string, dataDir: string): Promise<void> {
  */
 export async function stopCleanly(name: string, server: ServerProcess | null): Promise<void> {
   const ended = await server?.stop();
-  if (ended !== "exit code 0") throw new BrokenPromise(`${name} did not exit cleanly on SIGTERM: ${ended}`);
+  if (ended !== "exit code 0") throw new InvariantViolation(`${name} did not exit cleanly on SIGTERM: ${ended}`);
 }

@@ -19,7 +19,7 @@ export interface ModelNode {
 export type Outcome = { err: number } | { err: 0; path: string; node: ModelNode; numChildren: number };
 
 /** The expected reply to an operation, with one outcome per change. */
-export interface Answer {
+export interface ExpectedReply {
   /** The first error, or OK. */
   readonly err: number;
   readonly outcomes: Outcome[];
@@ -56,7 +56,7 @@ export class Model {
     return this.#nodes;
   }
 
-  apply({ action, stamp, sessionId }: Operation): Answer {
+  apply({ action, stamp, sessionId }: Operation): ExpectedReply {
     if (action.kind === "multi") return this.#multi(action, sessionId, stamp);
     if (action.kind === "closeSession") {
       for (const [path, node] of this.#nodes) if (node.owner === sessionId) this.#remove(path, stamp);
@@ -66,7 +66,7 @@ export class Model {
     return { err: outcome.err, outcomes: [outcome] };
   }
 
-  #multi(action: Action & { kind: "multi" }, sessionId: bigint, stamp: Stamp): Answer {
+  #multi(action: Action & { kind: "multi" }, sessionId: bigint, stamp: Stamp): ExpectedReply {
     const before = this.#copyNodes();
     const outcomes: Outcome[] = [];
     for (const change of action.changes) {
@@ -152,14 +152,19 @@ function done(path: string, node: ModelNode): Outcome {
 }
 
 /** The zxids inferred from observed Stats. They are valid only if the rest of the observation matches too. */
-export type Learnt = Map<Stamp, number>;
+export type InferredZxids = Map<Stamp, number>;
 
 /**
  * Compares a Stat with the model's node, and adds previously unknown zxids to `inferred`.
  *
  * @returns A description of the first difference, or undefined if there is none.
  */
-export function statDifference(stat: Stat, node: ModelNode, numChildren: number, learnt: Learnt): string | undefined {
+export function statDifference(
+  stat: Stat,
+  node: ModelNode,
+  numChildren: number,
+  inferred: InferredZxids,
+): string | undefined {
   const expected = {
     version: node.version,
     cversion: 2 * node.creates - numChildren,
@@ -176,8 +181,8 @@ export function statDifference(stat: Stat, node: ModelNode, numChildren: number,
   const zxids = { czxid: node.created, mzxid: node.modified, pzxid: node.childrenChanged };
   for (const [name, stamp] of Object.entries(zxids)) {
     const seen = stat[name as keyof typeof zxids];
-    const known = stamp.zxid ?? learnt.get(stamp);
-    if (known === undefined) learnt.set(stamp, seen);
+    const known = stamp.zxid ?? inferred.get(stamp);
+    if (known === undefined) inferred.set(stamp, seen);
     else if (seen !== known) return `${name} is 0x${seen.toString(16)}, expected 0x${known.toString(16)}`;
   }
   return undefined;

@@ -8,8 +8,8 @@ import {
   type Stat,
   WatchedPathRequest,
 } from "@vivarium/core/protocol";
-import type { Caller } from "../caller.ts";
-import { type Learnt, type Model, statDifference } from "./model.ts";
+import type { CheckingClient } from "../caller.ts";
+import { type InferredZxids, type Model, statDifference } from "./model.ts";
 
 export interface SeenNode {
   readonly data: Uint8Array;
@@ -18,7 +18,7 @@ export interface SeenNode {
 export type Observation = ReadonlyMap<string, SeenNode>;
 
 /** Reads a znode and all its descendants. */
-export async function observe(client: Caller, root: string): Promise<Observation> {
+export async function observe(client: CheckingClient, root: string): Promise<Observation> {
   const seen = new Map<string, SeenNode>();
   let level = [root];
   while (level.length > 0) {
@@ -32,14 +32,16 @@ export async function observe(client: Caller, root: string): Promise<Observation
   return seen;
 }
 
-async function observeNode(client: Caller, path: string) {
-  const asking = { path, watch: false };
+async function observeNode(client: CheckingClient, path: string) {
+  const request = { path, watch: false };
   const [got, listed] = await Promise.all([
-    client.request(OpCode.getData, WatchedPathRequest, asking),
-    client.request(OpCode.getChildren2, WatchedPathRequest, asking),
+    client.request(OpCode.getData, WatchedPathRequest, request),
+    client.request(OpCode.getChildren2, WatchedPathRequest, request),
   ]);
   if (got.err !== ErrorCode.OK || listed.err !== ErrorCode.OK) {
-    throw new Error(`${path} is listed by its parent, but getData returned ${got.err} and getChildren returned ${listed.err}`);
+    throw new Error(
+      `${path} is listed by its parent, but getData returned ${got.err} and getChildren returned ${listed.err}`,
+    );
   }
   const { data, stat } = decode(GetDataResponse, got.body);
   const { children } = decode(GetChildren2Response, listed.body);
@@ -47,11 +49,11 @@ async function observeNode(client: Caller, path: string) {
 }
 
 /** Returns a description of the first difference from the model, or undefined if there is none. */
-export function difference(observation: Observation, model: Model, learnt: Learnt): string | undefined {
+export function difference(observation: Observation, model: Model, inferred: InferredZxids): string | undefined {
   for (const [path, node] of model.nodes) {
     const seen = observation.get(path);
     if (seen === undefined) return `${path} is missing`;
-    const wrong = statDifference(seen.stat, node, node.children.size, learnt);
+    const wrong = statDifference(seen.stat, node, node.children.size, inferred);
     if (wrong !== undefined) return `${path}: ${wrong}`;
     if (Buffer.compare(seen.data, node.data) !== 0) return `${path}: the data differs (${seen.data.length} bytes)`;
   }

@@ -1,9 +1,9 @@
-import type { Learnt, Model } from "./model.ts";
+import type { InferredZxids, Model } from "./model.ts";
 import { difference, type Observation } from "./observation.ts";
 import type { Operation } from "./operation.ts";
 
 /** The server violated a guarantee, such as durability or ordering. */
-export class BrokenPromise extends Error {
+export class InvariantViolation extends Error {
   override readonly name = "BrokenPromise";
 }
 
@@ -18,14 +18,14 @@ export class BrokenPromise extends Error {
 export function reconcile(observation: Observation, kept: Model, inDoubt: readonly Operation[]): number {
   const differences: string[] = [];
   for (const next of [...inDoubt, undefined]) {
-    const learnt: Learnt = new Map();
-    const wrong = difference(observation, kept, learnt);
+    const inferred: InferredZxids = new Map();
+    const wrong = difference(observation, kept, inferred);
     if (wrong === undefined) {
-      for (const [stamp, zxid] of learnt) stamp.zxid = zxid;
+      for (const [stamp, zxid] of inferred) stamp.zxid = zxid;
       return differences.length;
     }
     differences.push(`with ${differences.length} of ${inDoubt.length} in-doubt operations applied: ${wrong}`);
     if (next !== undefined) kept.apply(next);
   }
-  throw new BrokenPromise(`${kept.root} does not match any prefix of its writes\n${differences.join("\n")}`);
+  throw new InvariantViolation(`${kept.root} does not match any prefix of its writes\n${differences.join("\n")}`);
 }

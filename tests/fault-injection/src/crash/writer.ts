@@ -1,14 +1,13 @@
-
 import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, PathRequest } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import type { Reply } from "@vivarium/test-support";
-import { Caller, ConnectionLost, type Session, SessionExpired } from "../caller.ts";
+import { CheckingClient, ConnectionLost, type Session, SessionExpired } from "../caller.ts";
 import { checkReply } from "./check-reply.ts";
 import { Generator } from "./generator.ts";
 import { Model } from "./model.ts";
 import { type Observation, observe } from "./observation.ts";
 import { type Operation, wireRequest } from "./operation.ts";
-import { BrokenPromise, reconcile } from "./reconcile.ts";
+import { InvariantViolation, reconcile } from "./reconcile.ts";
 
 const WINDOW = 16;
 const SESSION_TIMEOUT_MS = 40_000;
@@ -29,16 +28,16 @@ export class Writer {
   #predicted: Model;
   #inDoubt: Operation[] = [];
   #session: Session | null = null;
-  #client: Caller | null = null;
+  #client: CheckingClient | null = null;
   #closing = false;
-  #resting = false;
+  #draining = false;
   #lost: () => void = () => {};
   /** The first violation detected. */
-  #broken: Error | null = null;
+  #violation: Error | null = null;
   /** Number of replies received, including errors. */
   acknowledged = 0;
   /** Number of operations that were in doubt after a crash, and how many of them were applied. */
-  readonly doubts = { total: 0, carriedOut: 0 };
+  readonly doubts = { total: 0, applied: 0 };
   highestZxid = 0;
   /** The zxid at which the root of this subtree was created. */
   readonly createdZxid: number;
@@ -54,10 +53,10 @@ export class Writer {
   }
 
   /** Creates the root of the writer's subtree. */
-  static async create(client: Caller, root: string, random: SeededRandom): Promise<Writer> {
+  static async create(client: CheckingClient, root: string, random: SeededRandom): Promise<Writer> {
     const body = { path: root, data: new Uint8Array(0), acl: OPEN_ACL_UNSAFE, flags: 0 };
     const reply = await client.request(OpCode.create, CreateRequest, body);
-    if (reply.err !== ErrorCode.OK) throw new BrokenPromise(`creating ${root} failed with error ${reply.err}`);
+    if (reply.err !== ErrorCode.OK) throw new InvariantViolation(`creating ${root} failed with error ${reply.err}`);
     return new Writer(root, random, reply.zxid);
   }
 
@@ -69,19 +68,19 @@ export class Writer {
   async write(port: number): Promise<void> {
     try {
       await this.#connect(port);
-      while (!this.#resting && !(await this.#untilLost())) {
+      while (!this.#draining && !(await this.#untilLost())) {
         this.#session = null;
         await this.#connect(port);
       }
     } catch (error) {
       if (!(error instanceof ConnectionLost)) throw error;
     }
-    if (this.#broken !== null) throw this.#broken;
+    if (this.#violation !== null) throw this.#violation;
   }
 
   /** Stops sending new operations. Those in flight still complete. */
-  rest(): void {
-    this.#resting = true;
+  drain(): void {
+    this.#draining = true;
   }
 
   /** Whether every operation has been acknowledged. */
@@ -106,14 +105,15 @@ export class Writer {
     }
   }
 
-  async #moveTo(port: number): Promise<Caller> {
-    if (this.#session === null) return Caller.connect({ port });
+  async #moveTo(port: number): Promise<CheckingClient> {
+    if (this.#session === null) return CheckingClient.connect({ port });
     try {
-      return await Caller.connect({ port, session: this.#session, sessionTimeoutMs: SESSION_TIMEOUT_MS });
+      return await CheckingClient.connect({ port, session: this.#session, sessionTimeoutMs: SESSION_TIMEOUT_MS });
     } catch (error) {
       if (!(error instanceof SessionExpired)) throw error;
-      if (!this.#inDoubt.some(isClose)) throw new BrokenPromise(`${this.root}: a live session could not be resumed`);
-      return Caller.connect({ port });
+      if (!this.#inDoubt.some(isClose))
+        throw new InvariantViolation(`${this.root}: a live session could not be resumed`);
+      return CheckingClient.connect({ port });
     }
   }
 
@@ -130,12 +130,12 @@ export class Writer {
    * @throws InvariantViolation
    */
   reconcile(observation: Observation): void {
-    const carriedOut = reconcile(observation, this.#kept, this.#inDoubt);
+    const applied = reconcile(observation, this.#kept, this.#inDoubt);
     this.doubts.total += this.#inDoubt.length;
-    this.doubts.carriedOut += carriedOut;
-    for (const operation of this.#inDoubt.slice(0, carriedOut)) this.onDone(operation, false);
-    if (this.#inDoubt.slice(0, carriedOut).some(isClose)) this.#session = null;
-    this.#inDoubt = this.#inDoubt.slice(carriedOut).filter(isClose);
+    this.doubts.applied += applied;
+    for (const operation of this.#inDoubt.slice(0, applied)) this.onDone(operation, false);
+    if (this.#inDoubt.slice(0, applied).some(isClose)) this.#session = null;
+    this.#inDoubt = this.#inDoubt.slice(applied).filter(isClose);
     this.#predicted = this.#kept.clone();
   }
 
@@ -143,18 +143,20 @@ export class Writer {
     const session = this.#session;
     const options = { port, sessionTimeoutMs: SESSION_TIMEOUT_MS, ...(session === null ? {} : { session }) };
     try {
-      this.#client = await Caller.connect(options);
+      this.#client = await CheckingClient.connect(options);
     } catch (error) {
       if (!(error instanceof SessionExpired)) throw error;
       // An in-doubt closeSession leaves no trace in the tree if the session had no ephemeral znodes.
-      if (this.#inDoubt.length === 0) throw new BrokenPromise(`${this.root}: a live session could not be resumed`);
+      if (this.#inDoubt.length === 0) throw new InvariantViolation(`${this.root}: a live session could not be resumed`);
       this.#session = null;
       this.#inDoubt = [];
       await this.#connect(port);
       return;
     }
     if (session !== null && this.#client.session.id !== session.id) {
-      throw new BrokenPromise(`${this.root}: tried to resume session 0x${session.id.toString(16)}, but got a different session`);
+      throw new InvariantViolation(
+        `${this.root}: tried to resume session 0x${session.id.toString(16)}, but got a different session`,
+      );
     }
     this.#session = this.#client.session;
     this.#closing = false;
@@ -171,7 +173,7 @@ export class Writer {
 
   #fill(closed: () => void): void {
     const { client, session } = this.#running();
-    while (!this.#closing && !this.#resting && this.#inDoubt.length < WINDOW) {
+    while (!this.#closing && !this.#draining && this.#inDoubt.length < WINDOW) {
       const action = this.#generator.action(this.#predicted);
       const operation: Operation = { action, stamp: { zxid: undefined }, sessionId: session.id };
       this.#closing = action.kind === "closeSession";
@@ -185,21 +187,21 @@ export class Writer {
     }
   }
 
-  #running(): { client: Caller; session: Session } {
+  #running(): { client: CheckingClient; session: Session } {
     if (this.#client === null || this.#session === null) throw new Error("not connected");
     return { client: this.#client, session: this.#session };
   }
 
-  #stop(broken: Error | null): void {
-    this.#broken ??= broken;
+  #stop(violation: Error | null): void {
+    this.#violation ??= violation;
     this.#lost();
   }
 
   #acknowledged(operation: Operation, reply: Reply, closed: () => void): void {
     try {
-      if (this.#inDoubt.shift() !== operation) throw new BrokenPromise("replies out of order");
+      if (this.#inDoubt.shift() !== operation) throw new InvariantViolation("replies out of order");
       if (reply.zxid <= this.highestZxid) {
-        throw new BrokenPromise(`zxid 0x${reply.zxid.toString(16)} was assigned twice`);
+        throw new InvariantViolation(`zxid 0x${reply.zxid.toString(16)} was assigned twice`);
       }
       this.highestZxid = reply.zxid;
       operation.stamp.zxid = reply.zxid;

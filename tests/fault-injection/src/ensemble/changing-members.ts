@@ -5,15 +5,15 @@ import { freePort, ServerProcess } from "../server-process.ts";
 import type { Settings } from "./ensemble-processes.ts";
 
 /** A server's client, quorum and election ports. */
-export interface Doors {
+export interface PortSet {
   readonly client: number;
   readonly quorum: number;
   readonly election: number;
 }
 
-export interface ChangingMember {
+export interface ReconfigurableServer {
   readonly id: number;
-  readonly doors: readonly [Doors, Doors];
+  readonly portSets: readonly [PortSet, PortSet];
   readonly home: string;
   readonly dataDir: string;
   process: ServerProcess | null;
@@ -43,31 +43,31 @@ const SETTINGS = [
  *
  * Servers 1, 2 and 3 are the initial members. A removed server is wiped and restarted, so that it can be added again.
  */
-export class ChangingMembers {
-  readonly all: readonly ChangingMember[];
+export class ReconfigurableEnsemble {
+  readonly all: readonly ReconfigurableServer[];
 
-  private constructor(all: readonly ChangingMember[]) {
+  private constructor(all: readonly ReconfigurableServer[]) {
     this.all = all;
   }
 
   /** Creates the server directories under `home`, without starting any server. */
-  static async create(home: string): Promise<ChangingMembers> {
-    const all: ChangingMember[] = [];
+  static async create(home: string): Promise<ReconfigurableEnsemble> {
+    const all: ReconfigurableServer[] = [];
     const ports = new Set<number>();
     while (ports.size < SIZE * 6) ports.add(await freePort());
     const free = [...ports];
-    const doors = (): Doors => ({ client: free.pop() ?? 0, quorum: free.pop() ?? 0, election: free.pop() ?? 0 });
+    const nextPorts = (): PortSet => ({ client: free.pop() ?? 0, quorum: free.pop() ?? 0, election: free.pop() ?? 0 });
     for (let id = 1; id <= SIZE; id++) {
       const own = join(home, `server-${id}`);
-      all.push({ id, doors: [doors(), doors()], home: own, dataDir: join(own, "data"), process: null });
+      all.push({ id, portSets: [nextPorts(), nextPorts()], home: own, dataDir: join(own, "data"), process: null });
     }
-    const members = new ChangingMembers(all);
+    const members = new ReconfigurableEnsemble(all);
     const first = all.slice(0, FIRST).map((member) => lineOf(member));
     for (const member of all) members.empty(member, first);
     return members;
   }
 
-  get running(): readonly ChangingMember[] {
+  get running(): readonly ReconfigurableServer[] {
     return this.all.filter(({ process }) => process !== null);
   }
 
@@ -76,57 +76,57 @@ export class ChangingMembers {
     return this.all.flatMap(clientPorts);
   }
 
-  of(id: number): ChangingMember {
+  of(id: number): ReconfigurableServer {
     const member = this.all.find((one) => one.id === id);
     if (member === undefined) throw new Error(`there is no server ${id}`);
     return member;
   }
 
   /** Wipes a server's data and writes a zoo.cfg in which it is one of `others`, or is ready to join them. */
-  empty(member: ChangingMember, others: VersionedMembership["members"]): void {
-    const { home, dataDir, id, doors } = member;
+  empty(member: ReconfigurableServer, others: VersionedMembership["members"]): void {
+    const { home, dataDir, id, portSets } = member;
     rmSync(home, { recursive: true, force: true });
     mkdirSync(dataDir, { recursive: true });
     writeFileSync(join(dataDir, "myid"), `${id}\n`);
     const isFirst = others.some((other) => other.id === id);
-    const lines = isFirst ? others : [...others, lineOf(member, { role: Role.observer, doors: doors[0] })];
+    const lines = isFirst ? others : [...others, lineOf(member, { role: Role.observer, ports: portSets[0] })];
     const servers = lines.map((line) => `server.${line.id}=${formatServerLine(line)}`);
     writeFileSync(join(home, "zoo.cfg"), `${[...SETTINGS, `dataDir=${dataDir}`, ...servers].join("\n")}\n`);
   }
 
-  start(member: ChangingMember, settings: Settings): void {
-    const port = member.doors[0].client;
+  start(member: ReconfigurableServer, settings: Settings): void {
+    const port = member.portSets[0].client;
     member.process = new ServerProcess({ port, configFile: join(member.home, "zoo.cfg"), settings, preload: STALL });
   }
 
   /** Prevents the server from persisting a proposed membership until the returned function is called. */
-  stall({ home }: ChangingMember): () => void {
+  stall({ home }: ReconfigurableServer): () => void {
     const flag = join(home, "zoo.cfg.dynamic.next.stalled");
     writeFileSync(flag, "");
     return () => rmSync(flag);
   }
 
   /** Kills the server with SIGKILL. */
-  async kill(member: ChangingMember): Promise<void> {
+  async kill(member: ReconfigurableServer): Promise<void> {
     const { process } = member;
     member.process = null;
     await process?.kill();
   }
 
-  get lastWords(): string {
+  get logTail(): string {
     return this.all.map(({ id, process }) => `server ${id}:\n${process?.output.slice(-3000) ?? "is down"}`).join("\n");
   }
 }
 
-export function clientPorts({ doors }: ChangingMember): number[] {
-  return doors.map(({ client }) => client);
+export function clientPorts({ portSets }: ReconfigurableServer): number[] {
+  return portSets.map(({ client }) => client);
 }
 
 /** Returns the server's entry in the membership. */
 export function lineOf(
-  { id, doors: [first] }: Pick<ChangingMember, "id" | "doors">,
-  { role = Role.participant, doors = first }: { role?: Role; doors?: Doors } = {},
+  { id, portSets: [first] }: Pick<ReconfigurableServer, "id" | "portSets">,
+  { role = Role.participant, ports = first }: { role?: Role; ports?: PortSet } = {},
 ): Member {
-  const addresses = [{ host: HOST, quorumPort: doors.quorum, electionPort: doors.election }];
-  return { id, role, addresses, client: { host: HOST, port: doors.client } };
+  const addresses = [{ host: HOST, quorumPort: ports.quorum, electionPort: ports.election }];
+  return { id, role, addresses, client: { host: HOST, port: ports.client } };
 }

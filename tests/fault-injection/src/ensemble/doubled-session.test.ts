@@ -17,7 +17,7 @@ import {
   OpCode,
 } from "@vivarium/core/protocol";
 import type { Reply } from "@vivarium/test-support";
-import { Caller, ConnectionLost } from "../caller.ts";
+import { CheckingClient, ConnectionLost } from "../caller.ts";
 import { EnsembleProcesses } from "./ensemble-processes.ts";
 
 /** The original bug crashed a server in about one round in ten. */
@@ -25,7 +25,7 @@ const ROUNDS = 20;
 const DELETES = 400;
 const SETTINGS = { tickTime: 500, preAllocSize: 0 };
 
-const create = (client: Caller, path: string, xid?: number): Promise<Reply> => {
+const create = (client: CheckingClient, path: string, xid?: number): Promise<Reply> => {
   const body = { path, data: null, acl: OPEN_ACL_UNSAFE, flags: CreateMode.PERSISTENT };
   return client.request(OpCode.create2, CreateRequest, body, xid);
 };
@@ -40,7 +40,9 @@ async function answers(requests: readonly Promise<Reply>[]): Promise<Reply[]> {
   return settled.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
 }
 
-test("a session connected to two servers with the same xids never receives the wrong reply", { timeout: 240_000 }, async () => {
+test("a session connected to two servers with the same xids never receives the wrong reply", {
+  timeout: 240_000,
+}, async () => {
   const home = mkdtempSync(join(tmpdir(), "vivarium-doubled-session-"));
   const ensemble = await EnsembleProcesses.create(home);
   try {
@@ -51,8 +53,8 @@ test("a session connected to two servers with the same xids never receives the w
       number,
       number,
     ];
-    const writer = await Caller.connect({ port: leader.port });
-    const { session } = await Caller.connect({ port: one });
+    const writer = await CheckingClient.connect({ port: leader.port });
+    const { session } = await CheckingClient.connect({ port: one });
     const places = [
       [one, leader.port],
       [leader.port, two],
@@ -63,8 +65,8 @@ test("a session connected to two servers with the same xids never receives the w
       const names = Array.from({ length: DELETES }, (_, i) => `/n${i}`);
       await answers(names.map((name) => create(writer, name)));
       const [first, second] = places[round % places.length] as (typeof places)[number];
-      const creator = await Caller.connect({ port: first, session });
-      const deleter = await Caller.connect({ port: second, session });
+      const creator = await CheckingClient.connect({ port: first, session });
+      const deleter = await CheckingClient.connect({ port: second, session });
       const deletes = names.map((path) => deleter.request(OpCode.delete, DeleteRequest, { path, version: -1 }));
       const path = `/round${round}`;
       const [reply] = await answers([create(creator, path, 1 + (round % DELETES))]);
@@ -83,7 +85,7 @@ test("a session connected to two servers with the same xids never receives the w
     assert.ok(created < ROUNDS, "the session moved in some rounds");
     for (const { process } of ensemble.members) assert.doesNotMatch(process?.output ?? "", / ERROR /);
   } catch (error) {
-    console.error(ensemble.lastWords);
+    console.error(ensemble.logTail);
     throw error;
   } finally {
     for (const member of ensemble.running) await ensemble.kill(member);

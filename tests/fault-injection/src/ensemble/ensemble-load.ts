@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
+import { setTimeout as delay } from "node:timers/promises";
 import { OpCode, PathRequest } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { Caller, ConnectionLost } from "../caller.ts";
-import { checkFilesAlone, stopCleanly } from "../crash/files-alone.ts";
+import { CheckingClient, ConnectionLost } from "../caller.ts";
+import { checkStandaloneRecovery, stopCleanly } from "../crash/files-alone.ts";
+import { countWrites, createWriters, type WriteCounts } from "../crash/harness.ts";
 import { type Observation, observe, type SeenNode } from "../crash/observation.ts";
-import { BrokenPromise } from "../crash/reconcile.ts";
-import { Writer } from "../crash/writer.ts";
+import { InvariantViolation } from "../crash/reconcile.ts";
+import type { Writer } from "../crash/writer.ts";
 import type { ServerProcess } from "../server-process.ts";
 import { FLOOD_PATH, Flood } from "./flood.ts";
-import { Pulse } from "./pulse.ts";
+import { AvailabilityProbe } from "./pulse.ts";
 
-const WRITERS = 3;
 const RETRY_MS = 5;
 /** The longest allowed period without a successful write. */
 const GAP_DEADLINE_MS = 60_000;
-const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 export interface FinishingServer {
   readonly id: number;
@@ -33,21 +33,19 @@ export class EnsembleLoad {
   readonly flood = new Flood();
   readonly #ports: () => readonly number[];
   readonly #writers: Writer[] = [];
-  readonly #pulse: Pulse;
-  #isOver = false;
+  readonly #probe: AvailabilityProbe;
+  #isDone = false;
 
   /** @param ports Returns the current client ports. It is called before each connection attempt. */
   constructor(ports: () => readonly number[]) {
     this.#ports = ports;
-    this.#pulse = new Pulse(ports);
+    this.#probe = new AvailabilityProbe(ports);
   }
 
   /** Creates each writer's subtree. */
   async prepare(random: SeededRandom): Promise<void> {
-    const client = await Caller.connect({ port: this.#ports()[0] ?? 0 });
-    for (let i = 0; i < WRITERS; i++) {
-      this.#writers.push(await Writer.create(client, `/w${i}`, random.fork(`writer ${i}`)));
-    }
+    const client = await CheckingClient.connect({ port: this.#ports()[0] ?? 0 });
+    this.#writers.push(...(await createWriters(client, random)));
     await this.flood.prepare(client);
     client.destroy();
   }
@@ -58,14 +56,14 @@ export class EnsembleLoad {
    * @throws InvariantViolation
    */
   async run(): Promise<void> {
-    await Promise.all([this.#pulse.run(), ...this.#writers.map((writer, index) => this.#keepWriting(writer, index))]);
+    await Promise.all([this.#probe.run(), ...this.#writers.map((writer, index) => this.#keepWriting(writer, index))]);
   }
 
   /** Writes to each server in rotation, resolving the in-doubt operations after every reconnect. */
   async #keepWriting(writer: Writer, index: number): Promise<void> {
-    for (let turn = index; !this.#isOver; turn++) {
+    for (let iteration = index; !this.#isDone; iteration++) {
       const ports = this.#ports();
-      const port = ports[turn % ports.length] ?? 0;
+      const port = ports[iteration % ports.length] ?? 0;
       try {
         await writer.recover(port);
         await writer.write(port);
@@ -78,7 +76,7 @@ export class EnsembleLoad {
 
   /** When the last write was acknowledged. */
   get lastMs(): number {
-    return this.#pulse.lastMs;
+    return this.#probe.lastMs;
   }
 
   /**
@@ -89,10 +87,10 @@ export class EnsembleLoad {
   async next(after: string): Promise<number> {
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<never>((_, reject) => {
-      const broken = new BrokenPromise(`no write for ${GAP_DEADLINE_MS} ms after ${after}`);
-      timer = setTimeout(() => reject(broken), GAP_DEADLINE_MS);
+      const violation = new InvariantViolation(`no write for ${GAP_DEADLINE_MS} ms after ${after}`);
+      timer = setTimeout(() => reject(violation), GAP_DEADLINE_MS);
     });
-    return Promise.race([this.#pulse.next(), late]).finally(() => clearTimeout(timer));
+    return Promise.race([this.#probe.next(), late]).finally(() => clearTimeout(timer));
   }
 
   /**
@@ -100,31 +98,24 @@ export class EnsembleLoad {
    *
    * @throws InvariantViolation if they do not arrive within the deadline.
    */
-  async rest(): Promise<void> {
-    for (const writer of this.#writers) writer.rest();
+  async drain(): Promise<void> {
+    for (const writer of this.#writers) writer.drain();
     const deadline = performance.now() + GAP_DEADLINE_MS;
     while (!this.#writers.every((writer) => writer.isIdle)) {
-      if (performance.now() > deadline) throw new BrokenPromise("some requests never received a reply");
+      if (performance.now() > deadline) throw new InvariantViolation("some requests never received a reply");
       await delay(RETRY_MS);
     }
     this.end();
   }
 
   end(): void {
-    this.#isOver = true;
-    this.#pulse.stop();
+    this.#isDone = true;
+    this.#probe.stop();
     for (const writer of this.#writers) writer.disconnect();
   }
 
-  /** Counts of acknowledged operations, in-doubt operations, and in-doubt operations that were applied. */
-  get counts(): { acknowledged: number; inDoubt: number; carriedOut: number } {
-    const sum = (value: (writer: Writer) => number) =>
-      this.#writers.reduce((total, writer) => total + value(writer), 0);
-    return {
-      acknowledged: sum((writer) => writer.acknowledged),
-      inDoubt: sum((writer) => writer.doubts.total),
-      carriedOut: sum((writer) => writer.doubts.carriedOut),
-    };
+  get counts(): WriteCounts {
+    return countWrites(this.#writers);
   }
 
   /**
@@ -145,13 +136,13 @@ export class EnsembleLoad {
     await Promise.all(servers.map(({ id, process }) => stopCleanly(`server ${id}`, process)));
     for (const { id, dataDir } of servers) {
       const compare = async (port: number) => checkSame("the recovered tree", await this.#treeAt(port), expected);
-      await checkFilesAlone({ name: `server ${id}`, dataDir, compare });
+      await checkStandaloneRecovery({ name: `server ${id}`, dataDir, compare });
     }
     return expected.size;
   }
 
   async #treeAt(port: number) {
-    const client = await Caller.connect({ port });
+    const client = await CheckingClient.connect({ port });
     await client.request(OpCode.sync, PathRequest, { path: "/" });
     const parts = await Promise.all(
       ["/pulse", FLOOD_PATH, ...this.#writers.map(({ root }) => root)].map((root) => observe(client, root)),
@@ -165,6 +156,6 @@ function checkSame(name: string, actual: Observation | undefined, expected: Obse
   try {
     assert.deepEqual(actual, expected);
   } catch (error) {
-    throw new BrokenPromise(`${name} differs from the acknowledged history: ${(error as Error).message}`);
+    throw new InvariantViolation(`${name} differs from the acknowledged history: ${(error as Error).message}`);
   }
 }

@@ -52,8 +52,8 @@ export class EnsembleProcesses {
   }
 
   /** The most relevant part of each member's log, for failure messages. */
-  get lastWords(): string {
-    return this.members.map(({ id, process }) => `server ${id}:\n${lastWordsOf(process?.output ?? "")}`).join("\n");
+  get logTail(): string {
+    return this.members.map(({ id, process }) => `server ${id}:\n${relevantOutput(process?.output ?? "")}`).join("\n");
   }
 
   start(member: Member, settings: Settings, limits: { openFiles?: number } = {}): void {
@@ -76,8 +76,8 @@ export class EnsembleProcesses {
     const deadline = performance.now() + LEADER_DEADLINE_MS;
     while (performance.now() < deadline) {
       for (const member of this.running) {
-        const said = await fourLetterWord(member.port, "srvr").catch(() => "");
-        if (said.includes("Mode: leader")) return member;
+        const output = await fourLetterWord(member.port, "srvr").catch(() => "");
+        if (output.includes("Mode: leader")) return member;
       }
       await new Promise((resolve) => setTimeout(resolve, 5));
     }
@@ -88,7 +88,7 @@ export class EnsembleProcesses {
 export type { Member };
 
 /** Returns the output around the first error, or the end of the output if there is no error. */
-function lastWordsOf(output: string): string {
-  const complaint = output.indexOf(" ERROR ");
-  return complaint < 0 ? output.slice(-2000) : output.slice(Math.max(0, complaint - 2000), complaint + 500);
+function relevantOutput(output: string): string {
+  const errorLine = output.indexOf(" ERROR ");
+  return errorLine < 0 ? output.slice(-2000) : output.slice(Math.max(0, errorLine - 2000), errorLine + 500);
 }

@@ -1,26 +1,11 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { BrokenPromise } from "../crash/reconcile.ts";
+import { type BaseReport, type CrashOptions, type CrashTest, pickOne, runInTempDirectory } from "../crash/harness.ts";
+import { InvariantViolation } from "../crash/reconcile.ts";
 import { EnsembleLoad } from "./ensemble-load.ts";
 import { EnsembleProcesses, type Member } from "./ensemble-processes.ts";
 
-export interface EnsembleCrashOptions {
-  readonly rounds: number;
-  readonly seed: number;
-  /** The maximum time under load before a kill. */
-  readonly secondsPerRound: number;
-  /** Called after each round. */
-  readonly onRound?: (report: EnsembleCrashReport) => void;
-}
-
-export interface EnsembleCrashReport {
-  rounds: number;
-  acknowledged: number;
-  /** Number of operations without a reply when a connection was lost. */
-  inDoubt: number;
-  carriedOut: number;
+export interface EnsembleCrashReport extends BaseReport {
   /** Number of znodes in the final tree, which is identical on all members. */
   znodes: number;
   /** From the last write acknowledged before a kill to the first one after it, in milliseconds. */
@@ -31,8 +16,6 @@ export interface EnsembleCrashReport {
 
 type Role = "leader" | "follower";
 
-const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
-
 /**
  * The ensemble crash test. Three real servers run under load. In each round, one is killed with SIGKILL (the leader in
  * half of the rounds) and restarted on the same directory. Each writer moves to another server, whose tree must include
@@ -41,24 +24,15 @@ const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
  *
  * @throws InvariantViolation with the seed, the round and the data directory, which is kept.
  */
-export async function ensembleCrashTrial(options: EnsembleCrashOptions): Promise<EnsembleCrashReport> {
-  const home = mkdtempSync(join(tmpdir(), "vivarium-ensemble-crash-"));
-  const trial = new EnsembleTrial(options, await EnsembleProcesses.create(home));
-  try {
-    await trial.run();
-  } catch (error) {
-    if (!(error instanceof Error)) throw error;
-    const where = `seed ${options.seed}, round ${trial.report.rounds + 1}, data in ${home}`;
-    throw new BrokenPromise(`${error.message}\n${where}\nlast words\n${trial.lastWords}`, { cause: error });
-  } finally {
-    await trial.end();
-  }
-  rmSync(home, { recursive: true, force: true });
-  return trial.report;
+export function runEnsembleCrashTest(options: CrashOptions<EnsembleCrashReport>): Promise<EnsembleCrashReport> {
+  return runInTempDirectory(
+    { name: "ensemble-crash", seed: options.seed },
+    async (home) => new EnsembleCrashTest(options, await EnsembleProcesses.create(home)),
+  );
 }
 
-class EnsembleTrial {
-  readonly #options: EnsembleCrashOptions;
+class EnsembleCrashTest implements CrashTest<EnsembleCrashReport> {
+  readonly #options: CrashOptions<EnsembleCrashReport>;
   readonly #ensemble: EnsembleProcesses;
   readonly #random: SeededRandom;
   readonly #load: EnsembleLoad;
@@ -66,21 +40,21 @@ class EnsembleTrial {
     rounds: 0,
     acknowledged: 0,
     inDoubt: 0,
-    carriedOut: 0,
+    applied: 0,
     znodes: 0,
     gapsMs: { leader: [], follower: [] },
     rejoinMs: [],
   };
 
-  constructor(options: EnsembleCrashOptions, ensemble: EnsembleProcesses) {
+  constructor(options: CrashOptions<EnsembleCrashReport>, ensemble: EnsembleProcesses) {
     this.#options = options;
     this.#ensemble = ensemble;
     this.#random = new SeededRandom(options.seed);
     this.#load = new EnsembleLoad(() => ensemble.running.map(({ port }) => port));
   }
 
-  get lastWords(): string {
-    return this.#ensemble.lastWords;
+  get diagnostics(): string {
+    return this.#ensemble.logTail;
   }
 
   async run(): Promise<void> {
@@ -104,7 +78,7 @@ class EnsembleTrial {
       Object.assign(this.report, this.#load.counts);
       this.#options.onRound?.(this.report);
     }
-    await this.#load.rest();
+    await this.#load.drain();
   }
 
   async #round(): Promise<void> {
@@ -120,15 +94,14 @@ class EnsembleTrial {
     this.#ensemble.start(victim, this.#settings());
     this.report.rejoinMs.push((await victim.process?.serving()) ?? 0);
     for (const { process, id } of this.#ensemble.members) {
-      if (process?.ended === true) throw new BrokenPromise(`server ${id} exited unexpectedly`);
-      const complaint = / ERROR .*/.exec(process?.output ?? "");
-      if (complaint !== null) throw new BrokenPromise(`server ${id} logged an error: ${complaint[0]}`);
+      if (process?.ended === true) throw new InvariantViolation(`server ${id} exited unexpectedly`);
+      const errorLine = / ERROR .*/.exec(process?.output ?? "");
+      if (errorLine !== null) throw new InvariantViolation(`server ${id} logged an error: ${errorLine[0]}`);
     }
   }
 
   /** Small values cause frequent log rolls and snapshots, and make the leader sync followers from disk too. */
   #settings(): Record<string, string | number> {
-    const pick = <T>(...values: T[]) => values[this.#random.int(values.length)] as T;
-    return { snapCount: pick(60, 200, 1000, 100_000), preAllocSize: pick(64, 1024) };
+    return { snapCount: pickOne(this.#random, 60, 200, 1000, 100_000), preAllocSize: pickOne(this.#random, 64, 1024) };
   }
 }

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ensembleCrashTrial } from "./ensemble-trial.ts";
-import { reconfigCrashTrial } from "./reconfig-trial.ts";
+import { runEnsembleCrashTest } from "./ensemble-trial.ts";
+import { runReconfigCrashTest } from "./reconfig-trial.ts";
 
-test("a three-server ensemble loses no acknowledged write when its members are killed one at a time", { timeout: 120_000 }, async () => {
-  const report = await ensembleCrashTrial({ rounds: 3, seed: 5, secondsPerRound: 0.4 });
+test("a three-server ensemble loses no acknowledged write when its members are killed one at a time", {
+  timeout: 120_000,
+}, async () => {
+  const report = await runEnsembleCrashTest({ rounds: 3, seed: 5, secondsPerRound: 0.4 });
   assert.equal(report.rounds, 3);
   assert.ok(report.acknowledged > 0);
   assert.ok(report.znodes > 0);
@@ -14,7 +16,7 @@ test("a three-server ensemble loses no acknowledged write when its members are k
 test("no acknowledged write is lost when servers are killed during reconfiguration", {
   timeout: 240_000,
 }, async () => {
-  const report = await reconfigCrashTrial({ rounds: 2, seed: 5, secondsPerRound: 0.4 });
+  const report = await runReconfigCrashTest({ rounds: 2, seed: 5, secondsPerRound: 0.4 });
   assert.equal(report.kills.one + report.kills.all, 2);
   assert.ok(report.floodWrites > 0);
   assert.ok(report.acknowledged > 0);

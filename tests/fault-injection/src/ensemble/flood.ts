@@ -7,9 +7,9 @@ import {
   SetDataRequest,
   StatResponse,
 } from "@vivarium/core/protocol";
-import { type Caller, ConnectionLost } from "../caller.ts";
+import { type CheckingClient, ConnectionLost } from "../caller.ts";
 import type { Observation } from "../crash/observation.ts";
-import { BrokenPromise } from "../crash/reconcile.ts";
+import { InvariantViolation } from "../crash/reconcile.ts";
 
 /** The znode that the full-speed writer updates. */
 export const FLOOD_PATH = "/flood";
@@ -26,10 +26,10 @@ export class Flood {
   /** The highest version that was acknowledged. */
   #version = 0;
 
-  async prepare(client: Caller): Promise<void> {
+  async prepare(client: CheckingClient): Promise<void> {
     const body = { path: FLOOD_PATH, data: new Uint8Array(0), acl: OPEN_ACL_UNSAFE, flags: 0 };
     const { err } = await client.request(OpCode.create, CreateRequest, body);
-    if (err !== ErrorCode.OK) throw new BrokenPromise(`creating ${FLOOD_PATH} failed with error ${err}`);
+    if (err !== ErrorCode.OK) throw new InvariantViolation(`creating ${FLOOD_PATH} failed with error ${err}`);
   }
 
   /**
@@ -37,16 +37,16 @@ export class Flood {
    *
    * @throws InvariantViolation
    */
-  async write(client: Caller, isOver: () => boolean): Promise<void> {
+  async write(client: CheckingClient, isDone: () => boolean): Promise<void> {
     const slot = async (): Promise<void> => {
       do {
         const { err, body } = await client.request(OpCode.setData, SetDataRequest, WRITE);
-        if (err !== ErrorCode.OK) throw new BrokenPromise(`setting ${FLOOD_PATH} failed with error ${err}`);
+        if (err !== ErrorCode.OK) throw new InvariantViolation(`setting ${FLOOD_PATH} failed with error ${err}`);
         const { version } = decode(StatResponse, body).stat;
         if (version <= this.#version) throw this.#lost(version);
         this.#version = version;
         this.acknowledged++;
-      } while (!isOver());
+      } while (!isDone());
     };
     for (const result of await Promise.allSettled(Array.from({ length: WINDOW }, slot))) {
       if (result.status === "rejected" && !(result.reason instanceof ConnectionLost)) throw result.reason;
@@ -59,7 +59,9 @@ export class Flood {
     if (version < this.#version) throw this.#lost(version);
   }
 
-  #lost(version: number): BrokenPromise {
-    return new BrokenPromise(`${FLOOD_PATH} has version ${version}, but version ${this.#version} was acknowledged`);
+  #lost(version: number): InvariantViolation {
+    return new InvariantViolation(
+      `${FLOOD_PATH} has version ${version}, but version ${this.#version} was acknowledged`,
+    );
   }
 }

@@ -6,16 +6,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CreateMode, ErrorCode, MultiRequest, OPEN_ACL_UNSAFE, OpCode, PathRequest } from "@vivarium/core/protocol";
-import { Caller } from "../caller.ts";
+import { CheckingClient } from "../caller.ts";
 import { fourLetterWord } from "../four-letter-word.ts";
 import { EnsembleProcesses } from "./ensemble-processes.ts";
 
 const EPHEMERALS = 100_000;
-const TOGETHER = 2000;
+const BATCH_SIZE = 2000;
 /** A peer times out after five ticks. fsync is off, so that a slow disk cannot cause a timeout. */
 const SETTINGS = { tickTime: 2000, preAllocSize: 0, forceSync: "no" };
 
-test("closing a session with 100,000 ephemeral znodes does not trigger a leader election", { timeout: 240_000 }, async () => {
+test("closing a session with 100,000 ephemeral znodes does not trigger a leader election", {
+  timeout: 240_000,
+}, async () => {
   const home = mkdtempSync(join(tmpdir(), "vivarium-session-end-"));
   const ensemble = await EnsembleProcesses.create(home);
   try {
@@ -23,15 +25,15 @@ test("closing a session with 100,000 ephemeral znodes does not trigger a leader 
     for (const { process } of ensemble.members) await process?.serving();
     const leader = await ensemble.leader();
     const [follower, other] = ensemble.members.filter((member) => member !== leader);
-    const owner = await Caller.connect({ port: follower?.port ?? 0 });
+    const owner = await CheckingClient.connect({ port: follower?.port ?? 0 });
     const body = { data: null, acl: OPEN_ACL_UNSAFE, flags: CreateMode.EPHEMERAL };
-    for (let made = 0; made < EPHEMERALS; made += TOGETHER) {
-      const ops = Array.from({ length: TOGETHER }, (_, i) => {
+    for (let made = 0; made < EPHEMERALS; made += BATCH_SIZE) {
+      const ops = Array.from({ length: BATCH_SIZE }, (_, i) => {
         return { type: OpCode.create, ...body, path: `/an-ephemeral-with-a-name-of-some-length-${made + i}` } as const;
       });
       assert.equal((await owner.request(OpCode.multi, MultiRequest, ops)).err, ErrorCode.OK);
     }
-    const bystander = await Caller.connect({ port: other?.port ?? 0 });
+    const bystander = await CheckingClient.connect({ port: other?.port ?? 0 });
     await owner.request(OpCode.closeSession, { write: () => {}, read: () => null }, null);
     assert.equal((await bystander.request(OpCode.sync, PathRequest, { path: "/" })).err, ErrorCode.OK);
     for (const { port, process } of ensemble.members) {
@@ -40,7 +42,7 @@ test("closing a session with 100,000 ephemeral znodes does not trigger a leader 
     }
     assert.equal(await ensemble.leader(), leader);
   } catch (error) {
-    console.error(ensemble.lastWords);
+    console.error(ensemble.logTail);
     throw error;
   } finally {
     for (const member of ensemble.running) await ensemble.kill(member);

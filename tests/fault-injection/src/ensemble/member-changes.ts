@@ -6,7 +6,7 @@ import {
   type VersionedMembership,
 } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { type ChangingMember, lineOf } from "./changing-members.ts";
+import { lineOf, type ReconfigurableServer } from "./changing-members.ts";
 
 export interface Change {
   readonly kind: ChangeKind;
@@ -15,14 +15,17 @@ export interface Change {
   readonly request: ReconfigRequest;
 }
 
-export interface Situation {
+export interface EnsembleState {
   readonly membership: VersionedMembership;
   readonly leaderId: number;
   /** All running servers, including non-members. */
-  readonly servers: readonly ChangingMember[];
+  readonly servers: readonly ReconfigurableServer[];
 }
 
-type Draw = (situation: Situation, pick: <T>(all: readonly T[]) => T | undefined) => Omit<Change, "kind"> | null;
+type ChangeGenerator = (
+  state: EnsembleState,
+  pick: <T>(all: readonly T[]) => T | undefined,
+) => Omit<Change, "kind"> | null;
 
 const request = (part: Partial<ReconfigRequest>): ReconfigRequest => ({
   joiningServers: null,
@@ -35,84 +38,88 @@ const request = (part: Partial<ReconfigRequest>): ReconfigRequest => ({
 export const NO_CHANGE = request({ leavingServers: "99" });
 const joining = (member: Member) => request({ joiningServers: `server.${member.id}=${formatServerLine(member)}` });
 
-const votersOf = ({ membership }: Situation) => membership.members.filter(({ role }) => role === Role.participant);
-const observersOf = ({ membership }: Situation) => membership.members.filter(({ role }) => role === Role.observer);
-const strangersOf = ({ membership, servers }: Situation) =>
+const votersOf = ({ membership }: EnsembleState) => membership.members.filter(({ role }) => role === Role.participant);
+const observersOf = ({ membership }: EnsembleState) => membership.members.filter(({ role }) => role === Role.observer);
+const nonMembersOf = ({ membership, servers }: EnsembleState) =>
   servers.filter(({ id }) => !membership.members.some((member) => member.id === id));
 
 /** Returns the servers that can each stop logging without blocking writes. */
-export function dispensableIn(situation: Situation): ChangingMember[] {
-  const voters = votersOf(situation).map(({ id }) => id);
-  return situation.servers.filter(({ id }) => voters.length > 2 || !voters.includes(id));
+export function dispensableIn(state: EnsembleState): ReconfigurableServer[] {
+  const voters = votersOf(state).map(({ id }) => id);
+  return state.servers.filter(({ id }) => voters.length > 2 || !voters.includes(id));
 }
 
 /** Returns the ports that a member is not currently using. */
-function elsewhere({ servers }: Situation, member: Member) {
+function unusedPorts({ servers }: EnsembleState, member: Member) {
   const place = servers.find(({ id }) => id === member.id);
   if (place === undefined) return null;
-  const now = place.doors.findIndex(({ quorum }) => quorum === member.addresses[0]?.quorumPort);
-  const client = place.doors.findIndex((doors) => doors.client === member.client?.port);
-  return { place, others: place.doors[1 - now] ?? place.doors[1], client: place.doors[1 - client] ?? place.doors[1] };
+  const now = place.portSets.findIndex(({ quorum }) => quorum === member.addresses[0]?.quorumPort);
+  const client = place.portSets.findIndex((ports) => ports.client === member.client?.port);
+  return {
+    place,
+    others: place.portSets[1 - now] ?? place.portSets[1],
+    client: place.portSets[1 - client] ?? place.portSets[1],
+  };
 }
 
 const CHANGES = {
-  add(situation, pick) {
-    const server = pick(strangersOf(situation));
+  add(state, pick) {
+    const server = pick(nonMembersOf(state));
     return server === undefined ? null : { id: server.id, request: joining(lineOf(server)) };
   },
-  remove(situation, pick) {
-    const voters = votersOf(situation);
-    const leaving = pick(voters.length > 1 ? situation.membership.members : observersOf(situation));
+  remove(state, pick) {
+    const voters = votersOf(state);
+    const leaving = pick(voters.length > 1 ? state.membership.members : observersOf(state));
     return leaving === undefined ? null : { id: leaving.id, request: request({ leavingServers: `${leaving.id}` }) };
   },
-  replace(situation, pick) {
-    const [leaving, server] = [pick(votersOf(situation)), pick(strangersOf(situation))];
+  replace(state, pick) {
+    const [leaving, server] = [pick(votersOf(state)), pick(nonMembersOf(state))];
     if (leaving === undefined || server === undefined) return null;
     return { id: leaving.id, request: { ...joining(lineOf(server)), leavingServers: `${leaving.id}` } };
   },
-  promote(situation, pick) {
-    const member = pick(observersOf(situation));
+  promote(state, pick) {
+    const member = pick(observersOf(state));
     return member === undefined ? null : { id: member.id, request: joining({ ...member, role: Role.participant }) };
   },
-  demote(situation, pick) {
-    const voters = votersOf(situation);
+  demote(state, pick) {
+    const voters = votersOf(state);
     const member = voters.length > 1 ? pick(voters) : undefined;
     return member === undefined ? null : { id: member.id, request: joining({ ...member, role: Role.observer }) };
   },
-  handOver(situation) {
-    const voters = votersOf(situation);
-    const member = voters.length > 1 ? voters.find(({ id }) => id === situation.leaderId) : undefined;
+  handOver(state) {
+    const voters = votersOf(state);
+    const member = voters.length > 1 ? voters.find(({ id }) => id === state.leaderId) : undefined;
     return member === undefined ? null : { id: member.id, request: joining({ ...member, role: Role.observer }) };
   },
-  moveLeader(situation, pick) {
-    const member = pick(votersOf(situation).filter(({ id }) => id !== situation.leaderId));
+  moveLeader(state, pick) {
+    const member = pick(votersOf(state).filter(({ id }) => id !== state.leaderId));
     return member === undefined ? null : { id: member.id, request: request({ joiningServers: `leader=${member.id}` }) };
   },
-  moveClientPort(situation, pick) {
-    const member = pick(situation.membership.members);
-    const door = member && elsewhere(situation, member);
-    if (!member?.client || !door) return null;
-    return { id: member.id, request: joining({ ...member, client: { ...member.client, port: door.client.client } }) };
+  moveClientPort(state, pick) {
+    const member = pick(state.membership.members);
+    const unused = member && unusedPorts(state, member);
+    if (!member?.client || !unused) return null;
+    return { id: member.id, request: joining({ ...member, client: { ...member.client, port: unused.client.client } }) };
   },
-  moveServerPorts(situation, pick) {
-    const member = pick(situation.membership.members);
-    const door = member && elsewhere(situation, member);
+  moveServerPorts(state, pick) {
+    const member = pick(state.membership.members);
+    const unused = member && unusedPorts(state, member);
     const [address] = member?.addresses ?? [];
-    if (!member || !door || !address) return null;
-    const { quorum: quorumPort, election: electionPort } = door.others;
+    if (!member || !unused || !address) return null;
+    const { quorum: quorumPort, election: electionPort } = unused.others;
     return { id: member.id, request: joining({ ...member, addresses: [{ ...address, quorumPort, electionPort }] }) };
   },
-} satisfies Record<string, Draw>;
+} satisfies Record<string, ChangeGenerator>;
 
 export type ChangeKind = keyof typeof CHANGES;
 const KINDS = Object.keys(CHANGES) as ChangeKind[];
 
 /** Returns a random membership change that is valid in the current state of the ensemble. */
-export function drawChange(situation: Situation, random: SeededRandom): Change {
+export function randomChange(state: EnsembleState, random: SeededRandom): Change {
   const pick = <T>(all: readonly T[]): T | undefined => all[random.int(Math.max(1, all.length))];
   for (;;) {
     const kind = pick(KINDS) ?? "add";
-    const drawn = CHANGES[kind](situation, pick);
+    const drawn = CHANGES[kind](state, pick);
     if (drawn !== null) return { kind, ...drawn };
   }
 }

@@ -7,8 +7,8 @@ import {
   SetDataRequest,
   StatResponse,
 } from "@vivarium/core/protocol";
-import { Caller, ConnectionLost, type Session } from "../caller.ts";
-import { BrokenPromise } from "../crash/reconcile.ts";
+import { CheckingClient, ConnectionLost, type Session } from "../caller.ts";
+import { InvariantViolation } from "../crash/reconcile.ts";
 
 const PATH = "/pulse";
 const SESSION_TIMEOUT_MS = 40_000;
@@ -20,12 +20,12 @@ const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
  * Measures write availability. It sends one write at a time in one session, to any available server, so the longest gap
  * between two replies is the length of an outage. It also checks that no acknowledged write is rolled back.
  */
-export class Pulse {
+export class AvailabilityProbe {
   readonly #ports: () => readonly number[];
   #session: Session | null = null;
   #stopped = false;
   #version = 0;
-  #turn = 0;
+  #attempt = 0;
   #next: ((atMs: number) => void)[] = [];
   lastMs = 0;
 
@@ -42,7 +42,7 @@ export class Pulse {
   async run(): Promise<void> {
     while (!this.#stopped) {
       try {
-        await this.#beat();
+        await this.#writeUntilDisconnected();
       } catch (error) {
         if (!(error instanceof ConnectionLost)) throw error;
         await delay(RETRY_MS);
@@ -59,11 +59,11 @@ export class Pulse {
     return new Promise((resolve) => this.#next.push(resolve));
   }
 
-  async #beat(): Promise<void> {
+  async #writeUntilDisconnected(): Promise<void> {
     const ports = this.#ports();
-    const port = ports[this.#turn++ % ports.length] as number;
+    const port = ports[this.#attempt++ % ports.length] as number;
     const session = this.#session === null ? {} : { session: this.#session };
-    const client = await Caller.connect({ port, sessionTimeoutMs: SESSION_TIMEOUT_MS, ...session });
+    const client = await CheckingClient.connect({ port, sessionTimeoutMs: SESSION_TIMEOUT_MS, ...session });
     try {
       if (this.#session === null) await this.#create(client);
       this.#session = client.session;
@@ -76,18 +76,19 @@ export class Pulse {
     }
   }
 
-  async #create(client: Caller): Promise<void> {
+  async #create(client: CheckingClient): Promise<void> {
     const body = { path: PATH, data: new Uint8Array(0), acl: OPEN_ACL_UNSAFE, flags: 0 };
     const { err } = await client.request(OpCode.create, CreateRequest, body);
-    if (err !== ErrorCode.OK && err !== ErrorCode.NODEEXISTS) throw new BrokenPromise(`creating ${PATH}: error ${err}`);
+    if (err !== ErrorCode.OK && err !== ErrorCode.NODEEXISTS)
+      throw new InvariantViolation(`creating ${PATH}: error ${err}`);
   }
 
-  async #write(client: Caller): Promise<void> {
+  async #write(client: CheckingClient): Promise<void> {
     const body = { path: PATH, data: new Uint8Array(8), version: -1 };
     const reply = await client.request(OpCode.setData, SetDataRequest, body);
-    if (reply.err !== ErrorCode.OK) throw new BrokenPromise(`setting ${PATH}: error ${reply.err}`);
+    if (reply.err !== ErrorCode.OK) throw new InvariantViolation(`setting ${PATH}: error ${reply.err}`);
     const { version } = decode(StatResponse, reply.body).stat;
-    if (version <= this.#version) throw new BrokenPromise(`${PATH} has version ${version} after ${this.#version}`);
+    if (version <= this.#version) throw new InvariantViolation(`${PATH} has version ${version} after ${this.#version}`);
     this.#version = version;
     this.lastMs = performance.now();
     for (const resolve of this.#next.splice(0)) resolve(this.lastMs);

@@ -6,17 +6,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CreateMode, CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
-import { Caller } from "../caller.ts";
-import { Stranger } from "../stranger.ts";
+import { CheckingClient } from "../caller.ts";
+import { IdleConnection } from "../stranger.ts";
 import { EnsembleProcesses, type Member } from "./ensemble-processes.ts";
 
 const OPEN_FILES = 100;
 /** Number of idle connections to each port of each server. */
-const STRANGERS = 100;
+const IDLE_CONNECTIONS = 100;
 const SETTINGS = { tickTime: 500, preAllocSize: 64, snapCount: 20 };
 
 async function write(port: number, name: string, count: number): Promise<void> {
-  const client = await Caller.connect({ port });
+  const client = await CheckingClient.connect({ port });
   const body = { data: null, acl: OPEN_ACL_UNSAFE, flags: CreateMode.PERSISTENT };
   for (let i = 0; i < count; i++) {
     const { err } = await client.request(OpCode.create, CreateRequest, { ...body, path: `/${name}${i}` });
@@ -29,15 +29,16 @@ test("idle connections to the quorum and election ports do not block writes, ele
   skip: process.platform !== "linux",
   timeout: 240_000,
 }, async () => {
-  const home = mkdtempSync(join(tmpdir(), "vivarium-strangers-"));
+  const home = mkdtempSync(join(tmpdir(), "vivarium-connection-flood-"));
   const ensemble = await EnsembleProcesses.create(home);
-  const strangers: Stranger[] = [];
+  const idleConnections: IdleConnection[] = [];
   const start = (member: Member) => ensemble.start(member, SETTINGS, { openFiles: OPEN_FILES });
   try {
     for (const member of ensemble.members) start(member);
     for (const { process } of ensemble.members) await process?.serving();
     for (const { quorumPort, electionPort } of ensemble.members) {
-      for (let i = 0; i < STRANGERS; i++) strangers.push(new Stranger(quorumPort), new Stranger(electionPort));
+      for (let i = 0; i < IDLE_CONNECTIONS; i++)
+        idleConnections.push(new IdleConnection(quorumPort), new IdleConnection(electionPort));
     }
     const first = await ensemble.leader();
     await write(first.port, "before", 60);
@@ -52,10 +53,10 @@ test("idle connections to the quorum and election ports do not block writes, ele
       assert.doesNotMatch(process?.output ?? "", / ERROR |EMFILE|could not accept/);
     }
   } catch (error) {
-    console.error(ensemble.lastWords);
+    console.error(ensemble.logTail);
     throw error;
   } finally {
-    for (const stranger of strangers) stranger.leave();
+    for (const idle of idleConnections) idle.close();
     for (const member of ensemble.running) await ensemble.kill(member);
     rmSync(home, { recursive: true, force: true });
   }

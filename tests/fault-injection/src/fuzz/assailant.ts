@@ -8,13 +8,13 @@ import { connectRequest } from "./valid-requests.ts";
 
 const NEW_SESSION: Session = { id: 0n, password: new Uint8Array(16) };
 const MAX_FRAMES = 8;
-const ANSWER_DEADLINE_MS = 20_000;
+const RESPONSE_DEADLINE_MS = 20_000;
 const network = new NodeNetwork();
 
 /** A source of malformed input. */
-export interface Assailant {
+export interface Fuzzer {
   /** Opens one connection and sends at most `limit` malformed inputs. Returns their names. */
-  assail(limit: number): Promise<string[]>;
+  fuzz(limit: number): Promise<string[]>;
 }
 
 export interface Target {
@@ -23,7 +23,7 @@ export interface Target {
 }
 
 /** Holds connections that were left open in the middle of a frame. The oldest is closed when the limit is exceeded. */
-export class Hanging {
+export class HangingConnections {
   readonly #limit: number;
   readonly #connections: Connection[] = [];
 
@@ -46,14 +46,19 @@ export class Hanging {
  * session is resumed instead of recreated, so that the transaction log is not the bottleneck. On the TLS port, it sends
  * a malformed ClientHello.
  */
-export class FrameAssailant implements Assailant {
+export class FrameFuzzer implements Fuzzer {
   readonly #port: number;
   readonly #random: SeededRandom;
   readonly #isSecure: boolean;
-  readonly #hanging: Hanging;
+  readonly #hanging: HangingConnections;
   #session = NEW_SESSION;
 
-  constructor({ port, random, isSecure, hanging }: Target & { readonly isSecure: boolean; readonly hanging: Hanging }) {
+  constructor({
+    port,
+    random,
+    isSecure,
+    hanging,
+  }: Target & { readonly isSecure: boolean; readonly hanging: HangingConnections }) {
     this.#port = port;
     this.#random = random;
     this.#isSecure = isSecure;
@@ -61,7 +66,7 @@ export class FrameAssailant implements Assailant {
   }
 
   /** Resolves when the server has closed the connection, or when the connection is deliberately left hanging. */
-  async assail(limit: number): Promise<string[]> {
+  async fuzz(limit: number): Promise<string[]> {
     const early = this.#isSecure ? "hello" : "new";
     const stage = this.#isSecure || this.#random.int(5) === 0 ? early : "open";
     const count = Math.min(limit, stage === "open" ? 1 + this.#random.int(MAX_FRAMES) : 1);
@@ -78,8 +83,8 @@ export class FrameAssailant implements Assailant {
       const connection = network.connect({ host: "127.0.0.1", port: this.#port });
       const deadline = setTimeout(() => {
         connection.destroy();
-        reject(new Error(`the server did not close a half-closed connection within ${ANSWER_DEADLINE_MS} ms`));
-      }, ANSWER_DEADLINE_MS);
+        reject(new Error(`the server did not close a half-closed connection within ${RESPONSE_DEADLINE_MS} ms`));
+      }, RESPONSE_DEADLINE_MS);
       const frames = new FrameBuffer(1 << 24);
       let answered = !session;
       connection.onConnect = () => {

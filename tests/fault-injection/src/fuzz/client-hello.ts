@@ -5,7 +5,7 @@ import { join } from "./damage.ts";
 const bytesOf = (hex: string) => new Uint8Array(Buffer.from(hex, "hex"));
 
 /** Concatenates the parts and adds a length prefix of `lengthBytes` bytes. */
-function counted(lengthBytes: 1 | 2 | 3, ...parts: Uint8Array[]): Uint8Array {
+function lengthPrefixed(lengthBytes: 1 | 2 | 3, ...parts: Uint8Array[]): Uint8Array {
   const payload = join(...parts);
   const length = Buffer.alloc(lengthBytes);
   length.writeUIntBE(payload.length, 0, lengthBytes);
@@ -16,32 +16,33 @@ const HANDSHAKE = 22;
 
 /** Wraps a payload in a TLS record. The default content type is handshake. */
 export const tlsRecord = (payload: Uint8Array, type = HANDSHAKE) =>
-  join(new Uint8Array([type, 3, 1]), counted(2, payload));
+  join(new Uint8Array([type, 3, 1]), lengthPrefixed(2, payload));
 
 /** Builds a handshake message without the record header. Type 1 is ClientHello. */
-export const handshakeMessage = (type: number, body: Uint8Array) => join(new Uint8Array([type]), counted(3, body));
+export const handshakeMessage = (type: number, body: Uint8Array) =>
+  join(new Uint8Array([type]), lengthPrefixed(3, body));
 
-const extension = (type: string, body: Uint8Array) => join(bytesOf(type), counted(2, body));
+const extension = (type: string, body: Uint8Array) => join(bytesOf(type), lengthPrefixed(2, body));
 
 /** Builds the body of a ClientHello that offers TLS 1.2, or both 1.3 and 1.2. */
 export function helloBody(random: SeededRandom): Uint8Array {
-  const knowsNew = random.int(2) === 0;
-  const share = counted(2, bytesOf("001d"), counted(2, random.bytes(32)));
+  const offersTls13 = random.int(2) === 0;
+  const share = lengthPrefixed(2, bytesOf("001d"), lengthPrefixed(2, random.bytes(32)));
   const extensions = [
-    extension("0000", counted(2, new Uint8Array([0]), counted(2, Buffer.from("localhost")))),
-    extension("000a", counted(2, bytesOf("001d0017"))),
-    extension("000b", counted(1, bytesOf("00"))),
-    extension("000d", counted(2, bytesOf("0403050306030804080508060401"))),
+    extension("0000", lengthPrefixed(2, new Uint8Array([0]), lengthPrefixed(2, Buffer.from("localhost")))),
+    extension("000a", lengthPrefixed(2, bytesOf("001d0017"))),
+    extension("000b", lengthPrefixed(1, bytesOf("00"))),
+    extension("000d", lengthPrefixed(2, bytesOf("0403050306030804080508060401"))),
     extension("0017", new Uint8Array(0)),
-    ...(knowsNew ? [extension("002b", counted(1, bytesOf("03040303"))), extension("0033", share)] : []),
+    ...(offersTls13 ? [extension("002b", lengthPrefixed(1, bytesOf("03040303"))), extension("0033", share)] : []),
   ];
   return join(
     bytesOf("0303"),
     random.bytes(32),
-    counted(1, random.bytes(32)),
-    counted(2, bytesOf("130113021303c02bc02fc02cc030")),
-    counted(1, bytesOf("00")),
-    counted(2, ...extensions),
+    lengthPrefixed(1, random.bytes(32)),
+    lengthPrefixed(2, bytesOf("130113021303c02bc02fc02cc030")),
+    lengthPrefixed(1, bytesOf("00")),
+    lengthPrefixed(2, ...extensions),
   );
 }
 

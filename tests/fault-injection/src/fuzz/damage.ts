@@ -17,5 +17,6 @@ export function flipped(random: SeededRandom, payload: Uint8Array): Uint8Array {
   return copy;
 }
 
-export const cut = (random: SeededRandom, payload: Uint8Array) => payload.slice(0, random.int(payload.length || 1));
+export const truncated = (random: SeededRandom, payload: Uint8Array) =>
+  payload.slice(0, random.int(payload.length || 1));
 export const extended = (random: SeededRandom, payload: Uint8Array) => join(payload, random.bytes(1 + random.int(50)));

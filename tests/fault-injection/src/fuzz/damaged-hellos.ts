@@ -1,10 +1,10 @@
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { clientHello, handshakeMessage, hello, helloBody, tlsRecord } from "./client-hello.ts";
-import { cut, extended, flipped, join, type Kind, pick } from "./damage.ts";
+import { extended, flipped, join, type Kind, pick, truncated } from "./damage.ts";
 
-const ODD_LENGTHS = [0, 1, 0x3fff, 0x4001, 0x7fff, 0xffff];
+const BOUNDARY_LENGTHS = [0, 1, 0x3fff, 0x4001, 0x7fff, 0xffff];
 /** Handshake types that are invalid as a first message: server messages, later messages and unknown types. */
-const ODD_MESSAGES = [0, 2, 4, 8, 11, 13, 14, 15, 16, 20, 24, 99, 254];
+const UNEXPECTED_MESSAGES = [0, 2, 4, 8, 11, 13, 14, 15, 16, 20, 24, 99, 254];
 const MANY = 200;
 /** The content type of an alert record. */
 const WARNING = 21;
@@ -12,14 +12,14 @@ const WARNING = 21;
 const bytes = (...values: number[]) => new Uint8Array(values);
 
 /** Overwrites 16 bits at a random offset, which may be a length field, with a boundary value. */
-function oddLength(random: SeededRandom, from: number): Uint8Array {
+function withBoundaryLength(random: SeededRandom, from: number): Uint8Array {
   const copy = clientHello(random);
-  new DataView(copy.buffer).setUint16(from + random.int(copy.length - from - 1), pick(random, ODD_LENGTHS));
+  new DataView(copy.buffer).setUint16(from + random.int(copy.length - from - 1), pick(random, BOUNDARY_LENGTHS));
   return copy;
 }
 
 /** Returns a ClientHello fragmented into records of a few bytes each. */
-function crumbs(random: SeededRandom): Uint8Array {
+function fragmentedHello(random: SeededRandom): Uint8Array {
   const message = handshakeMessage(1, helloBody(random));
   const size = 1 + random.int(20);
   const records = Array.from({ length: Math.ceil(message.length / size) }, (_, i) =>
@@ -29,18 +29,21 @@ function crumbs(random: SeededRandom): Uint8Array {
 }
 
 /** Malformed TLS ClientHello messages. Length fields are correct unless they are the target of the mutation. */
-export const damagedHellos: readonly Kind[] = [
+export const malformedHellos: readonly Kind[] = [
   ["flipped bits", (r) => flipped(r, clientHello(r))],
   ["flipped bits after the record header", (r) => hello(flipped(r, helloBody(r)))],
-  ["an invalid length", (r) => oddLength(r, 3)],
-  ["an invalid length in the extensions", (r) => oddLength(r, 90)],
-  ["a short hello", (r) => hello(cut(r, helloBody(r)))],
+  ["an invalid length", (r) => withBoundaryLength(r, 3)],
+  ["an invalid length in the extensions", (r) => withBoundaryLength(r, 90)],
+  ["a short hello", (r) => hello(truncated(r, helloBody(r)))],
   ["a long hello", (r) => hello(extended(r, helloBody(r)))],
-  ["crumbs", crumbs],
+  ["a fragmented hello", fragmentedHello],
   ["two hellos", (r) => join(clientHello(r), clientHello(r))],
   ["a valid hello followed by garbage", (r) => join(clientHello(r), r.bytes(1 + r.int(2000)))],
   ["a valid hello followed by a disconnect", clientHello],
-  ["an unexpected handshake message", (r) => tlsRecord(handshakeMessage(pick(r, ODD_MESSAGES), r.bytes(r.int(100))))],
+  [
+    "an unexpected handshake message",
+    (r) => tlsRecord(handshakeMessage(pick(r, UNEXPECTED_MESSAGES), r.bytes(r.int(100)))),
+  ],
   ["an unexpected record", (r) => join(clientHello(r), tlsRecord(r.bytes(r.int(100)), 20 + r.int(6)))],
   ["many empty records", () => join(...Array.from({ length: MANY }, () => tlsRecord(bytes())))],
   [

@@ -2,7 +2,7 @@
  * Gateway requests with one mutated part. Most are still valid HTTP and reach a route. The others test the HTTP parser.
  */
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { cut, flipped, pick } from "./damage.ts";
+import { flipped, pick, truncated } from "./damage.ts";
 import { BAD_ROOT } from "./valid-requests.ts";
 
 interface Request {
@@ -45,7 +45,7 @@ const good: readonly Request[] = [
   },
 ];
 
-const WORDS = [
+const TOKENS = [
   "",
   "%",
   "%00",
@@ -125,33 +125,33 @@ function swapped(random: SeededRandom, text: string, pattern: RegExp, others: re
   return text.slice(0, index) + pick(random, others) + text.slice(index + part.length);
 }
 
-type Damage<T> = (random: SeededRandom, request: Request) => T;
+type Mutation<T> = (random: SeededRandom, request: Request) => T;
 
-const ofMeaning: Readonly<Record<string, Damage<Partial<Request>>>> = {
+const semanticMutations: Readonly<Record<string, Mutation<Partial<Request>>>> = {
   method: (random) => ({ method: pick(random, METHODS) }),
-  path: (random, { address }) => ({ address: swapped(random, address, /(?<=\/)[\w.-]+(?=\?|$)/g, WORDS) }),
-  query: (random, { address }) => ({ address: swapped(random, address, /(?<=[?&=])\w+/g, WORDS) }),
-  header: (random) => ({ header: pick(random, HEADERS) + pick(random, WORDS) }),
+  path: (random, { address }) => ({ address: swapped(random, address, /(?<=\/)[\w.-]+(?=\?|$)/g, TOKENS) }),
+  query: (random, { address }) => ({ address: swapped(random, address, /(?<=[?&=])\w+/g, TOKENS) }),
+  header: (random) => ({ header: pick(random, HEADERS) + pick(random, TOKENS) }),
   body: (random, { body = "" }) => ({ body: swapped(random, body, /"[^"]*"|\d+/g, VALUES) }),
 };
 
-const ofBytes: Readonly<Record<string, Damage<Uint8Array>>> = {
+const byteMutations: Readonly<Record<string, Mutation<Uint8Array>>> = {
   "flipped bits": (random, request) => flipped(random, bytesOf(request)),
-  "truncated": (random, request) => cut(random, bytesOf(request)),
+  truncated: (random, request) => truncated(random, bytesOf(request)),
   framing: (random, request) => bytesOf({ ...request, header: pick(random, FRAMINGS) }),
   noise: (random) => random.bytes(1 + random.int(200)),
 };
 
 /** One in this many requests is mutated at the byte level and may no longer be valid HTTP. */
-const BROKEN = 6;
+const BYTE_MUTATION_ONE_IN = 6;
 
 /** Returns a mutated request. If `isHttp` is true, it is valid HTTP and the server must respond. */
-export function damagedRequest(random: SeededRandom): { name: string; bytes: Uint8Array; isHttp: boolean } {
+export function mutatedRequest(random: SeededRandom): { name: string; bytes: Uint8Array; isHttp: boolean } {
   const request = pick(random, good);
-  if (random.int(BROKEN) === 0) {
-    const [name, damage] = pick(random, Object.entries(ofBytes));
-    return { name, bytes: damage(random, request), isHttp: false };
+  if (random.int(BYTE_MUTATION_ONE_IN) === 0) {
+    const [name, mutation] = pick(random, Object.entries(byteMutations));
+    return { name, bytes: mutation(random, request), isHttp: false };
   }
-  const [name, damage] = pick(random, Object.entries(ofMeaning));
-  return { name, bytes: bytesOf({ ...request, ...damage(random, request) }), isHttp: true };
+  const [name, mutation] = pick(random, Object.entries(semanticMutations));
+  return { name, bytes: bytesOf({ ...request, ...mutation(random, request) }), isHttp: true };
 }

@@ -3,13 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { Caller } from "../caller.ts";
+import { CheckingClient } from "../caller.ts";
 import { freePort, ServerProcess } from "../server-process.ts";
-import { type Assailant, FrameAssailant, Hanging, type Target } from "./assailant.ts";
+import { FrameFuzzer, type Fuzzer, HangingConnections, type Target } from "./assailant.ts";
 import { certificates, stores } from "./certificates.ts";
-import { HttpAssailant } from "./http-assailant.ts";
-import { LoginAssailant, USER } from "./login-assailant.ts";
-import { TlsAssailant } from "./tls-assailant.ts";
+import { HttpFuzzer } from "./http-assailant.ts";
+import { SaslFuzzer, USER } from "./login-assailant.ts";
+import { TlsFuzzer } from "./tls-assailant.ts";
 import { BAD_ROOT } from "./valid-requests.ts";
 import { WellBehavedClient, WellBehavedHttpClient } from "./well-behaved.ts";
 
@@ -42,10 +42,10 @@ export interface FuzzReport {
   serverLogLines: number;
 }
 
-const ASSAILANTS = 24;
+const FUZZERS = 24;
 /** The default mix favors frames, which are fast to send and have the most kinds of mutation. */
 const MIXED: readonly Subject[] = ["frames", "frames", "handshakes", "frames", "frames", "logins", "frames", "http"];
-const HANGING = 64;
+const MAX_HANGING_CONNECTIONS = 64;
 const SAMPLE_MS = 250;
 
 /**
@@ -55,7 +55,7 @@ const SAMPLE_MS = 250;
  * @throws Error with the seed if a well-behaved client sees an error, the server exceeds the memory limit, or it does
  *   not exit cleanly.
  */
-export async function fuzzTrial(options: FuzzOptions): Promise<FuzzReport> {
+export async function runFuzzTest(options: FuzzOptions): Promise<FuzzReport> {
   const dataDir = mkdtempSync(join(tmpdir(), "vivarium-fuzz-"));
   const port = await freePort();
   const jaas = join(dataDir, "jaas.conf");
@@ -79,8 +79,8 @@ export async function fuzzTrial(options: FuzzOptions): Promise<FuzzReport> {
   });
   try {
     await server.serving();
-    await server.said("gateway: listening");
-    const report = await assailServer(server, { port, securePort, httpPort }, options);
+    await server.waitForOutput("gateway: listening");
+    const report = await fuzzServer(server, { port, securePort, httpPort }, options);
     const ended = await server.stop();
     if (ended !== "exit code 0") throw new Error(`the server did not exit cleanly on SIGTERM: ${ended}`);
     return report;
@@ -95,9 +95,9 @@ export async function fuzzTrial(options: FuzzOptions): Promise<FuzzReport> {
   }
 }
 
-async function assailServer(server: ServerProcess, ports: Ports, options: FuzzOptions): Promise<FuzzReport> {
+async function fuzzServer(server: ServerProcess, ports: Ports, options: FuzzOptions): Promise<FuzzReport> {
   const { port, securePort, httpPort } = ports;
-  const client = await Caller.connect({ port });
+  const client = await CheckingClient.connect({ port });
   await client.request(OpCode.create, CreateRequest, { path: BAD_ROOT, data: null, acl: OPEN_ACL_UNSAFE, flags: 0 });
   client.destroy();
 
@@ -138,7 +138,9 @@ async function assailServer(server: ServerProcess, ports: Ports, options: FuzzOp
   }
   sample();
   if (report.residentBytesMax > options.maxResidentBytes) {
-    throw new Error(`the server used ${report.residentBytesMax} bytes, more than the limit of ${options.maxResidentBytes}`);
+    throw new Error(
+      `the server used ${report.residentBytesMax} bytes, more than the limit of ${options.maxResidentBytes}`,
+    );
   }
   return report;
 }
@@ -156,38 +158,38 @@ async function sendAll(
   report: FuzzReport,
 ): Promise<void> {
   const random = new SeededRandom(seed);
-  const hanging = new Hanging(HANGING);
-  const assail = async (assailant: Assailant) => {
+  const hanging = new HangingConnections(MAX_HANGING_CONNECTIONS);
+  const fuzz = async (fuzzer: Fuzzer) => {
     while (report.frames < frames) {
-      const sent = await assailant.assail(frames - report.frames);
+      const sent = await fuzzer.fuzz(frames - report.frames);
       report.frames += sent.length;
       report.connections++;
       for (const name of sent) report.kinds.set(name, (report.kinds.get(name) ?? 0) + 1);
     }
   };
-  const assailants = Array.from({ length: ASSAILANTS }, (_, i) => {
+  const fuzzers = Array.from({ length: FUZZERS }, (_, i) => {
     const subject = subjects[i % subjects.length] as Subject;
-    return assailantFor(subject, ports, { random: random.fork(`fuzzer ${i}`), hanging });
+    return createFuzzer(subject, ports, { random: random.fork(`fuzzer ${i}`), hanging });
   });
   try {
-    await Promise.all(assailants.map(assail));
+    await Promise.all(fuzzers.map(fuzz));
   } finally {
     hanging.clear();
   }
 }
 
 /** One in this many TLS connections uses a real TLS client with corrupted output, which is slower. */
-const HONEST = 8;
+const REAL_TLS_CLIENT_ONE_IN = 8;
 
-function assailantFor(
+function createFuzzer(
   subject: Subject,
   { port, securePort, httpPort }: Ports,
-  { random, hanging }: Pick<Target, "random"> & { readonly hanging: Hanging },
-): Assailant {
-  if (subject === "http") return new HttpAssailant({ port: httpPort, random });
-  if (subject === "logins") return new LoginAssailant({ port, random });
-  if (subject === "frames") return new FrameAssailant({ port, random, hanging, isSecure: false });
-  const hellos = new FrameAssailant({ port: securePort, random, hanging, isSecure: true });
-  const honest = new TlsAssailant({ port: securePort, random });
-  return { assail: (limit) => (random.int(HONEST) === 0 ? honest : hellos).assail(limit) };
+  { random, hanging }: Pick<Target, "random"> & { readonly hanging: HangingConnections },
+): Fuzzer {
+  if (subject === "http") return new HttpFuzzer({ port: httpPort, random });
+  if (subject === "logins") return new SaslFuzzer({ port, random });
+  if (subject === "frames") return new FrameFuzzer({ port, random, hanging, isSecure: false });
+  const hellos = new FrameFuzzer({ port: securePort, random, hanging, isSecure: true });
+  const unmodified = new TlsFuzzer({ port: securePort, random });
+  return { fuzz: (limit) => (random.int(REAL_TLS_CLIENT_ONE_IN) === 0 ? unmodified : hellos).fuzz(limit) };
 }

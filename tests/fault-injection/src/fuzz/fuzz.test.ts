@@ -6,7 +6,7 @@ import { createServer } from "node:tls";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { certificates } from "./certificates.ts";
 import { clientHello } from "./client-hello.ts";
-import { fuzzTrial } from "./fuzz-trial.ts";
+import { runFuzzTest } from "./fuzz-trial.ts";
 import { malformed } from "./malformed.ts";
 
 test("the same seed produces the same malformed frames", () => {
@@ -35,7 +35,7 @@ test("a TLS server accepts the unmodified ClientHello", async () => {
 });
 
 test("malformed input does not affect other clients or exhaust memory", { timeout: 120_000 }, async () => {
-  const report = await fuzzTrial({ frames: 6000, seed: 3, maxResidentBytes: 400 * 2 ** 20 });
+  const report = await runFuzzTest({ frames: 6000, seed: 3, maxResidentBytes: 400 * 2 ** 20 });
   assert.ok(report.frames >= 6000);
   assert.ok(report.answered > 0);
 });

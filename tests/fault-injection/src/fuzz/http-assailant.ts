@@ -1,53 +1,54 @@
 import { connect } from "node:net";
-import type { Assailant, Target } from "./assailant.ts";
-import { damagedRequest } from "./damaged-http.ts";
+import type { Fuzzer, Target } from "./assailant.ts";
+import { mutatedRequest } from "./damaged-http.ts";
 
-const ANSWER_DEADLINE_MS = 30_000;
+const RESPONSE_DEADLINE_MS = 30_000;
 
 /**
  * Sends mutated requests to the gateway, one at a time. Valid HTTP must get a response, and the status is never 500.
  */
-export class HttpAssailant implements Assailant {
+export class HttpFuzzer implements Fuzzer {
   readonly #target: Target;
 
   constructor(target: Target) {
     this.#target = target;
   }
 
-  assail(limit: number): Promise<string[]> {
+  fuzz(limit: number): Promise<string[]> {
     const { port, random } = this.#target;
     return new Promise((resolve, reject) => {
       const names: string[] = [];
       const socket = connect({ port, host: "127.0.0.1", noDelay: true }).setEncoding("latin1");
-      let request: ReturnType<typeof damagedRequest>;
+      let request: ReturnType<typeof mutatedRequest>;
       let answer = "";
       const fail = (what: string) => {
         reject(new Error(`${what}: ${JSON.stringify(Buffer.from(request.bytes).toString("latin1").slice(0, 600))}`));
         socket.destroy();
       };
       const send = () => {
-        request = damagedRequest(random);
+        request = mutatedRequest(random);
         answer = "";
         if (request.isHttp) socket.write(request.bytes);
         else socket.end(request.bytes);
       };
-      const judge = () => {
+      const checkResponse = () => {
         const status = /^HTTP\/1.1 (\d{3}) /.exec(answer)?.[1] ?? "closed";
-        if (status === "500" || (status === "closed" && request.isHttp)) fail(`unexpected response from the gateway: ${status}`);
+        if (status === "500" || (status === "closed" && request.isHttp))
+          fail(`unexpected response from the gateway: ${status}`);
         names.push(`http: ${request.name}: ${status}`);
       };
-      socket.setTimeout(ANSWER_DEADLINE_MS, () => fail("no response"));
+      socket.setTimeout(RESPONSE_DEADLINE_MS, () => fail("no response"));
       socket.on("error", () => {});
       socket.on("data", (text: string) => {
         answer += text;
-        const state = request.isHttp ? stateOf(answer, request.bytes) : "coming";
-        if (state === "coming") return;
+        const state = request.isHttp ? stateOf(answer, request.bytes) : "partial";
+        if (state === "partial") return;
         if (state === "last" || names.length + 1 === limit) return void socket.destroy();
-        judge();
+        checkResponse();
         send();
       });
       socket.on("close", () => {
-        judge();
+        checkResponse();
         resolve(names);
       });
       send();
@@ -58,12 +59,12 @@ export class HttpAssailant implements Assailant {
 /**
  * Returns how much of a response has arrived. "last" means that the connection is closing or the response is chunked.
  */
-function stateOf(answer: string, request: Uint8Array): "coming" | "whole" | "last" {
+function stateOf(answer: string, request: Uint8Array): "partial" | "complete" | "last" {
   const end = answer.indexOf("\r\n\r\n");
-  if (end === -1) return "coming";
+  if (end === -1) return "partial";
   const head = answer.slice(0, end);
   if (/^(connection: close|transfer-encoding)/im.test(head)) return "last";
   const isHead = String.fromCharCode(...request.subarray(0, 4)) === "HEAD";
   const length = isHead ? 0 : Number(/^content-length: (\d+)/im.exec(head)?.[1] ?? 0);
-  return answer.length < end + 4 + length ? "coming" : "whole";
+  return answer.length < end + 4 + length ? "partial" : "complete";
 }

@@ -2,9 +2,9 @@ import { decode } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, SaslToken } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { DigestMd5Client, type SaslClient, SaslError, ScramClient } from "@vivarium/core/sasl";
-import { Caller, ConnectionLost, type Session, SessionExpired } from "../caller.ts";
-import type { Assailant, Target } from "./assailant.ts";
-import { cut, extended, flipped, pick } from "./damage.ts";
+import { CheckingClient, ConnectionLost, type Session, SessionExpired } from "../caller.ts";
+import type { Fuzzer, Target } from "./assailant.ts";
+import { extended, flipped, pick, truncated } from "./damage.ts";
 
 /** The user in the server's JAAS configuration. */
 export const USER = { user: "bob", password: "secret" } as const;
@@ -13,7 +13,7 @@ const NOTHING: Uint8Array = new Uint8Array(0);
 const LONGEST = 900_000;
 
 /** A mutation of a token or of the password. `earlier` is the final token of a previous exchange. */
-interface Damage {
+interface Mutation {
   readonly name: string;
   readonly password?: string;
   /** Mutates a token. Omitted if the password is wrong instead. */
@@ -22,9 +22,9 @@ interface Damage {
   readonly mayPass?: true;
 }
 
-const damages: readonly Damage[] = [
+const mutations: readonly Mutation[] = [
   { name: "flipped bits", of: flipped, mayPass: true },
-  { name: "a short token", of: cut, mayPass: true },
+  { name: "a short token", of: truncated, mayPass: true },
   { name: "a long token", of: extended, mayPass: true },
   { name: "random bytes", of: (random) => random.bytes(random.int(300)) },
   { name: "an empty token", of: () => NOTHING, mayPass: true },
@@ -33,13 +33,13 @@ const damages: readonly Damage[] = [
   { name: "a wrong password", password: "Secret" },
 ];
 /** Used rarely, so that it does not dominate the load. */
-const long: Damage = { name: "a token of 900 kB", of: (random) => new Uint8Array(LONGEST).fill(random.int(256)) };
+const long: Mutation = { name: "a token of 900 kB", of: (random) => new Uint8Array(LONGEST).fill(random.int(256)) };
 
 /**
  * Performs SASL logins in which one token is corrupted, empty or replayed from another exchange. The server may reject
  * the token or continue, but must not authenticate a client that has not proved its password in this exchange.
  */
-export class LoginAssailant implements Assailant {
+export class SaslFuzzer implements Fuzzer {
   readonly #port: number;
   readonly #random: SeededRandom;
   #session: Session | undefined;
@@ -50,20 +50,20 @@ export class LoginAssailant implements Assailant {
     this.#random = random;
   }
 
-  async assail(): Promise<string[]> {
+  async fuzz(): Promise<string[]> {
     const random = this.#random;
     const Mechanism = random.int(4) === 0 ? ScramClient : DigestMd5Client;
-    const damage = random.int(1000) === 0 ? long : pick(random, damages);
-    const { user, password } = { ...USER, ...damage };
+    const mutation = random.int(1000) === 0 ? long : pick(random, mutations);
+    const { user, password } = { ...USER, ...mutation };
     const by = new Mechanism({ user, password, service: "zookeeper", host: "zk-sasl-md5", random });
-    const name = `login by ${by.mechanism}: ${damage.name}`;
+    const name = `login by ${by.mechanism}: ${mutation.name}`;
     const client = await this.#connect();
     try {
       // The first token contains no credentials, so mutating it need not prevent the login.
-      const damagedStep = random.int(2);
-      const isIn = await this.#logIn(client, by, { ...damage, damagedStep });
-      const hasProof = damage.mayPass || (damage.of !== undefined && damagedStep === 0);
-      if (isIn && !hasProof) throw new Error(`${name} was accepted without valid credentials`);
+      const mutatedStep = random.int(2);
+      const isAuthenticated = await this.#logIn(client, by, { ...mutation, mutatedStep });
+      const mayBeValid = mutation.mayPass || (mutation.of !== undefined && mutatedStep === 0);
+      if (isAuthenticated && !mayBeValid) throw new Error(`${name} was accepted without valid credentials`);
     } catch (error) {
       if (!(error instanceof ConnectionLost || error instanceof SaslError)) throw error;
     } finally {
@@ -72,10 +72,10 @@ export class LoginAssailant implements Assailant {
     return [name];
   }
 
-  async #connect(): Promise<Caller> {
+  async #connect(): Promise<CheckingClient> {
     const session = this.#session;
     try {
-      const client = await Caller.connect({ port: this.#port, ...(session && { session }) });
+      const client = await CheckingClient.connect({ port: this.#port, ...(session && { session }) });
       this.#session = client.session;
       return client;
     } catch (error) {
@@ -91,20 +91,20 @@ export class LoginAssailant implements Assailant {
    * @throws SaslError if the server's challenge is invalid for this client.
    */
   async #logIn(
-    client: Caller,
+    client: CheckingClient,
     by: SaslClient,
-    { of, damagedStep }: Damage & { readonly damagedStep: number },
+    { of, mutatedStep }: Mutation & { readonly mutatedStep: number },
   ): Promise<boolean> {
-    let heard = NOTHING;
+    let challenge = NOTHING;
     for (let step = 0; ; step++) {
-      const honest = await by.respond(heard);
-      if (honest === null) return by.isComplete;
-      const isDamaged = of !== undefined && step === damagedStep;
-      const token = isDamaged ? of(this.#random, honest, this.#earlier) : honest;
-      if (step === 1) this.#earlier = honest;
+      const unmodified = await by.respond(challenge);
+      if (unmodified === null) return by.isComplete;
+      const isMutated = of !== undefined && step === mutatedStep;
+      const token = isMutated ? of(this.#random, unmodified, this.#earlier) : unmodified;
+      if (step === 1) this.#earlier = unmodified;
       const reply = await client.request(OpCode.sasl, SaslToken, { token });
       if (reply.err !== ErrorCode.OK) return false;
-      heard = decode(SaslToken, reply.body).token ?? NOTHING;
+      challenge = decode(SaslToken, reply.body).token ?? NOTHING;
     }
   }
 }

@@ -7,8 +7,8 @@ import { OpCode } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { framed } from "@vivarium/test-support";
 import type { Session } from "../caller.ts";
-import { cut, extended, flipped, join, type Kind, pick } from "./damage.ts";
-import { damagedHellos } from "./damaged-hellos.ts";
+import { extended, flipped, join, type Kind, pick, truncated } from "./damage.ts";
+import { malformedHellos } from "./damaged-hellos.ts";
 import { BAD_ROOT, connectRequest, validRequest } from "./valid-requests.ts";
 
 /** "hello" is before the TLS handshake, "new" is before the ConnectRequest, and "open" is within a session. */
@@ -22,11 +22,11 @@ export interface Malformed {
 }
 
 const MAX_BUFFER = 0xfffff;
-const NOBODY: Session = { id: 0n, password: new Uint8Array(16) };
-const ODD_INTS = [-0x80000000, -2, -1, 0, 1, 0xffff, MAX_BUFFER, 0x7fffffff];
-const ODD_XIDS = [-0x80000000, -100, -8, -4, -2, -1, 0, 0x7fffffff];
+const NEW_SESSION: Session = { id: 0n, password: new Uint8Array(16) };
+const BOUNDARY_INTS = [-0x80000000, -2, -1, 0, 1, 0xffff, MAX_BUFFER, 0x7fffffff];
+const SPECIAL_XIDS = [-0x80000000, -100, -8, -4, -2, -1, 0, 0x7fffffff];
 /** Op codes that are internal, unknown, or unsupported by a standalone server. */
-const ODD_OPS = [
+const INVALID_OPS = [
   OpCode.notification,
   OpCode.check,
   OpCode.deleteContainer,
@@ -68,10 +68,10 @@ const withLength = (length: number, payload: Uint8Array) => join(int(length), pa
 const request = (xid: number, type: number, body: Uint8Array) => framed(join(int(xid), int(type), body));
 
 /** Overwrites 32 bits at a random offset, which may be a length, count or version, with a boundary value. */
-function oddInt(random: SeededRandom, payload: Uint8Array, from: number): Uint8Array {
+function withBoundaryInt(random: SeededRandom, payload: Uint8Array, from: number): Uint8Array {
   const copy = payload.slice();
   if (copy.length < from + 4) return copy;
-  new DataView(copy.buffer).setInt32(from + random.int(copy.length - from - 3), pick(random, ODD_INTS));
+  new DataView(copy.buffer).setInt32(from + random.int(copy.length - from - 3), pick(random, BOUNDARY_INTS));
   return copy;
 }
 
@@ -82,28 +82,28 @@ function createAt(random: SeededRandom, path: Uint8Array): Uint8Array {
 }
 
 const kinds: Record<Stage, readonly Kind[]> = {
-  hello: damagedHellos,
+  hello: malformedHellos,
   new: [
     ["random bytes", (r) => r.bytes(1 + r.int(300))],
     ["a negative length", (r) => withLength(-1 - r.int(0x7fffffff), r.bytes(r.int(50)))],
     ["a length over jute.maxbuffer", (r) => withLength(MAX_BUFFER + 1 + r.int(0x7ff00000), r.bytes(r.int(50)))],
     ["an empty frame", () => int(0)],
     ["half a length", (r) => r.bytes(1 + r.int(3)), "hangs"],
-    ["a half-sent ConnectRequest", (r) => framed(connectRequest(NOBODY)).slice(0, 5 + r.int(40)), "hangs"],
+    ["a half-sent ConnectRequest", (r) => framed(connectRequest(NEW_SESSION)).slice(0, 5 + r.int(40)), "hangs"],
     ["HTTP", () => text("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")],
     ["TLS", (r) => join(new Uint8Array([22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3]), r.bytes(200))],
     ["four letters", (r) => text(pick(r, ["ruok", "dump", "kill", "quit", "stmk", "abcd", "srvr", "mntr"]))],
-    ["a ConnectRequest with flipped bits", (r) => framed(flipped(r, connectRequest(NOBODY)))],
-    ["a ConnectRequest with a boundary integer", (r) => framed(oddInt(r, connectRequest(NOBODY), 0))],
-    ["a short ConnectRequest", (r) => framed(cut(r, connectRequest(NOBODY)))],
-    ["a long ConnectRequest", (r) => framed(extended(r, connectRequest(NOBODY)))],
+    ["a ConnectRequest with flipped bits", (r) => framed(flipped(r, connectRequest(NEW_SESSION)))],
+    ["a ConnectRequest with a boundary integer", (r) => framed(withBoundaryInt(r, connectRequest(NEW_SESSION), 0))],
+    ["a short ConnectRequest", (r) => framed(truncated(r, connectRequest(NEW_SESSION)))],
+    ["a long ConnectRequest", (r) => framed(extended(r, connectRequest(NEW_SESSION)))],
     ["an unknown session", (r) => framed(connectRequest({ id: BigInt(1 + r.int(1e6)), password: r.bytes(16) }))],
     ["a password of the wrong length", (r) => framed(connectRequest({ id: 1n, password: r.bytes(r.int(40)) }))],
   ],
   open: [
     ["flipped bits", (r) => framed(flipped(r, validRequest(r)))],
-    ["a boundary integer", (r) => framed(oddInt(r, validRequest(r), 8))],
-    ["a short request", (r) => framed(cut(r, validRequest(r)))],
+    ["a boundary integer", (r) => framed(withBoundaryInt(r, validRequest(r), 8))],
+    ["a short request", (r) => framed(truncated(r, validRequest(r)))],
     ["a long request", (r) => framed(extended(r, validRequest(r)))],
     ["a random body", (r) => framed(join(validRequest(r).slice(0, 8), r.bytes(r.int(200))))],
     ["only random bytes", (r) => framed(r.bytes(r.int(100)))],
@@ -114,8 +114,8 @@ const kinds: Record<Stage, readonly Kind[]> = {
       (r) => createAt(r, text(`${BAD_ROOT}/${"x".repeat(10_000)}`)).slice(0, r.int(2) === 0 ? 50 : undefined),
       "hangs",
     ],
-    ["an invalid op code", (r) => request(r.int(1000), pick(r, ODD_OPS), r.bytes(r.int(60)))],
-    ["a special xid", (r) => framed(join(int(pick(r, ODD_XIDS)), validRequest(r).slice(4)))],
+    ["an invalid op code", (r) => request(r.int(1000), pick(r, INVALID_OPS), r.bytes(r.int(60)))],
+    ["a special xid", (r) => framed(join(int(pick(r, SPECIAL_XIDS)), validRequest(r).slice(4)))],
     [
       "a multi without a terminator",
       (r) => request(1, OpCode.multi, join(int(OpCode.delete), new Uint8Array([0]), int(-1), r.bytes(20))),
@@ -124,7 +124,11 @@ const kinds: Record<Stage, readonly Kind[]> = {
     [
       "a count without items",
       (r) =>
-        request(-8, pick(r, [OpCode.setWatches, OpCode.setWatches2]), join(int(0), int(0), int(pick(r, ODD_INTS)))),
+        request(
+          -8,
+          pick(r, [OpCode.setWatches, OpCode.setWatches2]),
+          join(int(0), int(0), int(pick(r, BOUNDARY_INTS))),
+        ),
     ],
     ["a negative length", (r) => withLength(-1 - r.int(0x7fffffff), validRequest(r))],
     ["a length over jute.maxbuffer", (r) => withLength(MAX_BUFFER + 1 + r.int(0x7ff00000), validRequest(r))],

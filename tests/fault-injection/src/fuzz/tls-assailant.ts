@@ -2,20 +2,20 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { connect, createSecureContext } from "node:tls";
 import type { SeededRandom } from "@vivarium/core/runtime";
-import type { Assailant, Target } from "./assailant.ts";
+import type { Fuzzer, Target } from "./assailant.ts";
 import { certificates } from "./certificates.ts";
-import { cut, extended, flipped, pick } from "./damage.ts";
+import { extended, flipped, pick, truncated } from "./damage.ts";
 
-const ANSWER_DEADLINE_MS = 20_000;
+const RESPONSE_DEADLINE_MS = 20_000;
 /** Covers the handshake and the first application records. */
-const DAMAGED_WITHIN = 3000;
+const MAX_CORRUPTION_OFFSET = 3000;
 /** An incomplete ZooKeeper frame, so that the server keeps reading. */
 const FRAME = new Uint8Array(4000);
 FRAME.set([0, 1]);
 
-const damages = {
+const mutations = {
   "flipped bits": flipped,
-  "truncated": cut,
+  truncated: truncated,
   "inserted bytes": extended,
   "a duplicated packet": (_random: SeededRandom, bytes: Uint8Array) => new Uint8Array(Buffer.concat([bytes, bytes])),
 } as const;
@@ -29,7 +29,7 @@ const contexts = (["TLSv1.2", "TLSv1.3"] as const).map((version) => {
  * application records. The server must close the connection, and no data after the corruption may reach the ZooKeeper
  * protocol.
  */
-export class TlsAssailant implements Assailant {
+export class TlsFuzzer implements Fuzzer {
   readonly #port: number;
   readonly #random: SeededRandom;
 
@@ -38,24 +38,27 @@ export class TlsAssailant implements Assailant {
     this.#random = random;
   }
 
-  assail(): Promise<string[]> {
+  fuzz(): Promise<string[]> {
     const random = this.#random;
-    const name = pick(random, Object.keys(damages) as (keyof typeof damages)[]);
+    const name = pick(random, Object.keys(mutations) as (keyof typeof mutations)[]);
     const { version, secureContext } = pick(random, contexts);
-    const damage = { at: random.int(DAMAGED_WITHIN), by: (bytes: Uint8Array) => damages[name](random, bytes) };
+    const mutation = {
+      at: random.int(MAX_CORRUPTION_OFFSET),
+      by: (bytes: Uint8Array) => mutations[name](random, bytes),
+    };
     return new Promise((resolve, reject) => {
       const tcp = connectTcp({ port: this.#port, host: "127.0.0.1", noDelay: true });
       const deadline = setTimeout(() => {
         tcp.destroy();
-        reject(new Error(`${version}, ${name}: the connection was not closed within ${ANSWER_DEADLINE_MS} ms`));
-      }, ANSWER_DEADLINE_MS);
+        reject(new Error(`${version}, ${name}: the connection was not closed within ${RESPONSE_DEADLINE_MS} ms`));
+      }, RESPONSE_DEADLINE_MS);
       tcp.on("error", () => {});
       tcp.on("close", () => {
         clearTimeout(deadline);
         client.destroy();
         resolve([`${version}: ${name}`]);
       });
-      const client = connect({ secureContext, socket: wire(tcp, damage), servername: "localhost" });
+      const client = connect({ secureContext, socket: wire(tcp, mutation), servername: "localhost" });
       client.on("error", () => tcp.destroy());
       client.on("secureConnect", () => client.end(FRAME));
     });

@@ -11,24 +11,24 @@ import {
   WatchedPathRequest,
 } from "@vivarium/core/protocol";
 import type { Reply } from "@vivarium/test-support";
-import { Caller, type CallerOptions } from "../caller.ts";
+import { CheckingClient, type CheckingClientOptions } from "../caller.ts";
 
 export class WellBehavedClient {
-  readonly #client: Caller;
+  readonly #client: CheckingClient;
   readonly #path: string;
   #stopped = false;
   /** Number of successful requests. */
   answered = 0;
   longestMs = 0;
 
-  private constructor(client: Caller, path: string) {
+  private constructor(client: CheckingClient, path: string) {
     this.#client = client;
     this.#path = path;
   }
 
   /** @param path The znode that the client repeatedly creates and deletes. */
-  static async connect(path: string, options: CallerOptions): Promise<WellBehavedClient> {
-    return new WellBehavedClient(await Caller.connect(options), path);
+  static async connect(path: string, options: CheckingClientOptions): Promise<WellBehavedClient> {
+    return new WellBehavedClient(await CheckingClient.connect(options), path);
   }
 
   /**
@@ -38,29 +38,31 @@ export class WellBehavedClient {
    */
   async work(): Promise<void> {
     const path = this.#path;
-    for (let turn = 0; !this.#stopped; turn++) {
-      const data = new Uint8Array(Buffer.from(`iteration ${turn}`));
+    for (let iteration = 0; !this.#stopped; iteration++) {
+      const data = new Uint8Array(Buffer.from(`iteration ${iteration}`));
       const events = this.#client.events;
-      await this.#ask(
+      await this.#request(
         this.#client.request(OpCode.create, CreateRequest, { path, data, acl: OPEN_ACL_UNSAFE, flags: 0 }),
       );
-      const reply = await this.#ask(this.#client.request(OpCode.getData, WatchedPathRequest, { path, watch: true }));
+      const reply = await this.#request(
+        this.#client.request(OpCode.getData, WatchedPathRequest, { path, watch: true }),
+      );
       if (Buffer.compare(decode(GetDataResponse, reply.body).data ?? data.subarray(1), data) !== 0)
         throw new Error("getData returned different data than was written");
-      await this.#ask(this.#client.request(OpCode.setData, SetDataRequest, { path, data, version: 0 }));
+      await this.#request(this.#client.request(OpCode.setData, SetDataRequest, { path, data, version: 0 }));
       if (this.#client.events !== events + 1) throw new Error("the watch event did not arrive before the reply");
-      await this.#ask(this.#client.request(OpCode.delete, DeleteRequest, { path, version: 1 }));
+      await this.#request(this.#client.request(OpCode.delete, DeleteRequest, { path, version: 1 }));
     }
-    await this.#ask(this.#client.request(OpCode.closeSession, record({}), {}));
+    await this.#request(this.#client.request(OpCode.closeSession, record({}), {}));
   }
 
   stop(): void {
     this.#stopped = true;
   }
 
-  async #ask(asked: Promise<Reply>): Promise<Reply> {
+  async #request(pending: Promise<Reply>): Promise<Reply> {
     const startMs = performance.now();
-    const reply = await asked;
+    const reply = await pending;
     if (reply.err !== ErrorCode.OK) throw new Error(`the well-behaved client got error ${reply.err}`);
     this.longestMs = Math.max(this.longestMs, performance.now() - startMs);
     this.answered++;
@@ -85,11 +87,11 @@ export class WellBehavedHttpClient {
    * @throws Error at the first incorrect response.
    */
   async work(): Promise<void> {
-    for (let turn = 0; !this.#stopped; turn++) {
-      const body = `iteration ${turn}`;
-      await this.#ask({ method: "PUT", body }, "201 ");
-      const etag = await this.#ask({ method: "GET" }, `200 ${body}`);
-      await this.#ask({ method: "DELETE", headers: { "if-match": etag } }, "204 ");
+    for (let iteration = 0; !this.#stopped; iteration++) {
+      const body = `iteration ${iteration}`;
+      await this.#request({ method: "PUT", body }, "201 ");
+      const etag = await this.#request({ method: "GET" }, `200 ${body}`);
+      await this.#request({ method: "DELETE", headers: { "if-match": etag } }, "204 ");
     }
   }
 
@@ -98,7 +100,7 @@ export class WellBehavedHttpClient {
   }
 
   /** Sends a request, checks the response, and returns its ETag. */
-  async #ask(request: RequestInit, expected: string): Promise<string> {
+  async #request(request: RequestInit, expected: string): Promise<string> {
     const startMs = performance.now();
     const response = await fetch(this.#address, request);
     const answer = `${response.status} ${await response.text()}`;

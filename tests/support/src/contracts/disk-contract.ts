@@ -61,21 +61,24 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
     assert.deepEqual(await contentOf(disk, path), [1, 2, 0, 0]);
   });
 
-  check("create truncates, update preserves the contents, and read and update require an existing file", async (disk, directory) => {
-    const path = join(directory, "a");
-    for (const mode of ["read", "update"] as const) {
-      await assert.rejects(disk.open(path, mode), { code: "ENOENT" });
-    }
-    const made = await disk.open(path, "create");
-    await made.write(Uint8Array.of(1, 2), 0);
-    await made.close();
-    const updated = await disk.open(path, "update");
-    await updated.write(Uint8Array.of(7), 1);
-    await updated.close();
-    assert.deepEqual(await contentOf(disk, path), [1, 7]);
-    await (await disk.open(path, "create")).close();
-    assert.deepEqual(await contentOf(disk, path), []);
-  });
+  check(
+    "create truncates, update preserves the contents, and read and update require an existing file",
+    async (disk, directory) => {
+      const path = join(directory, "a");
+      for (const mode of ["read", "update"] as const) {
+        await assert.rejects(disk.open(path, mode), { code: "ENOENT" });
+      }
+      const made = await disk.open(path, "create");
+      await made.write(Uint8Array.of(1, 2), 0);
+      await made.close();
+      const updated = await disk.open(path, "update");
+      await updated.write(Uint8Array.of(7), 1);
+      await updated.close();
+      assert.deepEqual(await contentOf(disk, path), [1, 7]);
+      await (await disk.open(path, "create")).close();
+      assert.deepEqual(await contentOf(disk, path), []);
+    },
+  );
 
   check("directories can be created recursively, listed, inspected, synced and removed", async (disk, directory) => {
     const below = join(directory, "x", "y");
@@ -97,32 +100,38 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
     assert.equal(await disk.stat(below), null);
   });
 
-  check("rename replaces its target, unlink removes a file, and both fail on a missing file", async (disk, directory) => {
-    const [a, b] = [join(directory, "a"), join(directory, "b")];
-    for (const [path, byte] of [
-      [a, 1],
-      [b, 2],
-    ] as const) {
-      const file = await disk.open(path, "create");
-      await file.write(Uint8Array.of(byte), 0);
-      await file.close();
-    }
-    await disk.rename(a, b);
-    assert.deepEqual(await contentOf(disk, b), [1]);
-    assert.deepEqual(await disk.readDirectory(directory), ["b"]);
-    await assert.rejects(disk.rename(a, b), { code: "ENOENT" });
-    await disk.unlink(b);
-    await assert.rejects(disk.unlink(b), { code: "ENOENT" });
-  });
+  check(
+    "rename replaces its target, unlink removes a file, and both fail on a missing file",
+    async (disk, directory) => {
+      const [a, b] = [join(directory, "a"), join(directory, "b")];
+      for (const [path, byte] of [
+        [a, 1],
+        [b, 2],
+      ] as const) {
+        const file = await disk.open(path, "create");
+        await file.write(Uint8Array.of(byte), 0);
+        await file.close();
+      }
+      await disk.rename(a, b);
+      assert.deepEqual(await contentOf(disk, b), [1]);
+      assert.deepEqual(await disk.readDirectory(directory), ["b"]);
+      await assert.rejects(disk.rename(a, b), { code: "ENOENT" });
+      await disk.unlink(b);
+      await assert.rejects(disk.unlink(b), { code: "ENOENT" });
+    },
+  );
 
-  check("locking a locked directory fails with the holder's name, and succeeds after release", async (disk, directory) => {
-    const lock = await disk.lock(directory, "the first");
-    await assert.rejects(disk.lock(directory, "the second"), (error: Error) => {
-      assert.equal(error.name, "DirectoryLockedError");
-      assert.match(error.message, /in use by .*the first/);
-      return true;
-    });
-    await lock.release();
-    await (await disk.lock(directory, "the second")).release();
-  });
+  check(
+    "locking a locked directory fails with the holder's name, and succeeds after release",
+    async (disk, directory) => {
+      const lock = await disk.lock(directory, "the first");
+      await assert.rejects(disk.lock(directory, "the second"), (error: Error) => {
+        assert.equal(error.name, "DirectoryLockedError");
+        assert.match(error.message, /in use by .*the first/);
+        return true;
+      });
+      await lock.release();
+      await (await disk.lock(directory, "the second")).release();
+    },
+  );
 }
