@@ -35,6 +35,8 @@ const layers = {
 
 /** Modules without I/O. `tsconfig.pure.json` also compiles them without Node.js globals. */
 const pure = "^packages/(core/src/(base|failure-detector|jute|protocol)|server/src/(config|tree|zab))/";
+/** Output helpers that both the shell and the other commands use. */
+const sharedFiles = "^packages/cli/src/(progress-line|table)\\.ts$";
 const testCode = "\\.test\\.ts$|/testing/";
 const foldersOf = (module) => (module === "service" ? `(${service.join("|")})` : module);
 
@@ -46,7 +48,7 @@ const moduleRules = Object.entries(layers).flatMap(([folder, modules]) =>
       {
         name: `${module}-imports-only-lower-layers`,
         from: { path: own, pathNot: testCode },
-        to: { path: `^${folder}/src/`, pathNot: [own, ...entryPoints] },
+        to: { path: `^${folder}/src/`, pathNot: [own, sharedFiles, ...entryPoints] },
       },
       {
         name: `${module}-is-imported-through-its-index`,

@@ -16,9 +16,9 @@ await runProcess({ version: "${version}", program: fileURLToPath(import.meta.url
 
 /** Stubs for the modules that load additional files. */
 const stubs = {
-  "console-files": `export const CONSOLE_RIGHTS = ["off", "read", "write"]; export const consoleWith = () => undefined;`,
-  "bench-command": `export function benchCommand({ terminal }) {
-    terminal.complain("vivarium bench is not included in the single-file build. Use npx vivarium bench.\\n");
+  "console-files": `export const CONSOLE_RIGHTS = ["off", "read", "write"]; export const consoleOptionsFor = () => undefined;`,
+  "bench-command": `export function benchCommand() {
+    process.stderr.write("vivarium bench is not included in the single-file build. Use npx vivarium bench.\\n");
     return 2;
   }`,
 };

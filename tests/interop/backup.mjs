@@ -51,11 +51,11 @@ async function journey(home) {
 
   const apache = await withServer(startApache, at("apache"), {}, async (server) => {
     await writeAll(server, { root: "/first" });
-    await vivarium(/A new backup/, "backup", at("apache"), "--to", at("of-apache"));
+    await vivarium(/New full backup/, "backup", at("apache"), "--to", at("of-apache"));
     await writeAll(server, { root: "/second", withDeletions: false });
-    await vivarium(/Continued/, "backup", at("apache"), "--to", at("of-apache"));
+    await vivarium(/Incremental backup/, "backup", at("apache"), "--to", at("of-apache"));
   });
-  await vivarium(/: whole/, "backup", "verify", at("of-apache"));
+  await vivarium(/: intact/, "backup", "verify", at("of-apache"));
   await vivarium(/Restored/, "restore", at("of-apache"), "--to", at("ours"));
 
   const adminPort = await freePort();
@@ -64,15 +64,15 @@ async function journey(home) {
   const fromAdmin = ["backup", `http://127.0.0.1:${adminPort}`, "--auth-file", at("super.txt")];
   const ours = await withServer(startVivarium, at("ours"), admin, async (server) => {
     await writeAll(server, { root: "/third", withDeletions: false });
-    await vivarium(/A new backup/, ...fromAdmin, "--to", at("of-ours"));
+    await vivarium(/New full backup/, ...fromAdmin, "--to", at("of-ours"));
   });
   check("Apache's tree, restored into ours", compareTrees(apache.after, ours.before));
   await vivarium(/Restored/, "restore", at("of-ours"), "--to", at("back"));
   // Apache's admin server gives a snapshot, and nothing to continue it with.
   const back = await withServer(startApache, at("back"), admin, () =>
-    vivarium(/A new backup/, ...fromAdmin, "--to", at("by-admin")),
+    vivarium(/New full backup/, ...fromAdmin, "--to", at("by-admin")),
   );
-  await vivarium(/: whole/, "backup", "verify", at("by-admin"));
+  await vivarium(/: intact/, "backup", "verify", at("by-admin"));
   check("our tree, restored into Apache's", compareTrees(ours.after, back.before));
   return { ok, failures };
 }

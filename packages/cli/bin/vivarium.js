@@ -1,11 +1,11 @@
 #!/usr/bin/env node
-// A checkout that nobody has built yet is built first, so that `npx vivarium` works right after `npm ci`.
+// In a fresh checkout this script builds the project first, so that `npx vivarium` works right after `npm ci`.
 import { existsSync } from "node:fs";
 
 const main = new URL("../dist/main.js", import.meta.url);
-/** The same in a few files, which load faster. */
+/** The same code bundled into a few files, which load faster. */
 const bundle = new URL("../bundle/main.js", import.meta.url);
-// Not among what npm publishes.
+// tsconfig.json is not published to npm.
 const isCheckout = existsSync(new URL("../tsconfig.json", import.meta.url));
 const scripts = new URL("../../../scripts/", import.meta.url);
 

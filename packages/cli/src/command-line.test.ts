@@ -1,54 +1,90 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type OptionSpec, optionsHelp, readCommandLine, UsageError } from "./command-line.ts";
+import { DEFAULT_EPOCH_INCREMENT, MIN_SNAP_RETAIN_COUNT } from "@vivarium/server/internal/storage";
+import type { Command } from "commander";
+import { type CommandLine, commandPath, parseCommandLine } from "./command-line.ts";
+import { createProgram } from "./definitions/program.ts";
+import { identityOptions } from "./definitions/shared-options.ts";
+import { flagName, identityFlags } from "./shell/index.ts";
+import { FakeTerminal } from "./testing/fake-terminal.ts";
 
-const specs: readonly OptionSpec[] = [
-  { name: "port", value: "N", doc: "The port" },
-  { name: "set", value: "name=value", multiple: true, doc: "A setting" },
-  { name: "help", short: "h", doc: "This text" },
-];
+const program = () => createProgram({ version: "0", workloads: [], startServer: () => assert.fail() });
 
-test("options and operands may come in any order and form", () => {
-  const line = readCommandLine(["--set", "a=1", "zoo.cfg", "--port=5", "--set=b==2", "-h", "--", "--port"], specs);
+function parse(...args: string[]) {
+  const terminal = new FakeTerminal();
+  return { result: parseCommandLine(program(), args, terminal), terminal };
+}
+
+function lineOf(...args: string[]): CommandLine {
+  const { result, terminal } = parse(...args);
+  assert.ok(typeof result !== "number", terminal.errors);
+  return result.line;
+}
+
+test("options and positional arguments may come in any order", () => {
+  const line = lineOf("server", "--set", "a=1", "zoo.cfg", "--port=5", "--set=b==2", "--config-check", "--", "--port");
   assert.deepEqual(line.operands, ["zoo.cfg", "--port"]);
   assert.equal(line.value("port"), "5");
   assert.deepEqual(line.values("set"), ["a=1", "b==2"]);
-  assert.ok(line.has("help"));
-  assert.ok(!line.has("version"));
+  assert.ok(line.has("config-check"));
+  assert.ok(!line.has("log-level"), "a default value does not count");
 });
 
 test("one --set may be followed by several settings", () => {
-  const line = readCommandLine(["--set", "a=1", "b=2", "zoo.cfg", "--port", "5", "c=3", "--set=d=4", "e=5"], specs);
+  const line = lineOf("server", "--set", "a=1", "b=2", "zoo.cfg", "--port", "5", "c=3", "--set=d=4", "e=5");
   assert.deepEqual(line.values("set"), ["a=1", "b=2", "d=4", "e=5"]);
   assert.deepEqual(line.operands, ["zoo.cfg", "c=3"]);
 });
 
-test("the last value of an option counts, and values may be negative or empty", () => {
-  assert.equal(readCommandLine(["--port", "1", "--port", "-2"], specs).value("port"), "-2");
-  assert.equal(readCommandLine(["--port="], specs).value("port"), "");
+test("the last value of an option wins, and values may be negative or empty", () => {
+  assert.equal(lineOf("server", "--port", "1", "--port", "-2").value("port"), "-2");
+  assert.equal(lineOf("server", "--port=").value("port"), "");
 });
 
-test("wrong options are explained", () => {
-  const cases: readonly [string[], string][] = [
-    [["--prot", "5"], "there is no option --prot. Did you mean --port?"],
-    [["--zzzzzz"], "there is no option --zzzzzz."],
-    [["-x"], "there is no option -x."],
-    [["--port"], "--port needs a value: --port N."],
-    [["--port", "--help"], "--port needs a value: --port N."],
-    [["--help=yes"], "--help takes no value."],
-  ];
-  for (const [words, message] of cases) {
-    assert.throws(
-      () => readCommandLine(words, specs),
-      (error) => error instanceof UsageError && error.message === message,
-      words.join(" "),
-    );
+test("shared options may come before or after a subcommand", () => {
+  assert.equal(lineOf("member", "-s", "a:1", "list").value("server"), "a:1");
+  assert.equal(lineOf("member", "add", "--observer", "4=a:1:2;3", "-s", "a:1").value("server"), "a:1");
+  assert.equal(lineOf("ensemble", "add", "--data-dir", "d").value("data-dir"), "d");
+});
+
+test("commands that connect to an ensemble have the same default server", () => {
+  for (const args of [["member", "list"], ["acl", "load", "f"], ["doctor"], ["gateway"], ["bench"]]) {
+    assert.equal(lineOf(...args).value("server"), "127.0.0.1:2181");
   }
 });
 
-test("help lines are aligned", () => {
-  assert.equal(
-    optionsHelp(specs),
-    "  --port N              The port\n  --set name=value ...  A setting\n  -h, --help            This text",
+test("invalid options exit with code 2 and a one-line message", () => {
+  const cases: readonly [string[], RegExp][] = [
+    [["--prot", "5"], /^vivarium server: unknown option '--prot' \(Did you mean --port\?\)\n$/],
+    [["--zzzzzz"], /unknown option '--zzzzzz'\n$/],
+    [["-x"], /unknown option '-x'\n$/],
+    [["--port"], /option '--port <port>' argument missing\n$/],
+    [["--port", "--help"], /Expected a value, not another option\.\n$/],
+    [["--config-check=yes"], /unknown option '--config-check=yes'/],
+  ];
+  for (const [args, message] of cases) {
+    const { result, terminal } = parse("server", ...args);
+    assert.equal(result, 2, args.join(" "));
+    assert.match(terminal.errors, message);
+  }
+});
+
+test("the help of every command has an example and exit codes", () => {
+  const all = (command: Command): Command[] => [command, ...command.commands.flatMap(all)];
+  for (const command of all(program())) {
+    if (["shell", "help", "version"].includes(command.name())) continue;
+    const { result, terminal } = parse(...commandPath(command).slice(1), "--help");
+    assert.equal(result, 0);
+    assert.match(terminal.printed, /^Usage: vivarium .*\nExamples?:\n.*\nExit codes: /s, command.name());
+  }
+});
+
+test("values that the definitions repeat to avoid imports match their sources", () => {
+  assert.deepEqual(
+    identityOptions().map((option) => option.name()),
+    Object.keys(identityFlags).map((name) => flagName(name)),
   );
+  assert.equal(lineOf("recover", "zoo.cfg").number("epoch-increment"), DEFAULT_EPOCH_INCREMENT);
+  assert.equal(lineOf("purge", "data", "--keep", `${MIN_SNAP_RETAIN_COUNT}`).number("keep"), MIN_SNAP_RETAIN_COUNT);
+  assert.equal(parse("purge", "data", "--keep", `${MIN_SNAP_RETAIN_COUNT - 1}`).result, 2);
 });

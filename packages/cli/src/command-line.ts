@@ -1,141 +1,182 @@
-// The words of a command line, over node:util's parseArgs, with errors that say what was meant.
-//
-// parseArgs splits words into tokens and decides nothing else: which options exist, which of them need a value and what
-// the help says comes from one list of OptionSpec, so that help and behaviour agree.
+// Connects commander to the command handlers. The commands and their options are declared in definitions/.
 
-import { parseArgs } from "node:util";
-import { nearestName } from "@vivarium/core/base";
+import type { Writable } from "node:stream";
+import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import { ExitCode } from "./exit-code.ts";
 import type { Terminal } from "./terminal.ts";
 
-export interface OptionSpec {
-  /** Without its dashes. */
-  readonly name: string;
-  readonly short?: string;
-  /** What its value is called in the help; left out, it takes none. */
-  readonly value?: string;
-  /** May be given several times. */
-  readonly multiple?: boolean;
-  readonly doc: string;
-}
-
+/** The options and arguments that commander has parsed. Options are looked up by their long name, without the dashes. */
 export interface CommandLine {
-  /** Whether an option was given. */
-  has(name: string): boolean;
-  /** Its last value. */
-  value(name: string): string | undefined;
-  /** All its values, in order. */
-  values(name: string): readonly string[];
-  /** The words that are no options. */
+  /** The command without the program name, such as `["log", "dump"]`. */
+  readonly command: readonly string[];
+  /** The positional arguments. */
   readonly operands: readonly string[];
+  /** Whether the user passed the option. A default value does not count. */
+  has(name: string): boolean;
+  /** The option's last value, or else its default. */
+  value(name: string): string | undefined;
+  /** All values of a repeatable option, in order. */
+  values(name: string): readonly string[];
+  /** The value of a numeric option that has a default or was passed. */
+  number(name: string): number;
 }
 
-/** The command line makes no sense. The message is a sentence or two for the operator. */
+/** The input of a command handler. */
+export interface Invocation {
+  readonly line: CommandLine;
+  /** The unparsed arguments after the command's name. */
+  readonly args: readonly string[];
+  readonly terminal: Terminal;
+  readonly version: string;
+  /** The path of the `vivarium` script, for starting child processes. */
+  readonly program: string;
+  /** Replaces standard input in tests. */
+  readonly input?: NodeJS.ReadableStream & { readonly isTTY?: boolean };
+  /** Replaces standard output for binary data in tests. */
+  readonly output?: Writable;
+  /** Runs another `vivarium` command in this process, and returns its exit code. */
+  run(args: readonly string[]): Promise<number>;
+}
+
+/** Runs a command and returns its exit code. */
+export type Handler = (invocation: Invocation) => Promise<number>;
+
+/** Invalid arguments. The message is printed without a stack trace, and the process exits with code 2. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
-/** @throws UsageError for an unknown option, and for a value that is missing or too much. */
-export function readCommandLine(words: readonly string[], specs: readonly OptionSpec[]): CommandLine {
-  const options = Object.fromEntries(
-    specs.map(({ name, short, value }) => [
-      name,
-      {
-        type: value === undefined ? "boolean" : "string",
-        multiple: true,
-        ...(short === undefined ? {} : { short }),
-      } as const,
-    ]),
-  );
-  const { tokens } = parseArgs({ args: [...words], options, strict: false, allowPositionals: true, tokens: true });
+/** A commander command whose handler is imported on demand, so that no command pays for loading the others. */
+export class LazyCommand extends Command {
+  loadHandler: (() => Promise<Handler>) | undefined;
 
-  const given = new Map<string, string[]>();
-  const operands: string[] = [];
-  let repeating: string[] | undefined;
-  for (const token of tokens) {
-    if (token.kind === "positional") {
-      // `--set a=1 b=2`: the words behind the value of an option that may be repeated are values too, if they look alike.
-      if (repeating?.[0]?.includes("=") && token.value.includes("=")) repeating.push(token.value);
-      else operands.push(token.value);
-      continue;
-    }
-    repeating = undefined;
-    if (token.kind !== "option") continue;
-    const spec = specs.find(({ name }) => name === token.name);
-    if (spec === undefined) throw unknownOption(token.rawName, specs);
-    const { value } = token;
-    if (spec.value === undefined && value !== undefined) throw new UsageError(`${token.rawName} takes no value.`);
-    // The next option is not a value: somebody forgot it.
-    const forgotten = value === undefined || (!token.inlineValue && value.startsWith("--"));
-    if (spec.value !== undefined && forgotten) {
-      throw new UsageError(`${token.rawName} needs a value: ${token.rawName} ${spec.value}.`);
-    }
-    const values = given.get(spec.name) ?? [];
-    values.push(value ?? "");
-    given.set(spec.name, values);
-    if (spec.multiple === true) repeating = values;
+  override createCommand(name?: string): LazyCommand {
+    return new LazyCommand(name).helpCommand(false);
   }
-  return {
-    has: (name) => given.has(name),
-    value: (name) => given.get(name)?.at(-1),
-    values: (name) => given.get(name) ?? [],
-    operands,
-  };
+
+  handler(load: () => Promise<Handler>): this {
+    this.loadHandler = load;
+    return this;
+  }
+
+  addOptions(...options: readonly Option[]): this {
+    for (const option of options) this.addOption(option);
+    return this;
+  }
+
+  /** Ends the help text with examples, exit codes and a page in docs/. */
+  epilog({ examples, exitCodes, page }: { examples: readonly string[]; exitCodes: string; page?: string }): this {
+    const lines = [
+      examples.length === 1 ? "\nExample:" : "\nExamples:",
+      ...examples.map((example) => `  ${example}`),
+      `\n${this.createHelp().boxWrap(`Exit codes: ${exitCodes}.`, HELP_WIDTH)}`,
+      ...(page === undefined ? [] : [`Documentation: https://unpkg.com/vivarium/docs/${page}.md`]),
+    ];
+    return this.addHelpText("after", lines.join("\n"));
+  }
 }
 
-/** The options as lines of a help text. */
-export function optionsHelp(specs: readonly OptionSpec[]): string {
-  const left = specs.map(({ name, short, value, multiple }) => {
-    const dashes = `${short === undefined ? "" : `-${short}, `}--${name}`;
-    return `${dashes}${value === undefined ? "" : ` ${value}`}${multiple === true ? " ..." : ""}`;
+const HELP_WIDTH = 100;
+
+/** An option whose value is an integer from `min` to `max`. */
+export function integerOption(flags: string, description: string, min: number, max: number): Option {
+  return new Option(flags, description).argParser((text) => {
+    const value = Number(text);
+    if (Number.isInteger(value) && value >= min && value <= max) return value;
+    throw new InvalidArgumentError(`Expected an integer from ${min} to ${max}.`);
   });
-  const width = Math.max(...left.map(({ length }) => length));
-  return specs.map(({ doc }, index) => `  ${left[index]?.padEnd(width)}  ${doc}`).join("\n");
 }
 
-/** The value of an option that is a number. @throws UsageError when it is another, or none */
-export function wholeNumber(
-  line: CommandLine,
-  { name, from, to, otherwise }: { name: string; from: number; to: number; otherwise: number },
-): number {
-  const text = line.value(name);
-  if (text === undefined) return otherwise;
-  const value = Number(text);
-  if (Number.isInteger(value) && value >= from && value <= to) return value;
-  throw new UsageError(`--${name} ${text} is not a whole number from ${from} to ${to}.`);
+/** An option that may be passed several times. */
+export function repeatableOption(flags: string, description: string): Option {
+  return new Option(flags, `${description} (repeatable)`).argParser((text, previous: string[] | undefined) => [
+    ...(previous ?? []),
+    rejectOptionAsValue(text),
+  ]);
 }
 
-function unknownOption(written: string, specs: readonly OptionSpec[]): UsageError {
-  const nearest = nearestName(
-    written.replace(/^-+/, ""),
-    specs.map(({ name }) => name),
-  );
-  return new UsageError(`there is no option ${written}.${nearest === undefined ? "" : ` Did you mean --${nearest}?`}`);
+/** Without this check, commander would read `--to --full` as a folder named "--full". */
+function rejectOptionAsValue(text: string): string {
+  if (text.startsWith("--")) throw new InvalidArgumentError("Expected a value, not another option.");
+  return text;
+}
+
+/** Returns the command's name and those of its parents, starting with "vivarium". */
+export const commandPath = (command: Command): string[] => [
+  ...(command.parent === null ? [] : commandPath(command.parent)),
+  command.name(),
+];
+
+export interface ParsedCommand {
+  readonly line: CommandLine;
+  loadHandler(): Promise<Handler>;
+}
+
+/** Parses `args`. Returns an exit code instead if commander has printed help, the version or a usage error. */
+export function parseCommandLine(
+  root: LazyCommand,
+  args: readonly string[],
+  terminal: Terminal,
+): ParsedCommand | ExitCode {
+  let parsed: ParsedCommand | undefined;
+  const prepare = (command: LazyCommand): void => {
+    command.exitOverride().configureOutput({
+      writeOut: (text) => terminal.print(text),
+      writeErr: (text) => terminal.complain(text),
+      getOutHelpWidth: () => HELP_WIDTH,
+      getErrHelpWidth: () => HELP_WIDTH,
+      outputError(text, write) {
+        const message = text.replace(/^error: /, "").replace("\n(Did you mean", " (Did you mean");
+        write(`${commandPath(command).join(" ")}: ${message}`);
+      },
+    });
+    for (const option of command.options) {
+      if (option.required && option.parseArg === undefined) option.argParser(rejectOptionAsValue);
+    }
+    const { loadHandler } = command;
+    if (loadHandler !== undefined) {
+      command.action(() => {
+        parsed = { line: commandLineOf(command), loadHandler };
+      });
+    }
+    for (const subcommand of command.commands) prepare(subcommand as LazyCommand);
+  };
+  prepare(root);
+  try {
+    root.parse(expandAssignments(args), { from: "user" });
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    return error.exitCode === 0 ? ExitCode.ok : ExitCode.invalidInvocation;
+  }
+  return parsed ?? ExitCode.invalidInvocation;
 }
 
 /**
- * What the words after a command ask for, as `readPlan` makes it of them; the exit code instead when they ask for the help,
- * or make no sense: then the user has been told.
+ * Rewrites `--set a=1 b=2` as `--set a=1 --set b=2`, and `--ensemble` likewise. A variadic option would not work,
+ * because it would also consume the file name in `--set a=1 zoo.cfg`.
  */
-export async function planOf<Plan extends object>(
-  command: {
-    readonly name: string;
-    readonly words: readonly string[];
-    readonly options: readonly OptionSpec[];
-    readonly help: string;
-    /** @throws UsageError, of this room or another one's */
-    readPlan(line: CommandLine): Plan | Promise<Plan>;
-  },
-  terminal: Terminal,
-): Promise<Plan | ExitCode> {
-  try {
-    const line = readCommandLine(command.words, command.options);
-    if (!line.has("help")) return await command.readPlan(line);
-    terminal.print(command.help);
-    return ExitCode.ok;
-  } catch (error) {
-    if (!(error instanceof Error && error.name === "UsageError")) throw error;
-    terminal.complain(`vivarium ${command.name}: ${error.message}\n`);
-    return ExitCode.invalidInvocation;
+function expandAssignments(args: readonly string[]): string[] {
+  const expanded: string[] = [];
+  let repeated: string | undefined;
+  for (const [index, arg] of args.entries()) {
+    const isAssignment = !arg.startsWith("-") && arg.includes("=");
+    if (!isAssignment) repeated = /^--(?:set|ensemble)(?==|$)/.exec(arg)?.[0];
+    else if (repeated !== undefined && args[index - 1] !== repeated) expanded.push(repeated);
+    expanded.push(arg);
   }
+  return expanded;
+}
+
+function commandLineOf(command: Command): CommandLine {
+  const options = command.optsWithGlobals<Record<string, unknown>>();
+  const keyOf = (name: string) => new Option(`--${name}`).attributeName();
+  const values = (name: string) => [options[keyOf(name)] ?? []].flat().map(String);
+  return {
+    command: commandPath(command).slice(1),
+    operands: command.args,
+    has: (name) => command.getOptionValueSourceWithGlobals(keyOf(name)) === "cli",
+    value: (name) => values(name).at(-1),
+    values,
+    number: (name) => Number(options[keyOf(name)]),
+  };
 }

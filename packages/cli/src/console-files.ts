@@ -1,14 +1,14 @@
-// Where the page for people is that the gateway serves: `scripts/bundle.mjs` puts it beside what the command loads.
+// Locates the web console's static files, which `scripts/bundle.mjs` writes into the bundle.
 
 import { fileURLToPath } from "node:url";
 import type { ConsoleOptions } from "@vivarium/gateway";
 import type { NamedPlace, ServerConfig } from "@vivarium/server/internal/config";
 
-/** The same for this file as tsc has built it and for the bundle, whose folders are neighbours. */
+/** This path works from both dist/ and bundle/, because they are sibling folders. */
 const folder = fileURLToPath(new URL("../bundle/console/", import.meta.url));
 
-/** Undefined for none. */
-export function consoleWith(
+/** Returns the gateway's console options, or undefined if the console is off. */
+export function consoleOptionsFor(
   rights: ServerConfig["gatewayConsole"],
   ensembles: readonly NamedPlace[],
 ): ConsoleOptions | undefined {

@@ -1,4 +1,4 @@
-// The process behind bin/vivarium.js.
+// The entry point that bin/vivarium.js loads.
 
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

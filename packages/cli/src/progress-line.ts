@@ -1,42 +1,66 @@
-// How far a command is: a bar that is drawn over itself on a terminal, and lines elsewhere.
-
 import { type Terminal, WIPE_LINE } from "./terminal.ts";
 
-const BAR = 24;
-const LINE = 78;
+const BAR_WIDTH = 24;
+const LINE_WIDTH = 78;
+/** A counter appears only after this long without other output, and is redrawn at most this often. */
+const COUNTER_INTERVAL_MS = 300;
 
+type Output = Pick<Terminal, "complain" | "isInteractive" | "nowMs">;
+
+/** Shows the progress of a command on standard error, as a bar or a counter that is redrawn in place on a TTY. */
 export class ProgressLine {
-  readonly #terminal: Terminal;
-  /** Elsewhere than on a terminal each thing done is said once. */
-  #said = "";
+  readonly #output: Output;
+  #lastLogged = "";
+  #nextCounterMs = 0;
+  #isDrawn = false;
 
-  constructor(terminal: Terminal) {
-    this.#terminal = terminal;
+  constructor(output: Output) {
+    this.#output = output;
   }
 
-  progress(doing: string, share: number): void {
-    const { isInteractive } = this.#terminal;
-    if (isInteractive) {
-      const filled = Math.round(Math.min(1, share) * BAR);
-      const bar = `${"█".repeat(filled)}${"░".repeat(BAR - filled)} ${Math.floor(share * 100)} %`;
-      this.#terminal.complain(`${WIPE_LINE}${`${bar}  ${doing}`.slice(0, LINE)}`);
-    } else if (doing !== this.#said) {
-      this.#said = doing;
-      this.#terminal.complain(`${doing}\n`);
-    }
+  /** Whether progress is drawn. If not, callers can skip the work of measuring it. */
+  get isVisible(): boolean {
+    return this.#output.isInteractive;
   }
 
-  /** As `progress`, but only for somebody who watches: a file a second is too much for a log. */
-  watch(doing: string, share: number): void {
-    if (this.#terminal.isInteractive) this.progress(doing, share);
+  /** Draws a bar on a TTY, and does nothing otherwise. `fraction` is from 0 to 1. */
+  bar(activity: string, fraction: number): void {
+    if (!this.isVisible) return;
+    const filled = Math.round(Math.min(1, fraction) * BAR_WIDTH);
+    const bar = `${"█".repeat(filled)}${"░".repeat(BAR_WIDTH - filled)} ${Math.floor(fraction * 100)} %`;
+    this.#draw(`${bar}  ${activity}`.slice(0, LINE_WIDTH));
   }
 
+  /** Like {@link bar}, but without a TTY it prints each new activity on a line of its own. */
+  step(activity: string, fraction: number): void {
+    if (!this.isVisible && activity !== this.#lastLogged) this.#output.complain(`${activity}\n`);
+    this.#lastLogged = activity;
+    this.bar(activity, fraction);
+  }
+
+  /** Draws a counter such as "1,200 of 5,000 changes made" on a TTY. It is throttled, so call it for every item. */
+  count(done: number, label: string, total?: number): void {
+    if (!this.isVisible || this.#output.nowMs() < this.#nextCounterMs) return;
+    const ofTotal = total === undefined ? "" : ` of ${total.toLocaleString("en")}`;
+    this.#draw(`${done.toLocaleString("en")}${ofTotal} ${label} …`);
+    this.#nextCounterMs = this.#output.nowMs() + COUNTER_INTERVAL_MS;
+  }
+
+  /** Replaces the progress line with a permanent message. */
   note(text: string): void {
-    this.#terminal.complain(`${this.#terminal.isInteractive ? WIPE_LINE : ""}${text}\n`);
+    this.clear();
+    this.#output.complain(`${text}\n`);
   }
 
-  /** Takes the bar away. */
-  end(): void {
-    if (this.#terminal.isInteractive) this.#terminal.complain(WIPE_LINE);
+  /** Erases the line before other output. If that output leaves its line open, counters pause until the next call. */
+  clear({ isLineOpen = false } = {}): void {
+    if (this.#isDrawn) this.#output.complain(WIPE_LINE);
+    this.#isDrawn = false;
+    this.#nextCounterMs = isLineOpen ? Number.POSITIVE_INFINITY : this.#output.nowMs() + COUNTER_INTERVAL_MS;
+  }
+
+  #draw(text: string): void {
+    this.#output.complain(`${WIPE_LINE}${text}`);
+    this.#isDrawn = true;
   }
 }

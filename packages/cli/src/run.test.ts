@@ -8,8 +8,8 @@ import type { ServerHandle, StartServer } from "./commands/server-command.ts";
 import { run } from "./run.ts";
 import { FakeTerminal } from "./testing/fake-terminal.ts";
 
-/** Runs the command with a server that starts, and stops when it is told to; `start` may replace it. */
-function command(words: readonly string[], start?: StartServer) {
+/** Runs the command with a fake server that starts and then receives SIGTERM. `start` replaces the fake. */
+function command(args: readonly string[], start?: StartServer) {
   const terminal = new FakeTerminal();
   const configs: ServerConfig[] = [];
   const startServer: StartServer = async (options) => {
@@ -19,7 +19,7 @@ function command(words: readonly string[], start?: StartServer) {
     queueMicrotask(() => setImmediate(() => terminal.signal("SIGTERM")));
     return stoppable({ host: "127.0.0.1", port: 2181 });
   };
-  const done = run({ words, terminal, version: "1.2.3", startServer, program: "vivarium.js" });
+  const done = run({ args, terminal, version: "1.2.3", startServer, program: "vivarium.js" });
   return { terminal, configs, done };
 }
 
@@ -41,59 +41,59 @@ function withCode(message: string, fields: object): Error {
   return Object.assign(new Error(message), fields);
 }
 
-test("the first word picks the command", async () => {
-  const cases: readonly [string[], number, "printed" | "complaints", RegExp][] = [
-    [[], 2, "complaints", /vivarium server \[zoo\.cfg\]/],
-    [["--help"], 0, "printed", /vivarium server \[zoo\.cfg\]/],
-    [["help"], 0, "printed", /vivarium server \[zoo\.cfg\]/],
-    [["help", "server"], 0, "printed", /--data-dir D/],
+test("the first argument selects the command", async () => {
+  const cases: readonly [string[], number, "printed" | "errors", RegExp][] = [
+    [[], 2, "errors", /^ {2}server \[options\] \[zoo\.cfg\]/m],
+    [["--help"], 0, "printed", /^ {2}server \[options\] \[zoo\.cfg\]/m],
+    [["help"], 0, "printed", /^ {2}server \[options\] \[zoo\.cfg\]/m],
+    [["help", "server"], 0, "printed", /--data-dir <dir>/],
     [["--version"], 0, "printed", /^1\.2\.3\n$/],
-    [["sevrer"], 2, "complaints", /^vivarium: there is no command sevrer\. Did you mean server\?\n$/],
-    [["frobnicate"], 2, "complaints", /The commands are: server, .*hash-password, help, version\./],
-    [["server", "--help"], 0, "printed", /--data-dir D/],
+    [["sevrer"], 2, "errors", /^vivarium: unknown command 'sevrer' \(Did you mean server\?\)\n$/],
+    [["frobnicate"], 2, "errors", /^vivarium: unknown command 'frobnicate'\n$/],
+    [["server", "--help"], 0, "printed", /--data-dir <dir>/],
     [["server", "--help-settings"], 0, "printed", /snapCount {2}\(integer; default 100000\)/],
   ];
-  for (const [words, code, where, text] of cases) {
-    const { terminal, done, configs } = command(words);
-    assert.equal(await done, code, words.join(" "));
+  for (const [args, code, where, text] of cases) {
+    const { terminal, done, configs } = command(args);
+    assert.equal(await done, code, args.join(" "));
     assert.match(terminal[where], text);
-    assert.equal(terminal[where === "printed" ? "complaints" : "printed"], "");
+    assert.equal(terminal[where === "printed" ? "errors" : "printed"], "");
     assert.equal(configs.length, 0);
   }
 });
 
-test("wrong words after server end with code 2 and one line", async () => {
+test("invalid server arguments exit with code 2 and a one-line message", async () => {
   const cases: readonly [string[], RegExp][] = [
-    [["--prot", "1"], /there is no option --prot\. Did you mean --port\?/],
-    [["a.cfg", "b.cfg"], /what is b\.cfg/],
-    [["2181", "/data"], /write --port N --data-dir D/],
-    [["--set", "snapCount"], /write --set name=value/],
-    [["--log-level", "loud"], /--log-level loud is not one of: error, warn, info, debug/],
-    [["--log-format", "xml"], /--log-format xml is not one of: text, json/],
+    [["--prot", "1"], /unknown option '--prot' \(Did you mean --port\?\)/],
+    [["a.cfg", "b.cfg"], /but also got b\.cfg/],
+    [["2181", "/data"], /use --port N --data-dir DIR/],
+    [["--set", "snapCount"], /expected --set name=value/],
+    [["--log-level", "loud"], /'loud' is invalid\. Allowed choices are error, warn, info, debug/],
+    [["--log-format", "xml"], /'xml' is invalid\. Allowed choices are text, json/],
     [["/no/such/zoo.cfg"], /\/no\/such\/zoo\.cfg: there is no such file/],
     [["/"], /it is a directory/],
     [["--port", "x"], /--port: "x" cannot be used\. Write a whole number from 0 to 65535/],
   ];
-  for (const [words, text] of cases) {
-    const { terminal, done } = command(["server", ...words]);
-    assert.equal(await done, 2, words.join(" "));
-    assert.match(terminal.complaints, text);
-    assert.match(terminal.complaints, /^vivarium server: .*\n$/);
+  for (const [args, text] of cases) {
+    const { terminal, done } = command(["server", ...args]);
+    assert.equal(await done, 2, args.join(" "));
+    assert.match(terminal.errors, text);
+    assert.match(terminal.errors, /^vivarium server: .*\n$/);
   }
 });
 
-test("a server without a file greets with where it is, where the data is and how to connect", async () => {
+test("the banner shows the address, the data directory and how to connect", async () => {
   const { terminal, configs, done } = command(["server", "--data-dir", "/some/data"]);
   assert.equal(await done, 0);
   assert.equal(configs[0]?.dataDir, "/some/data");
   for (const text of ["Vivarium 1.2.3", "127.0.0.1:2181", "/some/data", "zkCli.sh -server 127.0.0.1:2181", "Ctrl-C"]) {
     assert.ok(terminal.printed.includes(text), text);
   }
-  assert.match(terminal.complaints, /INFO {2}started\n.*INFO {2}stopping {2}signal=SIGTERM\n.*INFO {2}stopped\n$/s);
+  assert.match(terminal.errors, /INFO {2}started\n.*INFO {2}stopping {2}signal=SIGTERM\n.*INFO {2}stopped\n$/s);
   assert.equal(terminal.listeners, 0);
 });
 
-test("the command line comes before the file, and warnings come before the server", async (t) => {
+test("options override the configuration file, and warnings are logged before the server starts", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-run-"));
   t.after(() => rm(directory, { recursive: true }));
   const file = join(directory, "zoo.cfg");
@@ -105,23 +105,23 @@ test("the command line comes before the file, and warnings come before the serve
   assert.equal(config?.clientPort, 7);
   assert.equal(config?.clientPortAddress, "::1");
   assert.equal(config?.snapCount, 6);
-  assert.match(terminal.complaints, /^\S+ WARN {2}\S+zoo\.cfg:3: snpCount: not a known setting.*\n\S+ INFO {2}started/);
+  assert.match(terminal.errors, /^\S+ WARN {2}\S+zoo\.cfg:3: snpCount: not a known setting.*\n\S+ INFO {2}started/);
 });
 
-test("JSON logging makes every line JSON, the failures too", async () => {
+test("with JSON logging, every line is JSON, including errors", async () => {
   const good = command(["server", "--log-format", "json"]);
   assert.equal(await good.done, 0);
   assert.equal(good.terminal.printed, "");
   const bad = command(["server", "--log-format", "json", "--set", "tickTime=x"]);
   assert.equal(await bad.done, 2);
   for (const { terminal } of [good, bad]) {
-    const lines = terminal.complaints.trimEnd().split("\n");
+    const lines = terminal.errors.trimEnd().split("\n");
     for (const line of lines) assert.ok(JSON.parse(line).message, line);
   }
-  assert.match(bad.terminal.complaints, /"level":"error".*tickTime/);
+  assert.match(bad.terminal.errors, /"level":"error".*tickTime/);
 });
 
-test("what goes wrong at start has its exit code, one line, and no stack", async () => {
+test("each startup failure has its exit code and a one-line message without a stack trace", async () => {
   const denied = withCode("mkdir failed", { code: "EACCES" });
   const cases: readonly [unknown, number, RegExp][] = [
     [withCode("", { code: "EADDRINUSE", address: "127.0.0.1", port: 2181 }), 1, /port 2181 of 127\.0\.0\.1 is in use/],
@@ -143,28 +143,28 @@ test("what goes wrong at start has its exit code, one line, and no stack", async
   for (const [error, code, text] of cases) {
     const { terminal, done } = command(["server"], failingWith(error));
     assert.equal(await done, code, String(text));
-    assert.match(terminal.complaints, text);
-    assert.match(terminal.complaints, /^vivarium server: .*\n$/, "one line");
+    assert.match(terminal.errors, text);
+    assert.match(terminal.errors, /^vivarium server: .*\n$/, "one line");
     assert.equal(terminal.printed, "");
   }
 });
 
-test("an error nobody foresaw shows its stack and says whose fault it is", async () => {
+test("an unexpected error is reported as a bug, with its stack trace", async () => {
   const { terminal, done } = command(["server"], failingWith(new TypeError("oops")));
   assert.equal(await done, 1);
-  assert.match(terminal.complaints, /fault of Vivarium itself[\s\S]*TypeError: oops\n {4}at /);
+  assert.match(terminal.errors, /bug in Vivarium[\s\S]*TypeError: oops\n {4}at /);
 });
 
-test("a server that stops because of a fault ends the command with that fault's code", async () => {
+test("a fatal server error determines the exit code", async () => {
   const fault = withCode("/d/log.1: fsync failed. Check the disk.", { name: "StorageError" });
   const { terminal, done } = command(["server"], async () => {
     return { address: { host: "::", port: 1 }, stop: async () => {}, stopped: Promise.reject(fault) };
   });
   assert.equal(await done, 10);
-  assert.match(terminal.complaints, /fsync failed/);
+  assert.match(terminal.errors, /fsync failed/);
 });
 
-test("a second signal ends the process at once, whatever the server is waiting for", async () => {
+test("a second signal exits immediately, even if the shutdown hangs", async () => {
   const server = stoppable({ host: "::", port: 1 });
   let finish: () => void = () => {};
   const { terminal, done } = command(["server"], async () => {
@@ -183,7 +183,7 @@ test("a second signal ends the process at once, whatever the server is waiting f
   assert.deepEqual(terminal.exits, [1]);
 });
 
-test("a signal while the server starts ends the process, which owes nobody anything yet", async () => {
+test("a signal during startup exits immediately", async () => {
   const { terminal, done } = command(["server"], async () => {
     terminal.signal("SIGTERM");
     assert.deepEqual(terminal.exits, [0]);
@@ -192,12 +192,12 @@ test("a signal while the server starts ends the process, which owes nobody anyth
   assert.equal(await done, 0);
 });
 
-test("a failure while stopping is a failure", async () => {
+test("an error during shutdown determines the exit code", async () => {
   const server = stoppable({ host: "::", port: 1 });
   const { terminal, done } = command(["server"], async () => {
     setImmediate(() => terminal.signal("SIGTERM"));
     return { ...server, stop: async () => Promise.reject(withCode("cannot flush", { name: "StorageError" })) };
   });
   assert.equal(await done, 10);
-  assert.match(terminal.complaints, /cannot flush/);
+  assert.match(terminal.errors, /cannot flush/);
 });

@@ -1,49 +1,51 @@
-// SIGTERM and SIGINT: the first asks the server to stop, a second one ends the process at once. Where the program that
-// started the server wants it to end with itself, the end of standard input is one of them.
-//
-// While the server is still starting nothing has been acknowledged to anybody, so that the process may simply end.
 
 import type { Logger } from "@vivarium/core/runtime";
 import { ExitCode } from "./exit-code.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** One Ctrl-C arrives several times when npm or a script stands between: what comes this soon after is the same one. */
-export const sameSignalMs = 1000;
+/** Signals within this time count as one, because a Ctrl-C arrives several times through npm or a wrapper script. */
+export const DUPLICATE_SIGNAL_MS = 1000;
 
+/**
+ * Handles SIGTERM and SIGINT: the first stops the server gracefully, and a second exits immediately. With
+ * `--until-input-ends`, the end of standard input counts as a signal.
+ *
+ * During startup no write has been acknowledged yet, so the first signal simply exits.
+ */
 export class StopSignals {
-  /** Leaves signals to Node.js again. */
-  readonly forget: () => void;
+  /** Removes the signal handlers. */
+  readonly unsubscribe: () => void;
   readonly #terminal: Terminal;
   readonly #logger: Logger;
   #stop: (() => void) | undefined;
-  #askedMs: number | undefined;
+  #firstSignalMs: number | undefined;
 
   constructor(terminal: Terminal, logger: Logger, untilInputEnds: boolean) {
     this.#terminal = terminal;
     this.#logger = logger;
-    const forgetSignals = terminal.onStopSignal((signal) => this.#received(signal));
-    const forgetInput = untilInputEnds ? terminal.onInputEnd(() => this.#received("end of input")) : () => {};
-    this.forget = () => {
-      forgetSignals();
-      forgetInput();
+    const removeSignalHandler = terminal.onStopSignal((signal) => this.#received(signal));
+    const removeInputHandler = untilInputEnds ? terminal.onInputEnd(() => this.#received("end of input")) : () => {};
+    this.unsubscribe = () => {
+      removeSignalHandler();
+      removeInputHandler();
     };
   }
 
-  /** The server has started: from now on `stop` stops it. */
+  /** Call when the server has started. From then on, a signal calls `stop`. */
   started(stop: () => void): void {
     this.#stop = stop;
-    if (this.#askedMs !== undefined) stop();
+    if (this.#firstSignalMs !== undefined) stop();
   }
 
   #received(signal: string): void {
     const nowMs = this.#terminal.nowMs();
-    if (this.#askedMs === undefined) {
-      this.#askedMs = nowMs;
+    if (this.#firstSignalMs === undefined) {
+      this.#firstSignalMs = nowMs;
       this.#logger.info("stopping", { signal });
       if (this.#stop === undefined) this.#terminal.exit(ExitCode.ok);
       else this.#stop();
-    } else if (nowMs - this.#askedMs >= sameSignalMs) {
-      this.#logger.warn("stopped at once by a second signal", { signal });
+    } else if (nowMs - this.#firstSignalMs >= DUPLICATE_SIGNAL_MS) {
+      this.#logger.warn("exiting immediately after a second signal", { signal });
       this.#terminal.exit(ExitCode.unexpected);
     }
   }

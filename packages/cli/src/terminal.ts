@@ -1,25 +1,25 @@
-// What a command sees of the process it runs in; tests put their own in its place.
 
 import { escapeControlsInLines, redactUrlsIn } from "@vivarium/core/base";
 
+/** The process's streams, signals and clock, as seen by a command. Tests inject a fake. */
 export interface Terminal {
-  /** What the command was asked for: help, versions, the greeting. */
+  /** Writes to standard output. */
   print(text: string): void;
-  /** The same for much: resolves when there is room for more, with false once its reader has gone, as in `| head`. */
+  /** Writes bulk output with backpressure. Resolves to false once the reader has closed the pipe, as `| head` does. */
   pour(text: string | Uint8Array): Promise<boolean>;
-  /** Log lines and complaints. */
+  /** Writes log lines and error messages to standard error. */
   complain(text: string): void;
-  /** Whether complaints go to a terminal that shows colours. */
+  /** Whether standard error supports colours. */
   readonly colours: boolean;
-  /** Whether complaints go to a terminal, on which a line can be written over. */
+  /** Whether standard error is a TTY, on which a line can be redrawn. */
   readonly isInteractive: boolean;
   /** Calls back for each SIGTERM and SIGINT until the returned function is called. */
   onStopSignal(callback: (signal: NodeJS.Signals) => void): () => void;
   /** Calls back when standard input ends, unless the returned function was called before. */
   onInputEnd(callback: () => void): () => void;
-  /** Milliseconds on a clock that never goes back. */
+  /** Milliseconds on a monotonic clock. */
   nowMs(): number;
-  /** Ends the process at once. */
+  /** Exits the process immediately. */
   exit(code: number): void;
 }
 
@@ -27,9 +27,9 @@ export interface Terminal {
 export const WIPE_LINE = "\r\x1b[K";
 
 /**
- * Wraps the terminal of a command that shows what clients, files or servers have supplied. Control characters other than
- * line breaks and tabs are escaped, and credentials in the URLs of error messages are hidden. Bytes given to `pour` pass
- * unchanged.
+ * Wraps the terminal of a command that prints untrusted data from clients, files or servers. Control characters other
+ * than line breaks and tabs are escaped, and credentials in the URLs of error messages are redacted. Binary output
+ * passes unchanged.
  */
 export function guardedTerminal(terminal: Terminal): Terminal {
   return {
@@ -48,9 +48,9 @@ export function guardedTerminal(terminal: Terminal): Terminal {
   };
 }
 
-/** The process this runs in. */
+/** Returns the terminal of the current process. */
 export function processTerminal(): Terminal {
-  // A reader that went away must not take the server with it: what it would have read is lost, nothing else.
+  // A closed pipe (EPIPE) must not crash the server. The output is simply dropped.
   process.stdout.on("error", () => {});
   process.stderr.on("error", () => {});
   const { NO_COLOR } = process.env;
@@ -81,7 +81,7 @@ export function processTerminal(): Terminal {
     },
     onInputEnd(callback) {
       const { stdin } = process;
-      // Whoever is killed leaves an error instead of an end.
+      // If the parent process is killed, the pipe may report an error instead of an end.
       stdin.on("end", callback).on("error", callback).resume();
       return () =>
         stdin

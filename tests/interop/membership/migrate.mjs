@@ -77,7 +77,7 @@ export async function migrate() {
     const [first] = await inOrder();
     await step("what cannot start is taken back", async () => {
       const { code, said } = await command(first, "--vivarium", "false {}");
-      if (code !== 1 || !said.includes("The server runs as before")) throw new Error(`ended with ${code}: ${said}`);
+      if (code !== 1 || !said.includes("The old server is running")) throw new Error(`ended with ${code}: ${said}`);
       if ((await versionAt(first)).includes("vivarium")) throw new Error("it is not Apache's that runs");
     });
     for (const [to, words] of [

@@ -92,7 +92,7 @@ export async function chart(dir) {
     const checked = await must(process.execPath, [program, "server", "zoo.cfg", "--data-dir", ".", "--config-check"], {
       cwd: dir,
     });
-    assert.match(checked.stderr + checked.stdout, new RegExp(`^zoo.cfg can be used: server ${servers} of ${servers}`));
+    assert.match(checked.stderr + checked.stdout, new RegExp(`^zoo.cfg is valid: server ${servers} of ${servers}`));
   }
 }
 

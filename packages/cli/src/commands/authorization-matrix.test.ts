@@ -1,5 +1,6 @@
-// The authorization matrix of the HTTP ports: every admin command and every gateway route, for every kind of caller, with
-// and without required authentication, on the leader and on a follower. The matrix of op codes is in the package `ensemble`.
+// The authorization matrix of the HTTP ports: every admin command and every gateway route, for every kind of caller,
+// with and without required authentication, on the leader and on a follower. The matrix of op codes is in the server's
+// `ensemble` module.
 //
 // The cases are generated from the table of admin commands and from the gateway's router, so a new entry fails until it
 // has an expectation. The expectations are written here by hand and do not use the commands' own `access` declarations.
@@ -15,9 +16,9 @@ import { silentLogger } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
 import { allCommands } from "@vivarium/server/internal/admin";
 import { loadConfig } from "@vivarium/server/internal/ensemble";
-import { consoleWith } from "../console-files.ts";
+import { consoleOptionsFor } from "../console-files.ts";
 import { freePorts } from "../testing/member-processes.ts";
-import { startWholeServer } from "./start-whole-server.ts";
+import { startFullServer } from "./start-whole-server.ts";
 
 const DATA = "classified-data";
 const CHILD = "classified-name";
@@ -31,7 +32,7 @@ const PROTECTED_ACL = [
   acl("digest", digestOf("reader"), "r"),
 ];
 
-/** "ip" sends `Authorization: ip`, which proves nothing. "root" is the superuser. */
+/** "ip" sends `Authorization: ip`, which carries no credentials. "root" is the superuser. */
 const CALLERS = ["anonymous", "ip", "wrong", "reader", "owner", "root"] as const;
 type Caller = (typeof CALLERS)[number];
 
@@ -59,7 +60,7 @@ interface Situation {
   readonly isRootOpen: boolean;
 }
 
-/** Who may make a request. */
+/** Decides whether a request is allowed. */
 type Rule = (situation: Situation) => boolean;
 
 const everyone: Rule = () => true;
@@ -99,7 +100,7 @@ interface Expectation {
   readonly streams?: true;
   /** The status for an allowed caller. Default 200. */
   readonly status?: number;
-  /** The status for the others, if it is not 401, 403 or, for a disabled command, 503. */
+  /** The statuses for a refused caller, in addition to 401, 403 and, for a disabled command, 503. */
   readonly refusedStatus?: readonly number[];
   /** What an allowed request shows. A refused request shows none of it. */
   readonly reveals?: readonly string[];
@@ -161,7 +162,7 @@ const change = (status: number, url: NonNullable<Expectation["url"]>): Expectati
   status,
   changesState: true,
 });
-/** The gateway learns of sessions by four-letter words, which are refused where authentication is required. */
+/** The gateway lists sessions with four-letter words, which the server refuses if it requires authentication. */
 const whereWordsAreOpen: Rule = ({ mode }) => mode.admits === undefined;
 const EVENT = "an event of the protected node";
 
@@ -264,7 +265,7 @@ interface Member {
   readonly httpPort: number | undefined;
 }
 
-/** Three whole servers in this process, on the loopback interface. */
+/** Starts three servers with admin server and gateway in this process, on the loopback interface. */
 async function startEnsemble(t: TestContext, mode: Mode): Promise<Record<string, Member>> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-matrix-"));
   const ports = await freePorts(9);
@@ -309,7 +310,7 @@ async function startEnsemble(t: TestContext, mode: Mode): Promise<Record<string,
           .join(""),
       );
       const { config } = await loadConfig({ file });
-      return startWholeServer({ config, logger: silentLogger });
+      return startFullServer({ config, logger: silentLogger });
     }),
   );
   t.after(async () => {
@@ -443,7 +444,7 @@ async function deviationsOf(entry: Entry, situation: Situation, member: Member, 
   if (hasChanged !== (isAllowed && changesState)) deviations.push(hasChanged ? "changed the state" : "changed nothing");
   for (const secret of [DATA, CHILD, HASH, EVENT]) {
     const isMasked = secret === HASH && port === "gateway" && situation.caller === "reader";
-    // A caller that names a node may be told that name again.
+    // A response may repeat a node name that the request contained.
     if (address.includes(secret)) continue;
     const isShown = text.includes(secret);
     if (isShown !== (isAllowed && revealsTo(situation) && reveals.includes(secret) && !isMasked))
@@ -453,7 +454,7 @@ async function deviationsOf(entry: Entry, situation: Situation, member: Member, 
 }
 
 async function gatewayEndpoints(): Promise<readonly string[]> {
-  const options = { connectString: "127.0.0.1:1", port: 0, logger: silentLogger, console: consoleWith("read", []) };
+  const options = { connectString: "127.0.0.1:1", port: 0, logger: silentLogger, console: consoleOptionsFor("read", []) };
   const gateway = await openGateway(options);
   await gateway.close();
   return gateway.endpoints;

@@ -1,17 +1,21 @@
-// The command against a real server in this process, over real connections, with loads of a tenth of a second.
+// Runs `vivarium bench` against a real server in this process, over TCP, with measurements of 0.1 seconds.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { workloads } from "../load-generator/index.ts";
+import { cliCommand } from "../testing/cli-command.ts";
 import { FakeTerminal } from "../testing/fake-terminal.ts";
 import { startLiveServer } from "../testing/live-server.ts";
-import { benchCommand } from "./bench-command.ts";
+
+const benchCommand = cliCommand("bench");
 
 const small = ["--seconds", "0.1", "--connections", "3", "--window", "5", "--sessions", "8", "--children", "100"];
 
-/** Two workloads wait for sessions to expire; on a busy machine shorter ones are lost by those that do not. */
+/**
+ * Two workloads wait for sessions to expire. With a shorter timeout, the others would lose sessions on a busy machine.
+ */
 const shortSessions = { tickTime: 50, maxSessionTimeout: 3000 };
 
 async function withServer(
@@ -36,25 +40,25 @@ async function childrenOf(hostPort: string, path: string): Promise<string[]> {
 interface Printed {
   readonly hosts: unknown;
   readonly settings: Record<string, number>;
-  readonly figures: { key: string; value: number; unit: string }[];
+  readonly results: { key: string; value: number; unit: string }[];
 }
 
-test("every workload gives its figures, and nothing stays of what it made", async () => {
+test("every workload reports results and deletes its nodes", async () => {
   await withServer(async (hostPort) => {
     const terminal = new FakeTerminal();
-    assert.equal(await benchCommand({ words: [hostPort, "--json", ...small], terminal }), 0, terminal.complaints);
-    const { settings, figures } = JSON.parse(terminal.printed) as Printed;
+    assert.equal(await benchCommand({ args: [hostPort, "--json", ...small], terminal }), 0, terminal.errors);
+    const { settings, results } = JSON.parse(terminal.printed) as Printed;
     assert.equal(settings["sessions"], 8);
     for (const { name } of workloads) {
-      const own = figures.filter(({ key }) => key === name || key.startsWith(`${name}.`));
-      // A tenth of a second can be too short for a megabyte, and a fan-out for a ping.
+      const own = results.filter(({ key }) => key === name || key.startsWith(`${name}.`));
+      // Zero is valid: 0.1 seconds can be too short to send a megabyte, and a fan-out can finish before a ping.
       for (const { key, value } of own) assert.ok(value >= 0 && Number.isFinite(value), `${key} is ${value}`);
       assert.ok(
         own.some(({ value }) => value > 0),
-        `figures of ${name}`,
+        `results of ${name}`,
       );
     }
-    const lists = figures.filter(({ key }) => key.startsWith("children."));
+    const lists = results.filter(({ key }) => key.startsWith("children."));
     assert.deepEqual(
       lists.map(({ key }) => key),
       ["children.10", "children.100"],
@@ -64,63 +68,63 @@ test("every workload gives its figures, and nothing stays of what it made", asyn
   }, shortSessions);
 });
 
-test("the figures are a table, below the path that was given, with the workloads that were chosen", async () => {
+test("the selected workloads run under the chroot, and the results are printed as a table", async () => {
   await withServer(async (hostPort) => {
     const client = await connect(hostPort);
     await client.create("/team");
     await client.close();
     const terminal = new FakeTerminal();
-    const words = [`${hostPort}/team`, "--only", "multi,mixed", "--read-percent", "0", ...small];
-    assert.equal(await benchCommand({ words, terminal }), 0, terminal.complaints);
+    const args = [`${hostPort}/team`, "--only", "multi,mixed", "--read-percent", "0", ...small];
+    assert.equal(await benchCommand({ args, terminal }), 0, terminal.errors);
     const lines = terminal.printed.trimEnd().split("\n");
     assert.match(lines[0] ?? "", /^multis of 10 setData +[\d,]+ ops\/s$/);
     assert.equal(lines.filter((line) => line.includes("percentile of a read")).length, 0);
     assert.equal(lines.filter((line) => line.includes("percentile of a write")).length, 1);
-    assert.match(terminal.complaints, /^multi: multis of 10 setData\nmixed: reads and writes\n/);
+    assert.match(terminal.errors, /^multi: multis of 10 setData\nmixed: reads and writes\n/);
     assert.deepEqual(await childrenOf(hostPort, "/team"), []);
   });
 });
 
-test("Ctrl-C ends it early, removes what it made, and prints what there is", async () => {
+test("Ctrl-C stops the run, deletes its nodes and prints the results so far", async () => {
   await withServer(async (hostPort) => {
     const terminal = new FakeTerminal();
     const { complain } = terminal;
-    // The moment at which the second workload is at work.
+    // Send the signals when the second workload starts.
     terminal.complain = (text) => {
       complain.call(terminal, text);
       if (!text.startsWith("ephemerals:")) return;
-      // Through npx it comes twice; only one that comes much later is a second one.
+      // Through npx, one Ctrl-C arrives twice. Only a much later signal counts as a second one.
       for (const now of [0, 10, 2000]) {
         terminal.now = now;
         terminal.signal("SIGINT");
       }
     };
-    const words = [hostPort, "--only", "multi,ephemerals,storm", ...small, "--seconds", "0.5"];
-    assert.equal(await benchCommand({ words, terminal }), 1);
+    const args = [hostPort, "--only", "multi,ephemerals,storm", ...small, "--seconds", "0.5"];
+    assert.equal(await benchCommand({ args, terminal }), 1);
     assert.match(terminal.printed, /^multis of 10 setData/);
-    assert.match(terminal.complaints, /stopping; \/vivarium-bench-\w+ is being removed/);
-    assert.match(terminal.complaints, /vivarium bench: stopped before its end\n$/);
-    assert.doesNotMatch(terminal.complaints, /storm/);
+    assert.match(terminal.errors, /stopping and deleting \/vivarium-bench-\w+/);
+    assert.match(terminal.errors, /vivarium bench: interrupted\n$/);
+    assert.doesNotMatch(terminal.errors, /storm/);
     assert.deepEqual(terminal.exits, [1]);
     assert.deepEqual(await childrenOf(hostPort, "/"), ["zookeeper"]);
     assert.equal(terminal.listeners, 0);
   });
 });
 
-test("on a terminal one line shows how far it is", async () => {
+test("on a TTY, progress is shown on a single line", async () => {
   await withServer(async (hostPort) => {
     const terminal = new FakeTerminal();
     terminal.isInteractive = true;
     assert.equal(
-      await benchCommand({ words: [hostPort, "--only", "reads", ...small, "--seconds", "0.5"], terminal }),
+      await benchCommand({ args: [hostPort, "--only", "reads", ...small, "--seconds", "0.5"], terminal }),
       0,
     );
-    assert.match(terminal.complaints.replaceAll("\x1b", "<esc>"), /\r<esc>\[K█+░+ \d+ % {2}reads: reads/);
-    assert.ok(!terminal.complaints.includes("\n"));
+    assert.match(terminal.errors.replaceAll("\x1b", "<esc>"), /\r<esc>\[K█+░+ \d+ % {2}reads: reads/);
+    assert.ok(!terminal.errors.includes("\n"));
   });
 });
 
-test("a server that is not there, and one that goes away, are said", async () => {
+test("a server that stops or is unreachable is reported", async () => {
   await withServer(async (hostPort, server) => {
     const terminal = new FakeTerminal();
     terminal.complain = (text) => {
@@ -128,41 +132,41 @@ test("a server that is not there, and one that goes away, are said", async () =>
       void server.stop();
     };
     assert.equal(
-      await benchCommand({ words: [hostPort, "--only", "writes", ...small, "--seconds", "5"], terminal }),
+      await benchCommand({ args: [hostPort, "--only", "writes", ...small, "--seconds", "5"], terminal }),
       1,
     );
     assert.match(
-      terminal.complaints,
+      terminal.errors,
       /\/vivarium-bench-\w+ could not be removed: delete it, and all below it, by hand/,
     );
     const late = new FakeTerminal();
-    assert.equal(await benchCommand({ words: [hostPort, ...small], terminal: late }), 1);
-    assert.match(late.complaints, /no server gives a session \(127\.0\.0\.1:\d+: /);
+    assert.equal(await benchCommand({ args: [hostPort, ...small], terminal: late }), 1);
+    assert.match(late.errors, /no server gives a session \(127\.0\.0\.1:\d+: /);
   });
 });
 
-test("wrong words end with code 2 and one line", async () => {
+test("invalid arguments exit with code 2 and a one-line message", async () => {
   const cases: readonly [string[], RegExp][] = [
-    [[], /which servers\? Write vivarium bench host:port\./],
-    [["a:1", "b:2"], /what is b:2\? Servers are separated by commas\./],
+    [["a:1", "--server", "b:2"], /either as an argument or with --server, not both/],
+    [["a:1", "b:2"], /too many arguments/],
     [["a:x"], /the port must be a number/],
-    [["dns-srv://a"], /dns-srv:\/\/ does not work here/],
-    [["a:1", "--only", "raeds"], /there is no workload raeds\. The workloads are: reads, writes, /],
-    [["a:1", "--seconds", "0"], /--seconds 0 is not a number from 0\.1 to 3600\./],
-    [["a:1", "--read-percent", "101"], /--read-percent 101 is not a whole number from 0 to 100\./],
-    [["a:1", "--size", "1048576"], /--size 1048576 is not a whole number/],
+    [["dns-srv://a"], /dns-srv:\/\/ is not supported/],
+    [["a:1", "--only", "raeds"], /unknown workload raeds\. The workloads are: reads, writes, /],
+    [["a:1", "--seconds", "0"], /'--seconds <n>' argument '0' is invalid\. Expected a number from 0\.1 to 3600\./],
+    [["a:1", "--read-percent", "101"], /'--read-percent <n>' argument '101' is invalid\. Expected an integer from 0 to 100\./],
+    [["a:1", "--size", "1048576"], /'--size <bytes>' argument '1048576' is invalid\. Expected an integer/],
   ];
-  for (const [words, message] of cases) {
+  for (const [args, message] of cases) {
     const terminal = new FakeTerminal();
-    assert.equal(await benchCommand({ words, terminal }), 2, words.join(" "));
-    assert.match(terminal.complaints, message);
-    assert.equal(terminal.complaints.split("\n").length, 2);
+    assert.equal(await benchCommand({ args, terminal }), 2, args.join(" "));
+    assert.match(terminal.errors, message);
+    assert.equal(terminal.errors.split("\n").length, 2);
   }
 });
 
 test("the help lists options and workloads", async () => {
   const terminal = new FakeTerminal();
-  assert.equal(await benchCommand({ words: ["--help"], terminal }), 0);
+  assert.equal(await benchCommand({ args: ["--help"], terminal }), 0);
   for (const { name } of workloads) assert.match(terminal.printed, new RegExp(`^ {2}${name} `, "m"));
-  assert.match(terminal.printed, /--read-percent P/);
+  assert.match(terminal.printed, /--read-percent <n>/);
 });

@@ -1,7 +1,7 @@
-// The command on a disk that fills up or may not be written: what an operator sees, and what is there afterwards.
+// Tests `vivarium server` on a full or read-only disk: the exit code and message, and the data that survives.
 //
-// A limit on the size of files works for every user. A file system of our own needs a private mount namespace, which
-// only root may have, and not everywhere: without it those tests are skipped and say so.
+// A file size limit works for every user. A dedicated file system needs a private mount namespace, which requires root
+// and is not available everywhere. Without it, those tests are skipped.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -16,7 +16,7 @@ const mountProblem =
       ? false
       : "no private mount namespace here (unshare --mount is refused); run as root to test this";
 
-/** Writes until the server is gone; returns how many writes it acknowledged. */
+/** Writes until the server exits, and returns the number of acknowledged writes. */
 async function fill(client: ZooKeeper, gone: Promise<unknown>): Promise<number> {
   const data = new Uint8Array(10_000);
   for (let count = 0; count < 10_000; count++) {
@@ -31,7 +31,7 @@ async function assertFilledUp(script: ServerScript, place: RegExp): Promise<numb
   const client = await script.client();
   const exit = script.printed(/exit ([0-9]+)\n/);
   const acknowledged = await fill(client, exit);
-  // There is nobody left to tell that the session is over.
+  // The server has exited, so closing the session may fail.
   void client.close().catch(() => {});
   assert.equal(await exit, "10", script.err);
   assert.match(script.err, place);
@@ -45,7 +45,7 @@ async function assertKept(client: ZooKeeper, count: number): Promise<void> {
   await client.close();
 }
 
-test("a limit on the size of files: exit code 10, the file and what to do; what was acknowledged is kept", async (t) => {
+test("a file size limit exits with code 10, names the file and the fix, and keeps acknowledged writes", async (t) => {
   // 512-byte blocks: the log may grow to 200 KiB.
   const lines = () => ["(ulimit -f 400; serve)", "serve"];
   const { script } = await startScript(t, lines);
@@ -53,7 +53,7 @@ test("a limit on the size of files: exit code 10, the file and what to do; what 
   await assertKept(await script.client(), acknowledged);
 });
 
-test("a full disk: exit code 10, the file and what to do; with more room, what was acknowledged is there", {
+test("a full disk exits with code 10, names the file and the fix, and keeps acknowledged writes", {
   skip: mountProblem,
 }, async (t) => {
   const lines = (dataDir: string) => [
@@ -67,7 +67,7 @@ test("a full disk: exit code 10, the file and what to do; with more room, what w
   await assertKept(await script.client(), acknowledged);
 });
 
-test("a read-only file system: exit code 3, the path and what to do", { skip: mountProblem }, async (t) => {
+test("a read-only file system exits with code 3, and names the path and the fix", { skip: mountProblem }, async (t) => {
   const lines = (dataDir: string) => [`mount -t tmpfs -o ro none "${dataDir}"`, "serve"];
   const { script, dataDir } = await startScript(t, lines, { isolated: true });
   assert.equal(await script.printed(/exit ([0-9]+)\n/), "3");
@@ -76,7 +76,7 @@ test("a read-only file system: exit code 3, the path and what to do", { skip: mo
   assert.doesNotMatch(script.err, /\n {4}at /, "no stack");
 });
 
-test("a data directory that turned read-only while it was down: exit code 3, and nothing is changed", {
+test("a data directory that became read-only between runs exits with code 3 and is left unchanged", {
   skip: mountProblem,
 }, async (t) => {
   const lines = (dataDir: string) => [

@@ -1,11 +1,14 @@
-// What the settings gateway.* ask of a gateway, in a server's process or alone.
 
 import { type Logger, NodeClock } from "@vivarium/core/runtime";
 import type { GatewayOptions, TlsLayer } from "@vivarium/gateway";
 import { type ServerConfig, serverNamesOf } from "@vivarium/server/internal/config";
-import { consoleWith } from "../console-files.ts";
+import { consoleOptionsFor } from "../console-files.ts";
 
-/** @throws ConfigError when a store for HTTPS cannot be used */
+/**
+ * Converts the `gateway.*` settings to options, for an embedded or a standalone gateway.
+ *
+ * @throws ConfigError if the HTTPS key store or trust store cannot be used
+ */
 export async function gatewayOptionsOf(
   config: ServerConfig,
   logger: Logger,
@@ -14,7 +17,7 @@ export async function gatewayOptionsOf(
     logger,
     host: config.gatewayHost,
     https: config.gatewayHttps ? await openHttps(config, logger) : undefined,
-    console: consoleWith(config.gatewayConsole, config.gatewayEnsembles),
+    console: consoleOptionsFor(config.gatewayConsole, config.gatewayEnsembles),
     allowedHosts: serverNamesOf(config),
     allowedOrigins: config.gatewayOrigins,
     trustedProxies: config.gatewayProxies,

@@ -1,4 +1,3 @@
-// What a newcomer sees once the server listens: where it is, where the data is, how to connect, how to stop.
 
 import { resolve } from "node:path";
 import { isEveryAddress } from "@vivarium/core/runtime";
@@ -13,7 +12,7 @@ export interface GreetingOptions {
   readonly httpPort?: number | undefined;
 }
 
-/** Several lines, with a line break at the end. */
+/** Returns the startup banner: the server's address and data directory, and how to connect to it and stop it. */
 export function greeting(options: GreetingOptions): string {
   const { version, config, address, adminPort, httpPort } = options;
   const everywhere = address.host === "" || isEveryAddress(address.host);
@@ -21,7 +20,7 @@ export function greeting(options: GreetingOptions): string {
   const data = resolve(config.dataDir);
   const log = resolve(config.dataLogDir);
   const rows: [string, string][] = [
-    ["serves", everywhere ? `port ${address.port} of every address of this machine` : place],
+    ["serves", everywhere ? `port ${address.port} on all interfaces` : place],
     ["data", log === data ? data : `${data}, transaction log ${log}`],
     [
       "settings",

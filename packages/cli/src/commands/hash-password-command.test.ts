@@ -4,13 +4,15 @@ import { test } from "node:test";
 import { NodeRandom } from "@vivarium/core/runtime";
 import { Accounts, ScramClient, ScramServer } from "@vivarium/core/sasl";
 import { parseConfig } from "@vivarium/server/internal/config";
+import { cliCommand } from "../testing/cli-command.ts";
 import { FakeTerminal } from "../testing/fake-terminal.ts";
-import { hashPasswordCommand } from "./hash-password-command.ts";
 
-test("what it prints belongs into a JAAS file, and lets the user in", async () => {
+const hashPasswordCommand = cliCommand("hash-password");
+
+test("the output is a JAAS entry with which the user can authenticate", async () => {
   const terminal = new FakeTerminal();
   const input = Readable.from(["secret\nmore\n"]);
-  assert.equal(await hashPasswordCommand({ words: ["bob"], terminal, input }), 0);
+  assert.equal(await hashPasswordCommand({ args: ["bob"], terminal, input }), 0);
   assert.doesNotMatch(terminal.printed, /secret/);
   const text = `Server { org.apache.zookeeper.server.auth.DigestLoginModule required ${terminal.printed}; };`;
   const { clientLogin } = parseConfig({ jaas: { file: "jaas.conf", text } }).config;
@@ -23,14 +25,14 @@ test("what it prints belongs into a JAAS file, and lets the user in", async () =
   assert.equal(server.user, "bob");
 });
 
-test("without a user or a password it says what is missing", async () => {
-  for (const [words, line, wanted] of [
-    [[], "secret", /name of one user/],
-    [["bob", "eve"], "secret", /name of one user/],
+test("a missing user or password is reported", async () => {
+  for (const [args, line, wanted] of [
+    [[], "secret", /missing required argument 'user'/],
+    [["bob", "eve"], "secret", /too many arguments/],
     [["bob"], "", /no password/],
   ] as const) {
     const terminal = new FakeTerminal();
-    assert.equal(await hashPasswordCommand({ words, terminal, input: Readable.from([line]) }), 2);
-    assert.match(terminal.complaints, wanted);
+    assert.equal(await hashPasswordCommand({ args, terminal, input: Readable.from([line]) }), 2);
+    assert.match(terminal.errors, wanted);
   }
 });

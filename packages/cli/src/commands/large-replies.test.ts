@@ -3,11 +3,13 @@ import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import { startLiveServer } from "../testing/live-server.ts";
 
-/** With its header and Stat, the reply to a read of this is over a MiB, above which the server stops reading a client. */
+/**
+ * With header and Stat, a reply with this much data exceeds 1 MiB, at which the server pauses reading from the client.
+ */
 const SIZE_BYTES = 1_048_540;
 const DEADLINE_MS = 10_000;
 
-test("a large reply that the operating system takes at once does not silence its connection", async () => {
+test("a large reply that the kernel accepts in one write does not stall the connection", async () => {
   const server = await startLiveServer();
   const client = await connect(`127.0.0.1:${server.address.port}`);
   try {

@@ -1,4 +1,4 @@
-// docs/membership.md: an ensemble grows, its leader makes way, and a server is replaced, by the commands that it shows.
+// Runs the commands in docs/membership.md: grow an ensemble, transfer leadership, and replace a server.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -19,7 +19,7 @@ import type { RunningServer } from "@vivarium/server/internal/service";
 const page = await readFile(new URL("../../../../docs/membership.md", import.meta.url), "utf8");
 const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
 
-/** zk1, zk2 and so on are addresses of this machine, so that all can have the ports of the page. */
+/** zk1, zk2 and so on are mapped to loopback addresses, so that all can use the ports in the page. */
 const network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;
 const here = (lines: string): string =>
   lines.replace(/(=zk(\d):\S*?);2181/g, `$1;${network}.$2:2181`).replace(/\bzk(\d)\b/g, `${network}.$1`);
@@ -30,7 +30,7 @@ function blocks(language: string, heading: string): string[] {
   return [...found].map(([, lines = ""]) => here(lines));
 }
 
-/** @param codes with which the section's lists of commands end */
+/** Runs the command blocks under a heading. @param codes the expected exit code of each block */
 async function run(heading: string, codes = [0], cwd = "."): Promise<void> {
   const vivarium = `vivarium() { "${process.execPath}" "${bin}" "$@"; }`;
   const ended: number[] = [];
@@ -56,7 +56,7 @@ async function modeOf(host: string): Promise<string | undefined> {
 }
 
 /** Only Linux has all of 127.0.0.0/8. */
-test("what docs/membership.md shows", { skip: process.platform !== "linux" }, async (t) => {
+test("the commands in docs/membership.md work", { skip: process.platform !== "linux" }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-members-"));
   t.after(() => rm(directory, { recursive: true }));
   const [first = ""] = blocks("ini", "The first server");
@@ -95,13 +95,13 @@ test("what docs/membership.md shows", { skip: process.platform !== "linux" }, as
   await run("Growing");
   assert.equal(await voters(3), "1,2,3");
 
-  // It was told of one server, and goes where the members go.
+  // This client is given one server, and tracks membership changes.
   const program = await connect(`${network}.1:2181`, { trackConfig: true });
   t.after(() => program.close());
 
   assert.equal(await leader(), 1);
   await run("Moving the leader");
-  // First to server 3, then to whichever is best in step.
+  // Leadership moves first to server 3, then to the most up-to-date follower.
   assert.notEqual(await leader(), 3);
   assert.equal(await voters(1), "1,2,3");
 

@@ -1,4 +1,4 @@
-// The command as a process of its own: what scripts, containers and people see.
+// Runs `vivarium` as a child process, and checks its output, exit codes and signal handling.
 
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
@@ -17,21 +17,21 @@ class CommandProcess {
   out = "";
   err = "";
 
-  constructor(words: readonly string[]) {
-    this.child = spawn(process.execPath, [bin, ...words], { stdio: ["ignore", "pipe", "pipe"] });
+  constructor(args: readonly string[]) {
+    this.child = spawn(process.execPath, [bin, ...args], { stdio: ["ignore", "pipe", "pipe"] });
     this.child.stdout?.on("data", (chunk: Buffer) => (this.out += chunk.toString()));
     this.child.stderr?.on("data", (chunk: Buffer) => (this.err += chunk.toString()));
     this.ended = new Promise((resolve) => this.child.on("close", (code) => resolve(code)));
   }
 
-  /** The first match in standard output; fails when the process ends without one. */
+  /** Waits for the first match in standard output. Rejects if the process exits without one. */
   async printed(pattern: RegExp): Promise<RegExpExecArray> {
     let over = false;
     void this.ended.then(() => (over = true));
     for (;;) {
       const match = pattern.exec(this.out);
       if (match !== null) return match;
-      if (over) throw new Error(`ended without printing ${pattern}: ${this.err}`);
+      if (over) throw new Error(`exited without printing ${pattern}: ${this.err}`);
       await Promise.race([this.ended, new Promise((resolve) => this.child.stdout?.once("data", resolve))]);
     }
   }
@@ -45,9 +45,9 @@ async function temporaryDirectory(t: TestContext): Promise<string> {
 
 async function startedServer(
   t: TestContext,
-  words: readonly string[],
+  args: readonly string[],
 ): Promise<{ server: CommandProcess; port: number }> {
-  const server = new CommandProcess(["server", "--port", "0", ...words]);
+  const server = new CommandProcess(["server", "--port", "0", ...args]);
   t.after(() => server.child.kill("SIGKILL"));
   const [, port] = await server.printed(/serves +127\.0\.0\.1:([0-9]+)\n/);
   return { server, port: Number(port) };
@@ -63,7 +63,7 @@ function fourLetterWord(port: number, word: string): Promise<string> {
   });
 }
 
-test("a server answers where its greeting says, and a signal stops it with code 0", async (t) => {
+test("a server listens at the address in its banner, and exits with code 0 on SIGTERM", async (t) => {
   const data = join(await temporaryDirectory(t), "new", "data");
   const { server, port } = await startedServer(t, ["--data-dir", data]);
   assert.match(await fourLetterWord(port, "srvr"), /Mode: standalone\n/);
@@ -76,8 +76,8 @@ test("a server answers where its greeting says, and a signal stops it with code 
 test("through the gateway an anonymous caller reads node history, and only an administrator closes a session", async (t) => {
   const settings = ["admin.enableServer=true", "admin.serverPort=0", "gateway.port=0", "4lw.commands.whitelist=*"];
   settings.push("DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
-  const words = ["--data-dir", await temporaryDirectory(t), ...settings.flatMap((setting) => ["--set", setting])];
-  const { server } = await startedServer(t, words);
+  const args = ["--data-dir", await temporaryDirectory(t), ...settings.flatMap((setting) => ["--set", setting])];
+  const { server } = await startedServer(t, args);
   const [, gateway] = await server.printed(/console +(\S+)\/\n/);
   const ask = (method: string, address: string, more: RequestInit = {}) =>
     fetch(`${gateway}${address}`, { method, ...more });
@@ -85,11 +85,11 @@ test("through the gateway an anonymous caller reads node history, and only an ad
   await ask("PUT", "/v1/nodes/stuck?kind=ephemeral", { headers: { "zookeeper-session": id } });
   const answer = await ask("GET", "/v1/ensemble/clients?find=/stuck");
   const { clients } = (await answer.json()) as { clients: { session: string }[] };
-  const told = (await (await ask("GET", "/v1/history/stuck")).json()) as {
+  const history = (await (await ask("GET", "/v1/history/stuck")).json()) as {
     changes: { what: string; session: string }[];
   };
   assert.deepEqual(
-    told.changes.map(({ what, session }) => [what, session]),
+    history.changes.map(({ what, session }) => [what, session]),
     [["created", clients[0]?.session]],
   );
   const address = `/v1/ensemble/clients/${clients[0]?.session}`;
@@ -101,11 +101,11 @@ test("through the gateway an anonymous caller reads node history, and only an ad
   assert.equal((await ask("DELETE", address, as("super:test"))).status, 404);
 });
 
-test("a second server on the data directory ends with code 3 and one line, on the port with code 1", async (t) => {
+test("a second server exits with code 3 on the same data directory, and with code 1 on the same port", async (t) => {
   const directory = await temporaryDirectory(t);
   const data = join(directory, "data");
   const { port } = await startedServer(t, ["--data-dir", data]);
-  const cases: readonly [words: string[], code: number, text: RegExp][] = [
+  const cases: readonly [args: string[], code: number, text: RegExp][] = [
     [["--port", "0", "--data-dir", data], 3, /^vivarium server: .*is in use by process [0-9]+.*\n$/m],
     [
       ["--port", String(port), "--data-dir", join(directory, "other")],
@@ -113,8 +113,8 @@ test("a second server on the data directory ends with code 3 and one line, on th
       /^vivarium server: port [0-9]+ of 127\.0\.0\.1 is in use.*\n$/m,
     ],
   ];
-  for (const [words, code, text] of cases) {
-    const second = new CommandProcess(["server", ...words]);
+  for (const [args, code, text] of cases) {
+    const second = new CommandProcess(["server", ...args]);
     assert.equal(await second.ended, code, second.err);
     assert.match(second.err, text);
     assert.doesNotMatch(second.err, /\n {4}at /, "no stack");
@@ -122,7 +122,7 @@ test("a second server on the data directory ends with code 3 and one line, on th
   }
 });
 
-test("a data directory that is a file ends with code 3 and says which", async (t) => {
+test("a data directory that is a file exits with code 3 and names the path", async (t) => {
   const file = join(await temporaryDirectory(t), "data");
   await writeFile(file, "");
   const server = new CommandProcess(["server", "--port", "0", "--data-dir", file]);
@@ -131,7 +131,7 @@ test("a data directory that is a file ends with code 3 and says which", async (t
   assert.doesNotMatch(server.err, /\n {4}at /, "no stack");
 });
 
-test("a configuration file decides, and JSON logging puts nothing but JSON on either stream", async (t) => {
+test("a configuration file is read, and JSON logging writes only JSON to both streams", async (t) => {
   const directory = await temporaryDirectory(t);
   const file = join(directory, "zoo.cfg");
   await writeFile(file, `dataDir=${directory}/data\nclientPort=0\nclientPortAddress=127.0.0.1\ntikTime=2000\n`);
@@ -148,13 +148,13 @@ test("a configuration file decides, and JSON logging puts nothing but JSON on ei
   assert.match(lines[0].message, /zoo\.cfg:4: tikTime: .*Did you mean tickTime\?/);
 });
 
-/** From here on an ensemble counts up. Below what the system gives to those that ask for any port. */
+/** A random first port for an ensemble, below the ephemeral port range. */
 const somePort = (): number => 20_000 + Math.floor(Math.random() * 9_000);
 
-test("an ensemble says its ports, its processes and when it is ready, and its servers do not outlive it", async (t) => {
+test("an ensemble prints its ports, PIDs and readiness, and its servers do not outlive it", async (t) => {
   const port = somePort();
-  const words = ["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory(t)];
-  const ensemble = new CommandProcess(words);
+  const args = ["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory(t)];
+  const ensemble = new CommandProcess(args);
   t.after(() => ensemble.child.kill("SIGKILL"));
   await ensemble.printed(/^ready: 1 \w+, 2 \w+, 3 \w+$/m);
   const servers = [...ensemble.out.matchAll(/server \d +127\.0\.0\.1:(\d+) +pid \d+\n/g)].map((match) =>
@@ -163,7 +163,7 @@ test("an ensemble says its ports, its processes and when it is ready, and its se
   assert.deepEqual(servers, [port, port + 1, port + 2]);
   const modes = await Promise.all(servers.map((each) => fourLetterWord(each, "srvr")));
   assert.equal(modes.filter((text) => text.includes("Mode: leader")).length, 1);
-  assert.equal(ensemble.err, "", "nothing to warn of");
+  assert.equal(ensemble.err, "", "no warnings");
 
   ensemble.child.kill("SIGKILL");
   for (const each of servers) {
@@ -176,7 +176,7 @@ test("an ensemble says its ports, its processes and when it is ready, and its se
   }
 });
 
-test("an ensemble of which one server cannot start ends with that server's words and code", async (t) => {
+test("if a server cannot start, the ensemble exits with that server's message and exit code", async (t) => {
   const port = somePort();
   const other = createServer().listen(port + 1, "127.0.0.1");
   t.after(() => other.close());

@@ -6,7 +6,7 @@ import { startLiveServer } from "../testing/live-server.ts";
 const settings = { reusePort: "true", "4lw.commands.whitelist": "conf" };
 
 if (process.platform === "linux" && process.version.localeCompare("v22.12", "en", { numeric: true }) >= 0) {
-  test("two servers with reusePort share the clients of one port, and one without cannot join them", async (t) => {
+  test("two servers with reusePort share a client port, and a server without it cannot bind to that port", async (t) => {
     const first = await startLiveServer({ ...settings, tickTime: 1000 });
     t.after(() => first.stop());
     const clientPort = first.address.port;
@@ -18,7 +18,7 @@ if (process.platform === "linux" && process.version.localeCompare("v22.12", "en"
     await assert.rejects(startLiveServer({ clientPort }), /in use/);
   });
 } else {
-  test("where there is no reusePort, a server says what it needs", async () => {
+  test("on a platform without reusePort, the error states the requirements", async () => {
     await assert.rejects(startLiveServer(settings), /reusePort needs Linux and Node\.js 22\.12/);
   });
 }

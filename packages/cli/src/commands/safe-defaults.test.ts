@@ -1,4 +1,5 @@
-// A real server and the commands around it: file modes, session passwords, credentials in URLs and control characters.
+// Tests the secure defaults of a real server and the commands: file modes, session passwords, credentials in URLs and
+// control characters.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -33,10 +34,10 @@ async function serve(dataDir: string, settings: Record<string, string> = {}) {
   return { server, at: `127.0.0.1:${server.address.port}` };
 }
 
-async function vivarium(...words: string[]): Promise<string> {
+async function vivarium(...args: string[]): Promise<string> {
   const terminal = new FakeTerminal();
-  await run({ words, terminal, version: "0", program: "", startServer: () => assert.fail() });
-  return terminal.printed + terminal.complaints;
+  await run({ args, terminal, version: "0", program: "", startServer: () => assert.fail() });
+  return terminal.printed + terminal.errors;
 }
 
 test("other users cannot read data, audit log, backups or restored data", {
@@ -125,14 +126,14 @@ test("control characters from a client reach no four-letter word, audit log or l
   await server.stop();
   await zk.close();
   outputs.set("audit", await readFile(audit, "utf8"));
-  for (const words of [
+  for (const args of [
     ["log", "dump", directory],
     ["log", "history", path, directory],
     ["log", "diff", path, directory, "--from", "0x2"],
     ["snapshot", "tree", "--long", snapshot],
   ]) {
-    outputs.set(words.join(" "), await vivarium(...words));
-    outputs.set(`${words.join(" ")} --json`, await vivarium(...words, "--json"));
+    outputs.set(args.join(" "), await vivarium(...args));
+    outputs.set(`${args.join(" ")} --json`, await vivarium(...args, "--json"));
   }
   for (const [name, text] of outputs) {
     assert.match(text, /\\u202e/, name);
@@ -157,8 +158,8 @@ test("escaping does not change the paths and data in a YAML export", async (t) =
   const file = join(directory, "tree.yaml");
   await writeFile(file, text);
   const [input, output] = [new PassThrough().end(), new PassThrough().resume()];
-  const words = ["--server", at, "--yes", "apply", file, "--under", "/to"];
-  assert.equal(await runShell({ words, input, output, errors: output, onStopSignal: () => () => {} }), 0);
+  const args = ["--server", at, "--yes", "apply", file, "--under", "/to"];
+  assert.equal(await runShell({ words: args, input, output, errors: output, onStopSignal: () => () => {} }), 0);
   for (const [name, data] of Object.entries(nodes)) {
     assert.equal(String((await zk.getData(`/to/${name}`)).data), data);
   }

@@ -1,5 +1,5 @@
-// Nothing that a server says holds a secret: neither its log, nor its four-letter words, its admin commands and its audit log,
-// whether people prove who they are or fail to, and whether it starts or not. Each secret here is a word that nothing else has.
+// Checks that a server never leaks a secret through its log, four-letter words, admin commands or audit log. This holds
+// for successful and failed authentication, and for a failed start. Each secret is a unique string.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -61,22 +61,22 @@ async function begin(t: TestContext) {
     return join(directory, name);
   };
   const common = [`dataDir=${directory}/data`, "preAllocSize=0", "clientPort=0", "clientPortAddress=127.0.0.1"];
-  /** Everything that the server prints comes into `said.text`. */
+  /** Starts a server, and collects all of its output in `output.text`. */
   const serve = async (...lines: string[]) => {
     const child = spawn(process.execPath, [bin, "server", await write("zoo.cfg", [...common, ...lines].join("\n"))], {
       cwd: directory,
     });
     t.after(() => child.kill("SIGKILL"));
-    const said = { text: "" };
+    const output = { text: "" };
     for (const stream of [child.stdout, child.stderr])
-      stream.on("data", (chunk: Buffer) => (said.text += String(chunk)));
-    return { child, said, ended: once(child, "close") };
+      stream.on("data", (chunk: Buffer) => (output.text += String(chunk)));
+    return { child, output, ended: once(child, "close") };
   };
   return { directory, write, serve };
 }
 
-/** Also not as one finds them in a dump. */
-function assertSilent(text: string, ...more: string[]): void {
+/** Asserts that the text contains no secret, whether plain, in base64 or in hex. */
+function assertNoSecrets(text: string, ...more: string[]): void {
   for (const secret of [...secrets, ...more]) {
     for (const form of [
       secret,
@@ -89,11 +89,11 @@ function assertSilent(text: string, ...more: string[]): void {
   }
 }
 
-test("a server that runs tells no secret, whatever it is asked", { timeout: 120_000 }, async (t) => {
+test("a running server does not leak secrets in any response or log", { timeout: 120_000 }, async (t) => {
   const { directory, write, serve } = await begin(t);
   const adminPort = await freePort();
   await write("mine.mjs", plugIn);
-  const { child, said, ended } = await serve(
+  const { child, output, ended } = await serve(
     "4lw.commands.whitelist=*",
     "admin.enableServer=true",
     "admin.serverAddress=127.0.0.1",
@@ -121,14 +121,14 @@ test("a server that runs tells no secret, whatever it is asked", { timeout: 120_
   );
   const ready = async (): Promise<string> => {
     for (;;) {
-      const port = /serves +127\.0\.0\.1:(\d+)/.exec(said.text)?.[1];
+      const port = /serves +127\.0\.0\.1:(\d+)/.exec(output.text)?.[1];
       if (port !== undefined) return `127.0.0.1:${port}`;
-      assert.equal(child.exitCode, null, said.text);
+      assert.equal(child.exitCode, null, output.text);
       await Promise.race([once(child.stdout, "data"), ended]);
     }
   };
   const at = await ready();
-  let heard = "";
+  let responses = "";
   const passwords: string[] = [];
   const attempt = async (options: ClientOptions, path: string) => {
     try {
@@ -144,39 +144,39 @@ test("a server that runs tells no secret, whatever it is asked", { timeout: 120_
         await zk.close();
       }
     } catch (error) {
-      heard += `${(error as Error).stack}\n`;
+      responses += `${(error as Error).stack}\n`;
     }
   };
-  const proofs: readonly [scheme: string, auth: string][] = [
+  const credentials: readonly [scheme: string, auth: string][] = [
     ["digest", "alice:planted-digest"],
     ["digest", "super:planted-super"],
     ["token", "planted-token"],
     ["planted", "planted-scheme"],
     ["mine", "planted-guess"],
   ];
-  for (const [index, [scheme, auth]] of proofs.entries()) await attempt({ auth: [{ scheme, auth }] }, `/a${index}`);
+  for (const [index, [scheme, auth]] of credentials.entries()) await attempt({ auth: [{ scheme, auth }] }, `/a${index}`);
   await attempt({ sasl: { user: "bob", password: "planted-jaas" } }, "/bob");
   await attempt({ sasl: { user: "bob", password: "planted-guess" } }, "/no");
-  for (const word of fourLetterWords) heard += await fourLetterWord(at, word, { timeoutMs: 10_000 }).catch(String);
+  for (const word of fourLetterWords) responses += await fourLetterWord(at, word, { timeoutMs: 10_000 }).catch(String);
   const admin = `http://127.0.0.1:${adminPort}/commands`;
   const names = [...(await (await fetch(admin)).text()).matchAll(/\/commands\/(\w+)/g)].map(([, name]) => name);
   assert.ok(names.length > 20, "the list of commands");
   for (const name of new Set(names)) {
     for (const authorization of ["digest super:planted-super", "digest bob:planted-admin", "planted-admin"]) {
       if (name === "snapshot" || name === "shutdown") continue;
-      heard += await (await fetch(`${admin}/${name}`, { headers: { authorization } })).text();
+      responses += await (await fetch(`${admin}/${name}`, { headers: { authorization } })).text();
     }
   }
   child.kill("SIGTERM");
   await ended;
   const audit = await readFile(join(directory, "audit.log"), "utf8");
   assert.match(audit, /user=127\.0\.0\.1,alice/);
-  assert.match(heard, /my\.secret=\*\*\*/);
-  assert.match(said.text, /a SASL login failed/);
-  assertSilent(`${said.text}\n${audit}\n${heard}`, ...passwords);
+  assert.match(responses, /my\.secret=\*\*\*/);
+  assert.match(output.text, /a SASL login failed/);
+  assertNoSecrets(`${output.text}\n${audit}\n${responses}`, ...passwords);
 });
 
-test("a server that cannot start tells why without the secret at fault", { timeout: 60_000 }, async (t) => {
+test("a startup error explains the problem without revealing the secret", { timeout: 60_000 }, async (t) => {
   const { write, serve } = await begin(t);
   const store = [`ssl.keyStore.location=${stores}server.jks`, "secureClientPort=0"];
   const cases: readonly (readonly [lines: string[], why: RegExp])[] = [
@@ -189,9 +189,9 @@ test("a server that cannot start tells why without the secret at fault", { timeo
     [["clientPort=planted", "DigestAuthenticationProvider.superDigest=planted-super"], /clientPort: "planted" cannot/],
   ];
   for (const [lines, why] of cases) {
-    const { said, ended } = await serve(...lines);
-    assert.deepEqual(await ended, [2, null], said.text);
-    assert.match(said.text, why);
-    assertSilent(said.text);
+    const { output, ended } = await serve(...lines);
+    assert.deepEqual(await ended, [2, null], output.text);
+    assert.match(output.text, why);
+    assertNoSecrets(output.text);
   }
 });

@@ -1,4 +1,4 @@
-// docs/security.md: what it shows of each scheme starts a server, lets in whom it says, and nobody else.
+// Runs the examples in docs/security.md: each must start a server that accepts exactly the documented clients.
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";
@@ -19,20 +19,22 @@ import { sessionPassword } from "@vivarium/core/protocol";
 import { silentLogger } from "@vivarium/core/runtime";
 import { ConfigError } from "@vivarium/server/internal/config";
 import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
+import { cliCommand } from "../testing/cli-command.ts";
 import { FakeTerminal } from "../testing/fake-terminal.ts";
 import { freePorts } from "../testing/member-processes.ts";
-import { aclCommand } from "./acl/acl-command.ts";
+
+const aclCommand = cliCommand("acl");
 
 const page = await readFile(new URL("../../../../docs/security.md", import.meta.url), "utf8");
 const testdata = (name: string) => fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}`, import.meta.url));
 
-/** The indented blocks of a section, as one would copy them. */
+/** Returns the indented code blocks of a section. */
 function blocks(heading: string): string[] {
   const section = page.split(/^## /m).find((one) => one.startsWith(heading)) ?? "";
   return [...section.matchAll(/(?:^ {4}.*\n(?:\n(?= {4}))?)+/gm)].map(([block]) => block.replace(/^ {4}/gm, ""));
 }
 
-/** A directory in the place of /etc/zookeeper, and servers whose zoo.cfg is in it. */
+/** Creates a directory that stands in for /etc/zookeeper, with helpers to write files and start servers in it. */
 async function begin(t: TestContext) {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-security-"));
   t.after(() => rm(directory, { recursive: true }));
@@ -52,7 +54,7 @@ async function begin(t: TestContext) {
 const PORT = "clientPort=0\n";
 const bob = { user: "bob", password: "secret" };
 
-test("a server that believes nobody: who logs in by TLS is served, with a password that cannot be computed", async (t) => {
+test("a hardened server accepts only authenticated TLS clients, and issues unpredictable session passwords", async (t) => {
   const { directory, write, serve } = await begin(t);
   const [settings = ""] = blocks("A server that believes nobody");
   await copyFile(testdata("server.p12"), join(directory, "server.p12"));
@@ -68,13 +70,13 @@ test("a server that believes nobody: who logs in by TLS is served, with a passwo
   const { id, password } = zk.session;
   assert.notEqual(Buffer.compare(password, sessionPassword(id)), 0);
   await zk.close();
-  const stranger = await connect(at, { tls });
-  await assert.rejects(stranger.exists("/"), SessionClosedRequireSaslAuthError);
-  await stranger.close();
+  const unauthenticated = await connect(at, { tls });
+  await assert.rejects(unauthenticated.exists("/"), SessionClosedRequireSaslAuthError);
+  await unauthenticated.close();
   await assert.rejects(connect(at, { connectTimeoutMs: 500 }), "without TLS");
 });
 
-test("digest: the page's hashes are those of its passwords, and the super user may do all", async (t) => {
+test("digest: the documented hashes match their passwords, and the superuser bypasses ACLs", async (t) => {
   const { serve } = await begin(t);
   const [, settings = ""] = blocks("Users with passwords in ACLs");
   assert.ok(page.includes(`digest:${digestId("alice", "secret")}`));
@@ -89,7 +91,7 @@ test("digest: the page's hashes are those of its passwords, and the super user m
   await Promise.all([alice, root, other].map((zk) => zk.close()));
 });
 
-test("users with passwords: both mechanisms let in, and nobody else is served", async (t) => {
+test("SASL: both mechanisms authenticate users, and other clients are rejected", async (t) => {
   const { write, serve } = await begin(t);
   const [jaas = "", settings = ""] = blocks("Users with passwords (SASL)");
   await write("jaas.conf", jaas);
@@ -105,12 +107,12 @@ test("users with passwords: both mechanisms let in, and nobody else is served", 
     await zk.close();
   }
   await assert.rejects(connect(at, { sasl: { user: "eve", password: "hidden" } }), AuthFailedError);
-  const stranger = await connect(at);
-  await assert.rejects(stranger.exists("/"), SessionClosedRequireSaslAuthError);
-  await stranger.close();
+  const unauthenticated = await connect(at);
+  await assert.rejects(unauthenticated.exists("/"), SessionClosedRequireSaslAuthError);
+  await unauthenticated.close();
 });
 
-test("Kerberos: the page's section is understood, and without its key the server says what is missing", async (t) => {
+test("Kerberos: the documented JAAS section is parsed, and a missing keytab or library is reported", async (t) => {
   const { write, serve } = await begin(t);
   await write("jaas.conf", blocks("Kerberos")[0] ?? "");
   const start = serve(`${PORT}java.security.auth.login.config=/etc/zookeeper/jaas.conf`);
@@ -120,7 +122,7 @@ test("Kerberos: the page's section is understood, and without its key the server
   );
 });
 
-test("bearer tokens: three lines let in who has one, by our client's function", async (t) => {
+test("bearer tokens: the documented settings accept a valid token and reject a forged one", async (t) => {
   const { write, serve } = await begin(t);
   const [settings = ""] = blocks("Bearer tokens");
   const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
@@ -137,7 +139,7 @@ test("bearer tokens: three lines let in who has one, by our client's function", 
   await assert.rejects(forger.exists("/"), AuthFailedError);
 });
 
-test("roles: the page's own are loaded, and explained in its own words", async (t) => {
+test("roles: the documented file loads, and acl check prints the documented output", async (t) => {
   const { directory, write, serve } = await begin(t);
   const [roles = "", explained = ""] = blocks("Roles");
   await write("roles.json", roles);
@@ -148,14 +150,14 @@ test("roles: the page's own are loaded, and explained in its own words", async (
   await zk.close();
   const [command, ...table] = explained.split("\n");
   const terminal = new FakeTerminal();
-  for (const words of [`load ${directory}/roles.json`, String(command).replace("$ vivarium acl ", "")]) {
-    const all = `${words} --server ${at} --auth-file ${directory}/super.txt`.split(" ");
-    assert.equal(await aclCommand({ words: all, terminal }), 0);
+  for (const args of [`load ${directory}/roles.json`, String(command).replace("$ vivarium acl ", "")]) {
+    const all = `${args} --server ${at} --auth-file ${directory}/super.txt`.split(" ");
+    assert.equal(await aclCommand({ args: all, terminal }), 0);
   }
   assert.ok(terminal.printed.endsWith(table.join("\n")), terminal.printed);
 });
 
-test("between servers: three that log in to each other elect one and agree", { timeout: 60_000 }, async (t) => {
+test("quorum authentication: three servers authenticate each other and commit a write", { timeout: 60_000 }, async (t) => {
   const { directory, write, serve } = await begin(t);
   const [jaas = "", settings = ""] = blocks("Between servers");
   await write("jaas.conf", jaas);
@@ -175,7 +177,7 @@ test("between servers: three that log in to each other elect one and agree", { t
   await zk.close();
 });
 
-test("audit log: a change is a line of the form that the page shows", async (t) => {
+test("audit log: a change is logged in the documented format", async (t) => {
   const { directory, serve } = await begin(t);
   const [settings = "", line = ""] = blocks("Who changed what");
   const { server, at } = await serve(PORT + settings.replace("/var/log/zookeeper", directory));
@@ -184,11 +186,11 @@ test("audit log: a change is a line of the form that the page shows", async (t) 
   await zk.close();
   await server.stop();
   const form = (text: string) => text.trim().replace(/^\S+ \S+|0x[0-9a-f]+/g, "");
-  const said = (await readFile(join(directory, "audit.log"), "utf8")).split("\n").map(form);
-  assert.ok(said.includes(form(line)), said.join("\n"));
+  const output = (await readFile(join(directory, "audit.log"), "utf8")).split("\n").map(form);
+  assert.ok(output.includes(form(line)), output.join("\n"));
 });
 
-test("schemes of your own: the module that the page shows is loaded, with settings that only it knows", async (t) => {
+test("custom schemes: the documented provider module is loaded and receives its settings", async (t) => {
   const { write, serve } = await begin(t);
   await write("shared.mjs", blocks("Schemes of your own")[0] ?? "");
   const { at } = await serve(`${PORT}authProvider.1=/etc/zookeeper/shared.mjs\nshared.secret=between us`);

@@ -1,4 +1,4 @@
-// The gateway in a server's process: who its callers are to the server.
+// Tests the gateway embedded in a server process, mainly how the server identifies HTTP callers.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { acl, connect, ipAcl } from "@vivarium/client";
 import { collectLogs } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
-import { startWholeServer } from "./start-whole-server.ts";
+import { startFullServer } from "./start-whole-server.ts";
 
 const pem = (name: string): string =>
   fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}.pem`, import.meta.url));
@@ -28,7 +28,7 @@ async function serve(t: TestContext, settings: Record<string, unknown>) {
   };
   const overrides = Object.entries(all).map(([name, value]) => ({ name, value: String(value) }));
   const { logger, records } = collectLogs();
-  const server = await startWholeServer({ config: parseConfig({ overrides }).config, logger });
+  const server = await startFullServer({ config: parseConfig({ overrides }).config, logger });
   const zk = await connect(`127.0.0.1:${server.address.port}`);
   t.after(async () => {
     await zk.close();
@@ -38,7 +38,7 @@ async function serve(t: TestContext, settings: Record<string, unknown>) {
   return { zk, port: server.httpPort, log: () => JSON.stringify(records) };
 }
 
-test("a caller's certificate is its id, for ACLs and in the audit log", async (t) => {
+test("a caller's certificate is its identity for ACLs and the audit log", async (t) => {
   const { port, log } = await serve(t, {
     "gateway.https": true,
     "ssl.clientAuth": "want",
@@ -73,7 +73,7 @@ for (const [proxies, status] of [
   });
 }
 
-test("its sessions take nothing of maxClientCnxns", async (t) => {
+test("gateway sessions do not count towards maxClientCnxns", async (t) => {
   const { port } = await serve(t, { maxClientCnxns: 1 });
   for (let count = 0; count < 3; count++) {
     assert.equal((await fetch(`http://127.0.0.1:${port}/v1/sessions`, { method: "POST", body: "{}" })).status, 201);
@@ -133,7 +133,7 @@ const addresses: [title: string, settings: object, headers: Record<string, strin
   ["a caller at 127.0.0.1", {}, {}, true],
   ["a remote caller", { "gateway.trustedProxies": "127.0.0.1" }, { "x-forwarded-for": "192.0.2.7" }, false],
   ["a caller behind an unlisted proxy", {}, { "x-forwarded-for": "192.0.2.7" }, false],
-  ["the same with passAddresses", { "gateway.passAddresses": true }, { forwarded: "for=192.0.2.7" }, false],
+  ["a caller behind an unlisted proxy, with passAddresses", { "gateway.passAddresses": true }, { forwarded: "for=192.0.2.7" }, false],
 ];
 for (const [title, settings, headers, isLocal] of addresses) {
   test(`ACLs for ip:127.0.0.1 ${isLocal ? "apply" : "do not apply"} to ${title}`, async (t) => {
@@ -167,8 +167,8 @@ test("where authentication is required, the gateway sends no four-letter word fo
   }
 });
 
-test("its buffers are charged to the server's memory budget", async (t) => {
+test("gateway buffers count towards the server's memory budget", async (t) => {
   const { port } = await serve(t, { bufferMemoryLimit: 1 << 20, "jute.maxbuffer": 4 << 20 });
-  // The gateway would answer 400 if it kept the body until it had parsed it.
+  // The gateway would respond with 400 if it buffered the entire body before parsing it.
   await assert.rejects(fetch(`http://127.0.0.1:${port}/v1/multi`, { method: "POST", body: "x".repeat(2 << 20) }));
 });

@@ -1,4 +1,3 @@
-// The gateway of a server: in its process, and a client of it that needs no socket.
 
 import type { InsideNetwork, Logger, MemoryBudget } from "@vivarium/core/runtime";
 import type { Gateway } from "@vivarium/gateway";
@@ -8,15 +7,19 @@ import type { RunningServer } from "@vivarium/server/internal/service";
 import { gatewayOptionsOf } from "./gateway-options.ts";
 import { reachableAt } from "./reachable-at.ts";
 
-interface WaysIn extends Pick<RunningServer, "address"> {
+interface ServerAccess extends Pick<RunningServer, "address"> {
   readonly commands: CommandRunner | undefined;
   readonly inside: InsideNetwork;
   readonly budget: MemoryBudget;
 }
 
-/** Undefined where none is asked for, and where its port cannot be listened on: the server serves its clients all the same. */
+/**
+ * Starts the gateway inside the server's process, connected to the server without a socket.
+ *
+ * @returns undefined if no gateway is configured, or if it fails to start; the server then keeps running without it
+ */
 export async function openServerGateway(
-  { address, commands, inside, budget }: WaysIn,
+  { address, commands, inside, budget }: ServerAccess,
   config: ServerConfig,
   logger: Logger,
 ): Promise<Gateway | undefined> {
@@ -34,8 +37,8 @@ export async function openServerGateway(
     });
   } catch (error) {
     const { message: problem, syscall } = error as NodeJS.ErrnoException;
-    const advice = syscall === undefined ? "mend its settings" : "cannot listen; choose another gateway.port";
-    logger.error(`no gateway: ${advice}. Clients are served all the same`, {
+    const advice = syscall === undefined ? "check its settings" : "its port is unavailable; choose another gateway.port";
+    logger.error(`the gateway did not start: ${advice}. ZooKeeper clients are not affected`, {
       host,
       port,
       problem,

@@ -1,4 +1,4 @@
-// The shell where its own room cannot follow it: as a process at a pseudo-terminal, over TLS, through ssh, on an ensemble.
+// End-to-end tests of the shell as a process: on a pseudo-terminal, over TLS, through ssh, and against an ensemble.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -14,9 +14,9 @@ import { noPseudoTerminal, PseudoTerminal } from "../testing/pseudo-terminal.ts"
 const near = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const bin = near("../../bin/vivarium.js");
 
-/** What a script prints; rejects when one of its lines fails. */
-async function script(words: readonly string[], lines: readonly string[], env = process.env): Promise<string> {
-  const running = promisify(execFile)(process.execPath, [bin, "shell", "--stop-at-failure", ...words], { env });
+/** Runs a shell script and returns its output. Rejects if a line fails. */
+async function script(args: readonly string[], lines: readonly string[], env = process.env): Promise<string> {
+  const running = promisify(execFile)(process.execPath, [bin, "shell", "--stop-at-failure", ...args], { env });
   running.child.stdin?.end(lines.join("\n"));
   return (await running).stdout;
 }
@@ -27,16 +27,16 @@ async function folderOf(t: TestContext): Promise<string> {
   return folder;
 }
 
-test("at a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => {
+test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => {
   const server = await startLiveServer({});
   t.after(() => server.stop());
   const environment = { XDG_STATE_HOME: await folderOf(t) };
-  const sitDown = (): PseudoTerminal => {
+  const openTerminal = (): PseudoTerminal => {
     const one = new PseudoTerminal([process.execPath, bin, "shell", `127.0.0.1:${server.address.port}`], environment);
     t.after(() => one.close());
     return one;
   };
-  const terminal = sitDown();
+  const terminal = openTerminal();
   await terminal.types("", /\d \/> $/);
 
   await t.test("pasted lines run, and Tab completes", async () => {
@@ -47,7 +47,7 @@ test("at a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => {
     await terminal.types("get /app/the-f\t", /irst-child $/);
     await terminal.types("\r", /\none\n.*> $/);
   });
-  await t.test("a wrong path gets what was meant", async () => {
+  await t.test("a misspelled path gets a suggestion", async () => {
     await terminal.types("get /ap/the-frist-child\r", /Did you mean \/app\/the-first-child\?\n.*> $/);
   });
   await t.test("columns follow the size of the window", async () => {
@@ -57,35 +57,35 @@ test("at a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => {
     await terminal.types("\x1b[A\r", /first-child\nthe-second-child\n.*> $/);
     terminal.resize(100);
   });
-  await t.test("Ctrl-C ends a command, or the program that it runs, and not the shell", async () => {
+  await t.test("Ctrl-C interrupts a command or its child process, but not the shell", async () => {
     await terminal.types("loop 0 60 pwd\r", /\n\/\n/);
     await terminal.types("\x03", /\^C.*> $/s);
     await terminal.types("lock /l -- sh -c 'echo held; exec cat'\r", /\nheld\n/);
     await terminal.types("\x03", /> $/);
   });
-  await t.test("nothing reaches the terminal raw: not in JSON, a complaint or the prompt", async () => {
+  await t.test("control characters are escaped in JSON, error messages and the prompt", async () => {
     const lines = String.raw`create $'/a\u202e' $'\x9b2J'|get $'/a\u202e' --json|create $'/a\u202e'|cd $'/a\u202e'|`;
     assert.doesNotMatch(
       await terminal.types(lines.replaceAll("|", "\r"), /u009b2J.*exists.*u202e> $/s),
       /[\u202e\x9b]/,
     );
   });
-  await t.test("the prompt tells of a cut connection, and the session comes back", async () => {
+  await t.test("the prompt shows a lost connection, and the session is resumed", async () => {
     await terminal.types("cd /\rcreate -e /mine\r", /Created \/mine\n.*> $/);
     for (const connection of server.server.listener.connections()) connection.socket.destroy();
     await terminal.types("", /\(suspended\).*\d \/> $/s);
     await terminal.types("getEphemerals\r", /\n\/mine\n.*> $/);
   });
-  await t.test("Ctrl-D ends it, and the next one has its history", async () => {
+  await t.test("Ctrl-D exits the shell, and the next shell has its history", async () => {
     await terminal.types("\x04", /$/);
     assert.equal(await terminal.exitCode, 0);
-    const next = sitDown();
+    const next = openTerminal();
     await next.types("", /\d \/> $/);
     await next.types("\x12get /app\r", /\none\n/);
   });
 });
 
-test("over TLS also what connects beside the session works", async (t) => {
+test("commands that open additional connections work over TLS", async (t) => {
   const [ca = "", own = "", bob = ""] = ["ca", "server", "bob"].map((name) =>
     near(`../../../server/src/tls/testdata/${name}.pem`),
   );
@@ -100,7 +100,7 @@ test("over TLS also what connects beside the session works", async (t) => {
   assert.match(await script([hosts, "--ca", ca, "--cert", bob, "--key", bob], lines), /^passed\n.*\ncopied\n$/);
 });
 
-test("--tunnel reaches a server by what ssh -W does", async (t) => {
+test("--tunnel connects through ssh -W", async (t) => {
   const server = await startLiveServer({});
   t.after(() => server.stop());
   const folder = await folderOf(t);

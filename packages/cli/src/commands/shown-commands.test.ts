@@ -1,5 +1,5 @@
-// Pages of docs/ whose commands are for somebody in trouble: what these print on the data of an Apache server is what the page
-// shows, and those for servers that run find one.
+// Runs the commands in the troubleshooting pages of docs/. On Apache ZooKeeper's sample data they must print what the
+// page shows, and commands that need a server must succeed against one.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -28,20 +28,20 @@ async function folderWithData(t: TestContext): Promise<string> {
 }
 
 for (const page of ["files", "doctor", "troubleshooting"]) {
-  test(`what docs/${page}.md shows`, async (t) => {
+  test(`the commands in docs/${page}.md print the documented output`, async (t) => {
     const cwd = await folderWithData(t);
     const steps = (await blocksOf(page, "console")).flatMap((block) => block.split(/^\$ /m).slice(1));
     assert.ok(steps.length > 0);
     for (const step of steps) {
       const [command = ""] = step.split("\n", 1);
-      // Some end with 1, as the page says: what they print is what counts here.
+      // Some commands exit with 1, as documented. Only their output is checked here.
       const { stdout } = await promisify(execFile)("sh", ["-c", `${vivarium}\n${command}\n:`], { cwd });
       assert.equal(stdout, step.slice(command.length + 1), command);
     }
   });
 }
 
-test("what docs/troubleshooting.md asks servers, they answer", async (t) => {
+test("the server queries in docs/troubleshooting.md work", async (t) => {
   const cwd = await folderWithData(t);
   const server = await startLiveServer({ "4lw.commands.whitelist": "*" });
   t.after(() => server.stop());

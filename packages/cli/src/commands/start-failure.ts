@@ -1,4 +1,3 @@
-// Why a server did not start, or stopped by itself: one line that says what to do, and the exit code.
 
 import { basename } from "node:path";
 import { ConfigError, formatProblem } from "@vivarium/server/internal/config";
@@ -9,13 +8,14 @@ export interface Failure {
   readonly exitCode: ExitCode;
   /** Complete lines for the operator. */
   readonly lines: readonly string[];
-  /** False when this is a bug of ours, whose stack should be shown. */
+  /** False if the error indicates a bug, whose stack trace should be shown. */
   readonly expected: boolean;
 }
 
-/** Operating-system codes of a directory that is not there or not ours, as opposed to a disk that fails. */
+/** Error codes for a missing or inaccessible directory, as opposed to a failing disk. */
 const directoryCodes = new Set(["EACCES", "EPERM", "EROFS", "ENOENT", "ENOTDIR", "EEXIST"]);
 
+/** Converts an error that stopped a server, or prevented its start, into an exit code and messages with advice. */
 export function describeFailure(error: unknown): Failure {
   if (error instanceof UsageError) return expected(ExitCode.invalidInvocation, error.message);
   if (error instanceof ConfigError) {
@@ -26,11 +26,11 @@ export function describeFailure(error: unknown): Failure {
     return { exitCode: ExitCode.invalidInvocation, lines, expected: true };
   }
   if (!(error instanceof Error)) return { exitCode: ExitCode.unexpected, lines: [String(error)], expected: false };
-  // By name: the errors of other rooms are recognised even if two copies of a package are installed.
+  // Match by name, so that errors are recognised even if two copies of a package are installed.
   if (error.name === "DirectoryLockedError") return expected(ExitCode.dataDirectory, error.message);
   if (error.name === "StorageError") {
     const code = codeOf(error.cause);
-    const ofDirectory = code === undefined ? isDirectoryOfOurs(error) : directoryCodes.has(code);
+    const ofDirectory = code === undefined ? isVersionDirectoryError(error) : directoryCodes.has(code);
     return expected(ofDirectory ? ExitCode.dataDirectory : ExitCode.storage, error.message);
   }
   if (error.name === "PeerListenError") return expected(ExitCode.electionPort, error.message);
@@ -39,8 +39,8 @@ export function describeFailure(error: unknown): Failure {
   return { exitCode: ExitCode.unexpected, lines: [error.message], expected: false };
 }
 
-/** The storage refused a directory itself, not a file in it. */
-function isDirectoryOfOurs(error: Error): boolean {
+/** Whether the storage error is about the version-2 directory itself, not a file in it. */
+function isVersionDirectoryError(error: Error): boolean {
   return "file" in error && typeof error.file === "string" && basename(error.file) === "version-2";
 }
 
@@ -49,20 +49,20 @@ function expected(exitCode: ExitCode, line: string): Failure {
 }
 
 function describeListenFailure(error: Error): string | undefined {
-  const { address = "every address", port = "the port" } = error as { address?: string; port?: number };
+  const { address = "all interfaces", port = "the port" } = error as { address?: string; port?: number };
   const place = `port ${port} of ${address}`;
   switch (codeOf(error)) {
     case "EADDRINUSE":
-      return `${place} is in use. Stop what listens there (ss -ltnp shows it), or choose another port: --port N.`;
+      return `${place} is in use. Stop the process that uses it (ss -ltnp shows it), or choose another port with --port.`;
     case "EACCES":
-      return `this user may not listen on ${place}. Ports below 1024 need a privilege; choose another: --port N.`;
+      return `this user may not listen on ${place}. Ports below 1024 require privileges; choose another port with --port.`;
     case "EADDRNOTAVAIL":
       return `this machine has no address ${address}. Correct clientPortAddress, or --host.`;
     case "ENOTSUP":
       return error.message;
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return `the host name to listen on for clients is unknown (${error.message}). Correct clientPortAddress, the part of the server line behind its semicolon, or --host.`;
+      return `cannot resolve the host name of the client address (${error.message}). Correct clientPortAddress, the part of the server line after the semicolon, or --host.`;
     default:
       return undefined;
   }

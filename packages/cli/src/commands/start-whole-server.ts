@@ -1,6 +1,3 @@
-// A server, and beside it what its configuration asks for, which is loaded only then: the gateway, the archive, and what tells how
-// the server is, the admin server and the metrics page. These two are there before the server has read its files, so that a probe
-// is told that it is still doing that.
 
 import { InsideNetwork, NodeClock } from "@vivarium/core/runtime";
 import type { Admin } from "@vivarium/server/internal/admin";
@@ -8,7 +5,12 @@ import { type StartServerOptions, startServer } from "@vivarium/server/internal/
 import type { StartServer } from "./server-command.ts";
 import { openServerGateway } from "./server-gateway.ts";
 
-export const startWholeServer: StartServer = async ({ config, logger }) => {
+/**
+ * Starts a server with its optional components: the admin server, the metrics endpoint, the gateway and the archive.
+ * Each is loaded only if configured. The first two start before the server loads its data, so that health probes can
+ * report that it is still loading.
+ */
+export const startFullServer: StartServer = async ({ config, logger }) => {
   let admin: Admin | undefined;
   const made: StartServerOptions["made"] = async (server, traffic) => {
     if (config.isMonitored)

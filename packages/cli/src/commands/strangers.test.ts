@@ -1,4 +1,4 @@
-// The command among strangers who take all that it gives: they are refused before the server lacks something itself.
+// Tests resource exhaustion: the server must refuse clients before it runs out of file descriptors or memory itself.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -7,13 +7,13 @@ import net from "node:net";
 import { test } from "node:test";
 import { startScript } from "../testing/server-script.ts";
 
-const STRANGERS = 300;
-/** Beyond what Node.js takes by itself, which differs much between its versions. */
+const IDLE_CONNECTIONS = 300;
+/** In addition to what Node.js itself reserves, which varies widely between versions. */
 const ADDRESS_SPACE_KIB = 1_020_000;
 
-/** Connects so often, and says nothing. The server closes at once those that it refuses. */
-async function connectStrangers(port: number): Promise<net.Socket[]> {
-  const sockets = Array.from({ length: STRANGERS }, () => net.connect({ port, host: "127.0.0.1" }));
+/** Opens many connections that send nothing. The server closes the ones it refuses immediately. */
+async function openIdleConnections(port: number): Promise<net.Socket[]> {
+  const sockets = Array.from({ length: IDLE_CONNECTIONS }, () => net.connect({ port, host: "127.0.0.1" }));
   await Promise.all(
     sockets.map((socket) => {
       socket.on("error", () => {});
@@ -23,21 +23,21 @@ async function connectStrangers(port: number): Promise<net.Socket[]> {
   return sockets;
 }
 
-test("with all file descriptors taken by strangers, the log rolls, snapshots are written and nobody is cut off", async (t) => {
+test("when idle connections use up the file descriptors, logs still roll, snapshots are written and sessions survive", async (t) => {
   const settings = ["maxClientCnxns=0", "snapCount=50", "autopurge.purgeInterval=1"];
   const { script } = await startScript(t, () => ["ulimit -n 100", "serve"], { settings });
   const client = await script.client();
-  const strangers = await connectStrangers(script.port);
+  const idleSockets = await openIdleConnections(script.port);
   for (let i = 0; i < 400; i++) await client.create(`/n${i}`);
   assert.ok((script.err.match(/snapshot written/g) ?? []).length >= 4, script.err);
   assert.doesNotMatch(script.err, / ERROR |EMFILE/);
   assert.match(script.err, / WARN .*could not accept a connection.*file descriptors.*ulimit -n/);
   assert.ok((script.err.match(/could not accept/g) ?? []).length < 20, "one throttled line");
-  for (const stranger of strangers) stranger.destroy();
+  for (const socket of idleSockets) socket.destroy();
   await client.close();
 });
 
-test("with its address space nearly used up, writes are refused, and the server goes on", {
+test("when the address space is nearly exhausted, writes are refused and the server keeps running", {
   skip: process.platform !== "linux",
 }, async (t) => {
   const status = execFileSync(process.execPath, ["-p", "fs.readFileSync('/proc/self/status', 'utf8')"]);

@@ -1,4 +1,4 @@
-// docs/tls.md: what it shows starts servers that speak TLS, with clients and with each other.
+// Runs the examples in docs/tls.md: TLS for clients, and TLS between servers.
 import assert from "node:assert/strict";
 import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ import { freePorts } from "../testing/member-processes.ts";
 const page = await readFile(new URL("../../../../docs/tls.md", import.meta.url), "utf8");
 const testdata = (name: string) => fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}`, import.meta.url));
 
-/** The first block of a section, as one would copy it, with the files that it names in a directory of the test. */
+/** Returns the first code block of a section, and copies the files that it refers to into a temporary directory. */
 async function settingsOf(t: TestContext, heading: string): Promise<{ directory: string; settings: string }> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-tls-page-"));
   t.after(() => rm(directory, { recursive: true }));
@@ -25,7 +25,7 @@ async function settingsOf(t: TestContext, heading: string): Promise<{ directory:
   return { directory, settings: block.replaceAll("/etc/zookeeper", directory) };
 }
 
-test("TLS for clients, as the page has it", async (t) => {
+test("the documented settings for client TLS work", async (t) => {
   const { directory, settings } = await settingsOf(t, "TLS for clients");
   const file = join(directory, "zoo.cfg");
   const own = settings.replace(/^(clientPort|secureClientPort)=.*/gm, "$1=0");
@@ -38,7 +38,7 @@ test("TLS for clients, as the page has it", async (t) => {
   assert.ok((await zk.whoAmI()).some(({ authScheme }) => authScheme === "x509"));
 });
 
-test("TLS between servers, as the page has it: three elect one and agree", async (t) => {
+test("with the documented settings for quorum TLS, three servers commit a write", async (t) => {
   const { directory, settings } = await settingsOf(t, "TLS between servers");
   const ports = await freePorts(9);
   const lines = [1, 2, 3].map((id) => `server.${id}=127.0.0.1:${ports[3 * id - 2]}:${ports[3 * id - 1]}\n`).join("");

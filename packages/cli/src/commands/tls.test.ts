@@ -1,4 +1,4 @@
-// Clients with certificates on a whole server: who they are, what they may, and that every byte arrives.
+// Tests TLS clients against a complete server: certificate identities, ACLs and data integrity.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
@@ -40,7 +40,7 @@ async function clientOf(t: TestContext, server: RunningServer, certificate: stri
   return client;
 }
 
-test("a certificate is an id: its nodes are its own, and the superuser's", async (t) => {
+test("a certificate is an ACL identity, and the superuser's certificate bypasses ACLs", async (t) => {
   const server = await serve(t, { "X509AuthenticationProvider.superUser": "CN=elsewhere,O=Example" });
   const [bob, other, superUser] = await Promise.all(
     ["bob.pem", "server.pem", "elsewhere.pem"].map((name) => clientOf(t, server, name)),
@@ -72,7 +72,7 @@ test("a client certificate authenticates a four-letter word only where its schem
   }
 });
 
-test("each port lists its own clients, and conf tells both", async (t) => {
+test("each port lists only its own clients, and conf shows the secure port", async (t) => {
   const server = await serve(t);
   await clientOf(t, server, "bob.pem");
   const plainPort = `127.0.0.1:${server.address.port}`;
@@ -87,7 +87,7 @@ test("each port lists its own clients, and conf tells both", async (t) => {
   );
 });
 
-test("everything that is written and read over TLS is what it was, in many pieces and in large ones", async (t) => {
+test("many small and large values survive a round trip over TLS", async (t) => {
   const server = await serve(t);
   const client = await clientOf(t, server, "bob.pem");
   const value = (i: number) => new Uint8Array(i % 50 === 0 ? 900_000 : 1 + ((i * 37) % 3000)).fill(i);
@@ -99,7 +99,7 @@ test("everything that is written and read over TLS is what it was, in many piece
   }
 });
 
-/** The first word of a client, which its handshake begins with. */
+/** Captures a TLS ClientHello message. */
 async function clientHello(): Promise<Buffer> {
   const trap = createServer().listen(0, "127.0.0.1");
   await once(trap, "listening");
@@ -111,19 +111,19 @@ async function clientHello(): Promise<Buffer> {
   return hello;
 }
 
-test("strangers who begin handshakes and never end them keep nobody out", async (t) => {
+test("unfinished handshakes do not lock out other clients", async (t) => {
   const server = await serve(t, {
     "netty.server.outstandingHandshake.limit": 20,
     maxClientCnxns: 0,
   });
   const half = (await clientHello()).subarray(0, 40);
-  const strangers = Array.from({ length: 200 }, (_, i) => {
+  const idleSockets = Array.from({ length: 200 }, (_, i) => {
     const socket = connectPlainly(server.secureAddress?.port ?? 0, "127.0.0.1").on("error", () => {});
     t.after(() => socket.destroy());
     if (i % 2 === 0) socket.write(half);
     return socket;
   });
-  await Promise.all(strangers.map((socket) => Promise.race([once(socket, "connect"), once(socket, "close")])));
+  await Promise.all(idleSockets.map((socket) => Promise.race([once(socket, "connect"), once(socket, "close")])));
   const client = await clientOf(t, server, "bob.pem");
   await client.create("/served");
 });
@@ -138,7 +138,7 @@ test("a trusted certificate that maps to no identity gets no session", async (t)
   const socket = connectTls({ host: "127.0.0.1", port, servername: "localhost", ca, cert: own, key: own });
   t.after(() => socket.destroy());
   await once(socket, "secureConnect");
-  // A ConnectRequest for a new session: only zeros behind its length.
+  // A ConnectRequest for a new session: a length prefix followed by zeros.
   const request = Buffer.alloc(4 + 28);
   request.writeInt32BE(28);
   socket.write(request);

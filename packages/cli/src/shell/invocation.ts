@@ -25,7 +25,7 @@ export interface Invocation {
   readonly help: boolean;
 }
 
-const DEFAULT_HOSTS = "localhost:2181";
+const DEFAULT_HOSTS = "127.0.0.1:2181";
 /** As zkCli's. */
 const DEFAULT_TIMEOUT_MS = 30_000;
 
@@ -56,7 +56,7 @@ const invocation = command({
     ...identityFlags,
     help: on("h", "This text"),
   },
-  example: "vivarium shell localhost:2181 get /app/config",
+  example: "vivarium shell 127.0.0.1:2181 get /app/config",
   async run() {},
 });
 

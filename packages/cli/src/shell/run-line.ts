@@ -25,7 +25,7 @@ export async function runWords(shell: CommandShell, words: readonly string[], sc
     else shell.saysYes = true;
   }
   shell.exitCode = 0;
-  screen.progress.wipe();
+  screen.progress.clear();
   try {
     for await (const result of shell.perform(words.filter((word, at) => !isCommon(word, at)))) {
       await screen.show(result);
@@ -40,11 +40,11 @@ export async function runWords(shell: CommandShell, words: readonly string[], sc
     if (!shell.signal.aborted || error instanceof UsageError) screen.complain(failureText(error));
     if (shell.signal.aborted) return INTERRUPTED;
     // Only for a person: scripts get zkCli's one line.
-    const hint = screen.progress.isWatched ? await hintFor(error, shell) : undefined;
+    const hint = screen.progress.isVisible ? await hintFor(error, shell) : undefined;
     if (hint !== undefined) await screen.show(notice(hint));
     return error instanceof UsageError ? error.exitCode : 1;
   } finally {
-    screen.progress.wipe();
+    screen.progress.clear();
     screen.asJson = before.asJson;
     shell.saysYes = before.saysYes;
   }

@@ -5,11 +5,11 @@
 
 import type { ZooKeeper } from "@vivarium/client";
 import { nearestName } from "@vivarium/core/base";
+import type { ProgressLine } from "../progress-line.ts";
 import type { Command, Shell } from "./commands/command.ts";
 import type { Connection } from "./connection.ts";
 import { readInput } from "./language/read-input.ts";
 import { UsageError } from "./language/usage-error.ts";
-import type { Progress } from "./results/progress.ts";
 import { notice, type Result } from "./results/result.ts";
 import { Watches } from "./watches.ts";
 
@@ -21,7 +21,7 @@ export interface ShellOptions {
   /** Asks a person; undefined where there is none. */
   readonly ask?: (question: string) => Promise<boolean>;
   readonly show: (result: Result) => void;
-  readonly progress: Progress;
+  readonly progress: ProgressLine;
   /** See `Shell`. */
   readonly lendTerminal?: () => () => void;
 }
@@ -32,7 +32,7 @@ export class CommandShell implements Shell {
   readonly watches: Watches;
   readonly history: string[] = [];
   readonly variables = new Map<string, number>();
-  readonly progress: Progress;
+  readonly progress: ProgressLine;
   isOver = false;
   exitCode = 0;
   /** True: questions are answered with yes. */
@@ -144,7 +144,7 @@ export class CommandShell implements Shell {
   async confirm(question: string): Promise<void> {
     if (this.saysYes) return;
     const { ask } = this.#options;
-    this.progress.wipe();
+    this.progress.clear();
     if (ask === undefined) throw new UsageError(`${question} Nobody can be asked here: say it with --yes.`);
     if (!(await ask(question))) throw new UsageError("Nothing was changed.");
   }

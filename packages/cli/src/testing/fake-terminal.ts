@@ -1,9 +1,9 @@
 import type { Terminal } from "../terminal.ts";
 
-/** A terminal that keeps what it is given, and sends the signals a test wants. */
+/** A terminal that records its output, and lets a test send signals. */
 export class FakeTerminal implements Terminal {
   printed = "";
-  complaints = "";
+  errors = "";
   readonly colours = false;
   isInteractive = false;
   readonly exits: number[] = [];
@@ -20,7 +20,7 @@ export class FakeTerminal implements Terminal {
   }
 
   complain(text: string): void {
-    this.complaints += text;
+    this.errors += text;
   }
 
   onStopSignal(callback: (signal: NodeJS.Signals) => void): () => void {
@@ -40,7 +40,7 @@ export class FakeTerminal implements Terminal {
     this.exits.push(code);
   }
 
-  /** How many ask to be told of signals. */
+  /** The number of registered signal listeners. */
   get listeners(): number {
     return this.#callbacks.size;
   }

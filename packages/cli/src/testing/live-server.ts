@@ -3,7 +3,7 @@ import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer } from "@vivarium/server/internal/service";
 
-/** A real server on a free port of this machine, with its data in memory. */
+/** Starts a real server on a free local port, with an in-memory disk. */
 export function startLiveServer(settings: Record<string, string | number> = {}): Promise<RunningServer> {
   const all = { dataDir: "/data", clientPort: 0, clientPortAddress: "127.0.0.1", preAllocSize: 0, ...settings };
   const overrides = Object.entries(all).map(([name, value]) => ({ name, value: String(value) }));

@@ -1,4 +1,3 @@
-// Members of an ensemble as processes, each with a zoo.cfg and a data directory of its own, as operators have them.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -20,12 +19,13 @@ interface MemberProcess {
   child: ChildProcess | undefined;
 }
 
+/** Runs the members of an ensemble as processes, each with its own zoo.cfg and data directory. */
 export class MemberProcesses {
   readonly directory: string;
   readonly #members = new Map<number, MemberProcess>();
   readonly #settings: readonly string[];
 
-  /** Nothing runs yet. All end with the test, and their files go. */
+  /** Allocates ports without starting anything. When the test ends, the servers are killed and their files deleted. */
   static async prepare(
     t: TestContext,
     ids: readonly number[],
@@ -51,18 +51,18 @@ export class MemberProcesses {
     this.#settings = settings;
   }
 
-  /** As after `server.N=`. */
+  /** The value of the member's `server.N` line. */
   line(id: number, role = "participant"): string {
     const { address, clientPort } = this.#of(id);
     return `${address}:${role};127.0.0.1:${clientPort}`;
   }
 
-  /** Where clients reach them. */
+  /** The connection string for these members. */
   hosts(...ids: number[]): string {
     return ids.map((id) => `127.0.0.1:${this.#of(id).clientPort}`).join();
   }
 
-  /** Its zoo.cfg is there once it was configured. */
+  /** The file exists after `configure`. */
   configFile(id: number): string {
     return join(this.#of(id).directory, "zoo.cfg");
   }
@@ -72,10 +72,12 @@ export class MemberProcesses {
   }
 
   /**
-   * Writes the files of a server that knows these members, with their roles.
-   * @param saysPorts whether their lines say where clients are served; otherwise only its own file does
+   * Writes a server's zoo.cfg and myid.
+   *
+   * @param members the role of each member, by ID
+   * @param inlineClientPorts whether the server lines include client ports; otherwise `clientPort` is set
    */
-  async configure(id: number, members: Readonly<Record<number, string>>, saysPorts = true): Promise<void> {
+  async configure(id: number, members: Readonly<Record<number, string>>, inlineClientPorts = true): Promise<void> {
     const lines = [
       "tickTime=200",
       "initLimit=50",
@@ -83,10 +85,10 @@ export class MemberProcesses {
       "preAllocSize=0",
       `dataDir=${this.dataDirectory(id)}`,
       ...this.#settings,
-      ...(saysPorts ? [] : ["clientPortAddress=127.0.0.1", `clientPort=${this.#of(id).clientPort}`]),
+      ...(inlineClientPorts ? [] : ["clientPortAddress=127.0.0.1", `clientPort=${this.#of(id).clientPort}`]),
       ...Object.entries(members).map(([member, role]) => {
         const line = this.line(Number(member), role);
-        return `server.${member}=${saysPorts ? line : line.replace(/;.*/, "")}`;
+        return `server.${member}=${inlineClientPorts ? line : line.replace(/;.*/, "")}`;
       }),
     ];
     await mkdir(this.dataDirectory(id), { recursive: true });
@@ -94,25 +96,25 @@ export class MemberProcesses {
     await writeFile(join(this.dataDirectory(id), "myid"), `${id}\n`);
   }
 
-  /** Resolves when it serves clients, with its role. */
+  /** Starts a server, and resolves to its role when it is serving clients. */
   async start(id: number): Promise<string> {
     const member = this.#of(id);
     const child = spawn(process.execPath, [bin, "server", this.configFile(id)], {
       stdio: ["ignore", "ignore", "pipe"],
     });
     member.child = child;
-    let said = "";
+    let output = "";
     return new Promise((resolve, reject) => {
       child.stderr.setEncoding("utf8").on("data", (text: string) => {
-        said += text;
-        const role = / serving clients {2}role=(\w+)/.exec(said)?.[1];
+        output += text;
+        const role = / serving clients {2}role=(\w+)/.exec(output)?.[1];
         if (role !== undefined) resolve(role);
       });
-      child.once("close", () => reject(new Error(`server ${id} ended before it served:\n${said}`)));
+      child.once("close", () => reject(new Error(`server ${id} exited before it was serving:\n${output}`)));
     });
   }
 
-  /** SIGKILL. Resolves when it is gone. */
+  /** Sends SIGKILL, and resolves when the process has exited. */
   async kill(id: number): Promise<void> {
     const { child } = this.#of(id);
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
@@ -122,16 +124,16 @@ export class MemberProcesses {
 
   #of(id: number): MemberProcess {
     const member = this.#members.get(id);
-    if (member === undefined) throw new Error(`the test has prepared no server ${id}`);
+    if (member === undefined) throw new Error(`server ${id} was not passed to prepare()`);
     return member;
   }
 }
 
-/** Runs `vivarium` with these words to its end. */
+/** Runs `vivarium` in a child process, and returns its exit code and output. */
 export async function vivarium(
-  ...words: readonly string[]
+  ...args: readonly string[]
 ): Promise<{ code: number | null; out: string; err: string }> {
-  const child = spawn(process.execPath, [bin, ...words], { stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn(process.execPath, [bin, ...args], { stdio: ["ignore", "pipe", "pipe"] });
   let out = "";
   let err = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => (out += text));
@@ -140,7 +142,7 @@ export async function vivarium(
   return { code, out, err };
 }
 
-/** Ports of 127.0.0.1 that were free a moment ago, each another one. */
+/** Returns distinct ports on 127.0.0.1 that were free just now. */
 export async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
   await Promise.all(servers.map((server) => once(server, "listening")));

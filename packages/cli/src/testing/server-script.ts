@@ -1,4 +1,4 @@
-// The command under a shell's limits, on a data directory of its own.
+// Runs `vivarium server` from a shell script, so that tests can set resource limits and mounts.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -14,7 +14,7 @@ const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
 export class ServerScript {
   readonly child: ChildProcess;
   readonly ended: Promise<number | null>;
-  /** Of the server that `client` was connected to last. */
+  /** The port of the server that `client` last connected to. */
   port = 0;
   out = "";
   err = "";
@@ -24,20 +24,20 @@ export class ServerScript {
     const server = `"${process.execPath}" "${bin}" server --port 0 ${settings} --data-dir "${options.dataDir}"`;
     const serve = `serve() { ${server} & echo "pid $!"; wait $!; echo "exit $?"; }`;
     const script = ["sh", "-c", [serve, ...lines].join("\n")];
-    const [command = "sh", ...words] = options.isolated ? ["unshare", "--mount", ...script] : script;
-    this.child = spawn(command, words, { stdio: ["ignore", "pipe", "pipe"], detached: true });
+    const [command = "sh", ...args] = options.isolated ? ["unshare", "--mount", ...script] : script;
+    this.child = spawn(command, args, { stdio: ["ignore", "pipe", "pipe"], detached: true });
     this.child.stdout?.on("data", (chunk: Buffer) => (this.out += chunk.toString()));
     this.child.stderr?.on("data", (chunk: Buffer) => (this.err += chunk.toString()));
     this.ended = new Promise((resolve) => this.child.on("close", (code) => resolve(code)));
   }
 
-  /** Ends the script and the server in it. */
+  /** Kills the script and its server. */
   kill(): void {
     if (this.child.pid === undefined || this.child.exitCode !== null) return;
     process.kill(-this.child.pid, "SIGKILL");
   }
 
-  /** The next match in what it prints; fails when it ends without one. */
+  /** Waits for the next match in standard output. Rejects if the script exits without one. */
   async printed(pattern: RegExp): Promise<string> {
     let over = false;
     void this.ended.then(() => (over = true));
@@ -47,12 +47,12 @@ export class ServerScript {
         this.out = this.out.slice(match.index + match[0].length);
         return match[1] ?? "";
       }
-      if (over) throw new Error(`ended without printing ${pattern}: ${this.err}`);
+      if (over) throw new Error(`exited without printing ${pattern}: ${this.err}`);
       await Promise.race([this.ended, new Promise((resolve) => this.child.stdout?.once("data", resolve))]);
     }
   }
 
-  /** Connects to the server whose greeting comes next. */
+  /** Waits for the next startup banner, and connects to that server. */
   async client(): Promise<ZooKeeper> {
     this.port = Number(await this.printed(/serves +127\.0\.0\.1:([0-9]+)\n/));
     return connect(`127.0.0.1:${this.port}`);
@@ -60,8 +60,9 @@ export class ServerScript {
 }
 
 /**
- * Runs these lines in a shell until the test is over. With `isolated` they have a mount namespace of their own.
- * @param settings of the server, as `name=value`
+ * Runs `lines` in a shell until the test ends. With `isolated`, they run in a private mount namespace.
+ *
+ * @param settings server settings, as `name=value`
  */
 export async function startScript(
   t: TestContext,

@@ -1,4 +1,4 @@
-/** A disk whose syncs take long. */
+/** A disk with slow fsyncs. */
 import { type DiskFile, NodeDisk, type OpenMode } from "@vivarium/core/runtime";
 
 export class SlowDisk extends NodeDisk {

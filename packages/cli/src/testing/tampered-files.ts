@@ -6,7 +6,7 @@ import { adler32 } from "@vivarium/server/internal/storage";
 const LOG_HEADER_BYTES = 16;
 /** A checksum of 8 bytes and a length of 4 precede each log entry, and one byte follows it. */
 const RECORD_HEAD_BYTES = 12;
-/** How far the three seals of a snapshot are from its end. Each is the checksum of all bytes before it. */
+/** The offsets of a snapshot's three checksums from its end. Each covers all bytes before it. */
 const SEALS_FROM_END = [67, 34, 13];
 
 /** Changes the digest of the first transaction in a log. */

@@ -1,4 +1,5 @@
-// `vivarium acl` against a server: roles come into force, and decisions are explained as the server makes them.
+// Tests `vivarium acl` against a real server: loaded roles take effect, and the explanations match the server's
+// decisions.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -6,9 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect, digestAcl, digestId, NoAuthError, worldAcl } from "@vivarium/client";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { startLiveServer } from "../../testing/live-server.ts";
-import { aclCommand } from "./acl-command.ts";
+
+const aclCommand = cliCommand("acl");
 
 const SUPER = { "DigestAuthenticationProvider.superDigest": digestId("super", "admin") };
 
@@ -23,21 +26,21 @@ async function begin(t: TestContext) {
     return join(directory, name);
   };
   const auth = await file("super.txt", "super:admin\n");
-  const acl = async (...words: string[]) => {
+  const acl = async (...args: string[]) => {
     const terminal = new FakeTerminal();
-    const code = await aclCommand({ words: [...words, "--server", hosts, "--auth-file", auth], terminal });
-    return { code, out: terminal.printed, err: terminal.complaints };
+    const code = await aclCommand({ args: [...args, "--server", hosts, "--auth-file", auth], terminal });
+    return { code, out: terminal.printed, err: terminal.errors };
   };
   return { hosts, file, acl };
 }
 
-test("roles are loaded, changed and explained; a file that makes no sense changes nothing", async (t) => {
+test("acl load applies roles, acl check explains them, and an invalid file changes nothing", async (t) => {
   const { hosts, file, acl } = await begin(t);
   const zk = await connect(hosts);
   t.after(() => zk.close());
   await zk.create("/app", "");
   await zk.create("/app/own", "", { acl: [digestAcl("bob", "secret"), worldAcl("r")] });
-  assert.match((await acl("check", "alice", "/app")).out, /^write +yes +world:anyone:cdrwa +there are none$/m);
+  assert.match((await acl("check", "alice", "/app")).out, /^write +yes +world:anyone:cdrwa +no roles loaded$/m);
 
   const text = (bob: string) =>
     JSON.stringify({
@@ -50,25 +53,25 @@ test("roles are loaded, changed and explained; a file that makes no sense change
   assert.deepEqual(await acl("load", roles), {
     code: 0,
     err: "",
-    out: "Done: 2 roles say who may do what, beside the ACLs.\n",
+    out: "Loaded 2 roles. They apply in addition to the ACLs.\n",
   });
   const after = await acl("check", "bob", "/app/own", "--json");
   assert.deepEqual(JSON.parse(after.out), JSON.parse(before.out));
   const decisions = JSON.parse(after.out) as {
-    what: string;
+    operation: string;
     isAllowed: boolean;
     acl: string | null;
     role: string | null;
   }[];
   assert.deepEqual(
-    decisions.map(({ what, isAllowed, acl, role }) => [what, isAllowed, acl?.split(":")[1] ?? null, role]),
+    decisions.map(({ operation, isAllowed, acl, role }) => [operation, isAllowed, acl?.split(":")[1] ?? null, role]),
     [
       ["read", true, "bob", "all, /app/**"],
       ["write", true, "bob", "bobs, /app/own"],
-      ["create below it", false, "bob", null],
-      ["delete below it", false, "bob", null],
-      ["change its ACL", false, "bob", null],
-      ["delete it (asked of /app)", false, "anyone", null],
+      ["create children", false, "bob", null],
+      ["delete children", false, "bob", null],
+      ["set ACL", false, "bob", null],
+      ["delete (checked on /app)", false, "anyone", null],
     ],
   );
   await assert.rejects(
@@ -86,10 +89,10 @@ test("roles are loaded, changed and explained; a file that makes no sense change
   await assert.rejects(zk.setData("/app/own", "z"), NoAuthError);
 });
 
-test("a node that does not exist is asked of its parent, and words that make no sense are told", async (t) => {
+test("a missing node is checked against its parent, and invalid arguments are rejected", async (t) => {
   const { acl } = await begin(t);
   const missing = await acl("check", "ip:10.0.0.7", "/new");
-  assert.match(missing.out, /^create it \(asked of \/\) +yes/m);
+  assert.match(missing.out, /^create \(checked on \/\) +yes/m);
   assert.match(missing.err, /^\/new does not exist/);
   assert.equal((await acl("check", "alice")).code, 2);
   assert.match((await acl("check", "alice", "a")).err, /must start with/);

@@ -1,35 +1,35 @@
-/** Why somebody may do something with a node, or may not: which entry of its ACL and which role give it, by the rules of the server. */
 import { type ACL, type Id, Perms, permsText } from "@vivarium/core/protocol";
 import { type AuthProvider, AuthRegistry, IpProvider, type Roles, SaslProvider } from "@vivarium/server/internal/tree";
 
+/** Whether an operation on a node is allowed, and which ACL entry and role grant it. Follows the server's rules. */
 export interface Decision {
-  /** "read", "create below it" */
-  readonly what: string;
+  /** For example "read" or "create children". */
+  readonly operation: string;
   readonly isAllowed: boolean;
-  /** The first entry of the ACL that gives it; null: none does. */
+  /** The first ACL entry that grants the permission, or null if none does. */
   readonly acl: string | null;
-  /** The first role that gives it, and its path; null: none does; undefined: there are no roles. */
+  /** The first role that grants the permission, with its path. Null if none does; undefined if no roles are loaded. */
   readonly role: string | null | undefined;
 }
 
-export interface Asked {
+export interface AccessQuery {
   readonly path: string;
   readonly acl: readonly ACL[];
-  /** Null where there are none. */
+  /** Null if no roles are loaded. */
   readonly roles: Roles | null;
   readonly ids: readonly Id[];
 }
 
-/** What can be done with a node, by the permission that it takes. */
-export const DEEDS = {
+/** The operations on a node, and the permission that each requires. */
+export const OPERATIONS = {
   read: Perms.READ,
   write: Perms.WRITE,
-  "create below it": Perms.CREATE,
-  "delete below it": Perms.DELETE,
-  "change its ACL": Perms.ADMIN,
+  "create children": Perms.CREATE,
+  "delete children": Perms.DELETE,
+  "set ACL": Perms.ADMIN,
 } as const;
 
-export function decide(what: string, perm: number, { path, acl, roles, ids }: Asked): Decision {
+export function decide(operation: string, perm: number, { path, acl, roles, ids }: AccessQuery): Decision {
   const registry = registryFor([
     ...ids,
     ...acl.map(({ id }) => id),
@@ -41,14 +41,14 @@ export function decide(what: string, perm: number, { path, acl, roles, ids }: As
     return asAcl.length > 0 && registry.checkACL(asAcl, perm, ids);
   });
   return {
-    what,
+    operation,
     isAllowed: entry !== undefined && (roles === null || rule !== undefined),
     acl: entry === undefined ? null : `${entry.id.scheme}:${entry.id.id}:${permsText(entry.perms)}`,
     role: roles === null ? undefined : rule === undefined ? null : `${rule.role}, ${rule.path}`,
   };
 }
 
-/** Of the schemes that are named: a plug-in of the server's is taken to compare ids letter by letter, as most do. */
+/** Builds providers for the schemes in `ids`. Server plugins are assumed to compare IDs literally, as most do. */
 function registryFor(ids: readonly Id[]): AuthRegistry {
   const schemes = new Set(ids.map(({ scheme }) => scheme ?? ""));
   const own = [new IpProvider(), new SaslProvider({ isName: () => true })];
@@ -66,7 +66,7 @@ function literal(scheme: string): AuthProvider {
   };
 }
 
-/** "alice" is meant by "alice:hash": nobody knows his hash by heart. Servers hide it from most as "alice:x". */
+/** Lets a bare "alice" match "alice:hash", because operators rarely know the hash. Servers may mask it as "alice:x". */
 function isSameDigest(id: string, expression: string): boolean {
   const [[name, hash], [wantedName, wantedHash]] = [id.split(":"), expression.split(":")];
   return name === wantedName && (hash === undefined || wantedHash === "x" || hash === wantedHash);

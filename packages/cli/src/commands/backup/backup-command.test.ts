@@ -1,4 +1,4 @@
-// The words of `vivarium backup` and `vivarium restore`, on files that a server of Apache's has left.
+// Tests `vivarium backup` and `vivarium restore` on files written by Apache ZooKeeper.
 
 import assert from "node:assert/strict";
 import { cp, mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
@@ -9,67 +9,69 @@ import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { extract } from "tar-stream";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { backupCommand } from "./backup-command.ts";
-import { restoreCommand } from "./restore-command.ts";
+
+const backupCommand = cliCommand("backup");
+const restoreCommand = cliCommand("restore");
 
 const apache = fileURLToPath(new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url));
 const scratch = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
 after(() => rm(scratch, { recursive: true }));
 const at = (name: string) => join(scratch, name);
 
-async function run(command: "backup" | "restore", ...words: string[]) {
+async function run(command: "backup" | "restore", ...args: string[]) {
   const terminal = new FakeTerminal();
   const output = new PassThrough();
   const written = buffer(output);
   const code = await (command === "backup"
-    ? backupCommand({ words, terminal, output })
-    : restoreCommand({ words, terminal }));
+    ? backupCommand({ args, terminal, output })
+    : restoreCommand({ args, terminal }));
   output.end();
-  return { code, out: terminal.printed, err: terminal.complaints, written: await written };
+  return { code, out: terminal.printed, err: terminal.errors, written: await written };
 }
 
-test("words that make no sense are explained", async () => {
-  for (const [command, words, said] of [
-    ["backup", [], /which server\?/],
-    ["backup", [apache], /where to\? --to FOLDER/],
-    ["backup", [apache, "here", "--to", "x"], /what is here\?/],
-    ["backup", [apache, "--to", "x", "--keep", "all"], /--keep all: write a number of backups, 7, or of days, 14d/],
-    ["backup", ["verify"], /which folder\?/],
-    ["backup", ["verify", "x", "--max-age", "5"], /--max-age 5: write a number and a unit/],
-    ["backup", ["list", "x", "--max-age", "5m"], /--max-age is an option of `backup verify`/],
-    ["backup", ["purge", "x"], /purge needs --keep/],
-    ["restore", [], /from where\?/],
-    ["restore", ["x"], /where to\?/],
-    ["restore", ["x", "--subtree", "/a"], /--subtree PATH and --into HOSTS go together/],
-    ["restore", ["x", "--to", "y", "--at", "noon"], /--at noon: write a time/],
+test("invalid arguments exit with code 2 and an explanation", async () => {
+  for (const [command, args, expected] of [
+    ["backup", [], /missing required argument 'source'/],
+    ["backup", [apache], /--to FOLDER is required/],
+    ["backup", [apache, "here", "--to", "x"], /too many arguments/],
+    ["backup", [apache, "--to", "x", "--keep", "all"], /--keep all: expected a number of backups/],
+    ["backup", ["verify"], /missing required argument 'folder'/],
+    ["backup", ["verify", "x", "--max-age", "5"], /--max-age 5: expected a number and a unit/],
+    ["backup", ["list", "x", "--max-age", "5m"], /unknown option '--max-age'/],
+    ["backup", ["purge", "x"], /purge requires --keep/],
+    ["restore", [], /missing required argument 'folder'/],
+    ["restore", ["x"], /no destination/],
+    ["restore", ["x", "--subtree", "/a"], /--subtree PATH and --server HOSTS must be used together/],
+    ["restore", ["x", "--to", "y", "--at", "noon"], /--at noon: expected a time/],
   ] as const) {
-    const { code, err } = await run(command, ...words);
+    const { code, err } = await run(command, ...args);
     assert.equal(code, 2, err);
-    assert.match(err, said);
+    assert.match(err, expected);
   }
 });
 
-test("what is not there, or not for this, is said with what to do", async () => {
+test("a missing or unusable source, key or folder is reported with advice", async () => {
   await mkdir(at("empty"));
   await writeFile(at("short.key"), "secret\n");
-  for (const [command, words, said] of [
-    ["backup", [at("nowhere"), "--to", at("x")], /nowhere is no server's data.*http:/],
+  for (const [command, args, expected] of [
+    ["backup", [at("nowhere"), "--to", at("x")], /nowhere is not a data directory.*http:/],
     ["backup", [at("empty"), "--to", at("x")], /version-2/],
     ["backup", ["http://127.0.0.1:1", "--to", at("x")], /does not answer.*admin\.enableServer/],
     ["backup", [apache, "--to", at("x"), "--key-file", at("short.key")], /has 6 bytes.*openssl rand/],
     ["backup", ["verify", at("nowhere")], /cannot be read/],
-    ["backup", ["verify", at("empty")], /holds no backup/],
+    ["backup", ["verify", at("empty")], /contains no backups/],
     ["restore", [at("empty"), "--to", at("y")], /There is no backup/],
   ] as const) {
-    const { code, err } = await run(command, ...words);
-    assert.notEqual(code, 0, said.source);
-    assert.match(err, said);
+    const { code, err } = await run(command, ...args);
+    assert.notEqual(code, 0, expected.source);
+    assert.match(err, expected);
   }
   assert.deepEqual(await readdir(scratch), ["empty", "short.key"]);
 });
 
-test("backups go to a folder, of which some are kept, and as a tar file to standard output", async () => {
+test("--keep limits the backups in a folder, and --to - writes a tar archive to standard output", async () => {
   for (let i = 0; i < 3; i++) {
     assert.equal((await run("backup", apache, "--to", `${at("all")}/`, "--full", "--keep", "2")).code, 0);
   }
@@ -88,14 +90,14 @@ test("backups go to a folder, of which some are kept, and as a tar file to stand
   assert.deepEqual(names.sort(), ["backup.json", "log.20", "snapshot.1f"]);
 });
 
-test("a damaged backup does not stand in the way of the others", async () => {
+test("a damaged backup does not prevent restoring another one", async () => {
   for (let i = 0; i < 2; i++) await run("backup", apache, "--to", at("two"), "--full");
   const [, newest = ""] = (await readdir(at("two"))).sort();
   await writeFile(join(at("two"), newest, "backup.json"), "{");
   const verified = await run("backup", "verify", at("two"));
   assert.deepEqual([verified.code, verified.out.split("\n").length], [1, 2]);
   assert.match(verified.err, /backup.json is damaged/);
-  assert.match((await run("restore", at("two"), "--to", at("new"))).err, /That is the newest backup/);
+  assert.match((await run("restore", at("two"), "--to", at("new"))).err, /This is the newest backup/);
   const restored = await run("restore", at("two"), "--to", at("new"), "--at", "0x25");
   assert.deepEqual(
     [restored.code, await readdir(join(at("new"), "version-2"))],
@@ -103,32 +105,32 @@ test("a damaged backup does not stand in the way of the others", async () => {
   );
 });
 
-test("half of a server, whose log is elsewhere, is no backup", async () => {
+test("a dataDir without its separate dataLogDir is not backed up", async () => {
   await cp(apache, at("half"), { recursive: true, filter: (path) => !/log\.\w+$/.test(path) });
   const { code, err } = await run("backup", at("half"), "--to", at("of-half"));
   assert.match(`${code} ${err}`, /^1 .*no transaction log.*zoo\.cfg/);
 });
 
-test("a pipe that breaks is a failure, and no fault", async () => {
+test("a broken pipe exits with code 1 instead of crashing", async () => {
   const output = new Writable({
     write: (_chunk, _encoding, done) => done(Object.assign(new Error("EPIPE"), { code: "EPIPE" })),
   });
-  assert.equal(await backupCommand({ words: [apache, "--to", "-"], terminal: new FakeTerminal(), output }), 1);
+  assert.equal(await backupCommand({ args: [apache, "--to", "-"], terminal: new FakeTerminal(), output }), 1);
 });
 
 test("verify has three outcomes, and a fresh backup of a long-stopped server is too old", async () => {
   await writeFile(at("verify.key"), "k".repeat(32));
   const key = ["--key-file", at("verify.key")];
   assert.match((await run("backup", apache, "--to", at("aged"), ...key)).err, /covers only the time up to its last/);
-  for (const [words, code, said] of [
+  for (const [args, code, expected] of [
     [[at("aged"), ...key, "--max-age", "36500d"], 0, /^$/],
     [[at("aged"), ...key, "--max-age", "1h"], 1, /latest backup is too old/],
     [[at("aged")], 5, /could not check.*is encrypted/],
     [[at("no-folder")], 5, /could not check.*cannot be read/],
   ] as const) {
-    const verified = await run("backup", "verify", ...words);
+    const verified = await run("backup", "verify", ...args);
     assert.equal(verified.code, code, verified.err);
-    assert.match(verified.err, said);
+    assert.match(verified.err, expected);
   }
 });
 

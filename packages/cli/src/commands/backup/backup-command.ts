@@ -1,4 +1,3 @@
-/** `vivarium backup`: copies a server's data into a folder, continues that, proves it, and forgets what is old. */
 import { createReadStream } from "node:fs";
 import { mkdir, mkdtemp, readdir, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -15,64 +14,19 @@ import {
   takeBackup,
 } from "@vivarium/server/internal/backup";
 import { kept } from "@vivarium/server/internal/config";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../../command-line.ts";
+import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import type { Terminal } from "../../terminal.ts";
-import { readAuth } from "../auth-file.ts";
+import { readAuth } from "../client-options.ts";
 import { describeFailure } from "../start-failure.ts";
-import { keyOption, readKey, readOrigin } from "./places.ts";
+import { readKey, readOrigin } from "./places.ts";
 import { verifyBackups } from "./verify-backups.ts";
 
-const options: readonly OptionSpec[] = [
-  { name: "to", value: "FOLDER", doc: "Where backups are kept; - writes one as a tar file to standard output" },
-  { name: "full", doc: "Begins another backup with a new snapshot, though the last one could be continued" },
-  {
-    name: "keep",
-    value: "N|Nd",
-    doc: "Then deletes backups: all but the newest N, or what the last N days do not need",
-  },
-  {
-    name: "max-age",
-    value: "AGE",
-    doc: "With verify: fail unless the backups have every write older than this: 90s, 15m, 6h, 2d",
-  },
-  keyOption,
-  {
-    name: "auth-file",
-    value: "FILE",
-    doc: "For a live server: a file with super:PASSWORD (or VIVARIUM_AUTH=...)",
-  },
-  { name: "help", short: "h", doc: "This text" },
-];
-
-const help = `Copies the data of a ZooKeeper server, Vivarium's or Apache's, while it serves.
-
-  vivarium backup FROM --to FOLDER   the first time all of it, then what came since
-  vivarium backup verify FOLDER      proves each backup by loading it
-  vivarium backup list FOLDER        which moments can be restored
-  vivarium backup purge FOLDER       deletes the backups that --keep does not need
-
-FROM is a data directory, a zoo.cfg, or the address of an admin server: http://zk1:8080
-
-${optionsHelp(options)}
-
-Exit codes: 0 success, 1 damaged, too old or refused, 2 invalid arguments, 5 verify could not check,
-10 the server's files are damaged or cannot be read.
-vivarium restore brings the data back. docs/backup.md tells the rest.
-`;
-
-export interface BackupCommandOptions {
-  readonly words: readonly string[];
-  readonly terminal: Terminal;
-  /** Where --to - writes. */
-  readonly output: Writable;
-}
-
-interface Taking {
+interface TakeBackupPlan {
   readonly action: "take";
   readonly from: string;
-  /** "-": standard output. */
+  /** A folder, or "-" for standard output. */
   readonly to: string;
   readonly isFull: boolean;
   readonly retention: Retention | undefined;
@@ -84,11 +38,11 @@ type FolderAction =
   | { readonly action: "verify"; readonly maxAgeMs: number | undefined }
   | { readonly action: "purge"; readonly retention: Retention };
 
-type Plan = (Taking | (FolderAction & { readonly folder: string })) & { readonly keyFile: string | undefined };
+type Plan = (TakeBackupPlan | (FolderAction & { readonly folder: string })) & { readonly keyFile: string | undefined };
 
-export async function backupCommand({ words, terminal, output }: BackupCommandOptions): Promise<ExitCode> {
-  const plan = await planOf({ name: "backup", words, options, help, readPlan }, terminal);
-  if (typeof plan === "number") return plan;
+/** `vivarium backup`: takes a full or incremental backup, or verifies, lists or purges existing backups. */
+export async function backupCommand({ line, terminal, output = process.stdout }: Invocation): Promise<ExitCode> {
+  const plan = readPlan(line);
   const progress = new ProgressLine(terminal);
   try {
     const key = await readKey(plan.keyFile);
@@ -100,14 +54,14 @@ export async function backupCommand({ words, terminal, output }: BackupCommandOp
     if (plan.action === "list") return await list(folder, terminal, progress);
     return await verifyBackups(folder, plan.maxAgeMs, terminal, progress);
   } catch (error) {
-    if (plan.action !== "verify") return explain("backup", error, progress);
-    explain("backup verify: could not check", error, progress);
+    if (plan.action !== "verify") return reportError("backup", error, progress);
+    reportError("backup verify: could not check", error, progress);
     return ExitCode.couldNotCheck;
   }
 }
 
-/** Says what a person can do about it. Everything else is a fault of ours, and goes on. */
-export function explain(command: string, error: unknown, progress: ProgressLine): ExitCode {
+/** Prints an expected error and returns its exit code. Rethrows any other error, because it indicates a bug. */
+export function reportError(command: string, error: unknown, progress: ProgressLine): ExitCode {
   if (error instanceof BackupError) {
     progress.note(`vivarium ${command}: ${error.message}`);
     return ExitCode.unexpected;
@@ -119,32 +73,27 @@ export function explain(command: string, error: unknown, progress: ProgressLine)
 }
 
 function readPlan(line: CommandLine): Plan {
-  const [first, second, ...others] = line.operands;
+  const [, action] = line.command;
+  const [operand = ""] = line.operands;
   const keyFile = line.value("key-file");
-  if (first === undefined)
-    throw new UsageError("which server? Write its data directory, its zoo.cfg, or http://host:8080.");
-  if (line.has("max-age") && first !== "verify") throw new UsageError("--max-age is an option of `backup verify`.");
   const retention = readRetention(line.value("keep"));
-  if (first === "verify" || first === "list" || first === "purge") {
-    if (second === undefined || others.length > 0)
-      throw new UsageError(`which folder? vivarium backup ${first} FOLDER.`);
-    const common = { folder: second, keyFile };
-    if (first === "list") return { action: first, ...common };
-    if (first === "verify") return { action: first, maxAgeMs: readAgeMs(line.value("max-age")), ...common };
-    if (retention === undefined) throw new UsageError("purge needs --keep N or --keep Nd.");
-    return { action: first, retention, ...common };
+  if (action === "verify" || action === "list" || action === "purge") {
+    const common = { folder: operand, keyFile };
+    if (action === "list") return { action, ...common };
+    if (action === "verify") return { action, maxAgeMs: readAgeMs(line.value("max-age")), ...common };
+    if (retention === undefined) throw new UsageError("purge requires --keep N or --keep Nd.");
+    return { action, retention, ...common };
   }
   const to = line.value("to");
-  if (second !== undefined) throw new UsageError(`what is ${second}? The folder is named by --to FOLDER.`);
-  if (to === undefined) throw new UsageError("where to? --to FOLDER.");
+  if (to === undefined) throw new UsageError("--to FOLDER is required.");
   const auth = readAuth(line.value("auth-file"));
-  return { action: "take", from: first, to, isFull: line.has("full"), retention, auth, keyFile };
+  return { action: "take", from: operand, to, isFull: line.has("full"), retention, auth, keyFile };
 }
 
 function readRetention(text: string | undefined): Retention | undefined {
   if (text === undefined) return undefined;
   const read = kept.parse(text);
-  if ("problem" in read) throw new UsageError(`--keep ${text}: write ${read.problem}.`);
+  if ("problem" in read) throw new UsageError(`--keep ${text}: expected ${read.problem}.`);
   return read.value;
 }
 
@@ -155,14 +104,14 @@ function readAgeMs(text: string | undefined): number | undefined {
   const [, number, unit = ""] = /^(\d+(?:\.\d+)?)([a-z]+)$/.exec(text) ?? [];
   const unitMs = MS_BY_UNIT[unit];
   if (typeof unitMs !== "number")
-    throw new UsageError(`--max-age ${text}: write a number and a unit: 90s, 15m, 6h or 2d.`);
+    throw new UsageError(`--max-age ${text}: expected a number and a unit, such as 90s, 15m, 6h or 2d.`);
   return Number(number) * unitMs;
 }
 
-async function take(plan: Taking, folder: BackupFolder, progress: ProgressLine): Promise<ExitCode> {
+async function take(plan: TakeBackupPlan, folder: BackupFolder, progress: ProgressLine): Promise<ExitCode> {
   const origin = await readOrigin(plan.from, plan.auth);
   try {
-    // Backups hold all data, whatever its ACLs say.
+    // Backups contain all data, regardless of ACLs.
     await mkdir(folder.path, { recursive: true, mode: FileMode.secretDirectory });
     const lock = await folder.lock("vivarium backup");
     try {
@@ -172,11 +121,11 @@ async function take(plan: Taking, folder: BackupFolder, progress: ProgressLine):
         isFull: plan.isFull || origin.isSnapshotOnly,
         nowMs: Date.now,
         onNotice: (message) => progress.note(message),
-        onProgress: (file, done, total) => progress.watch(file, total === 0 ? 1 : done / total),
+        onProgress: (file, done, total) => progress.bar(file, total === 0 ? 1 : done / total),
       });
       if (origin.notice !== null) progress.note(origin.notice);
-      const what = isNew ? "A new backup" : "Continued";
-      progress.note(`${what}, ${amount(bytes)} written:\n${rangeOf(backup)}`);
+      const what = isNew ? "New full backup" : "Incremental backup";
+      progress.note(`${what}, ${sizeText(bytes)} written:\n${rangeOf(backup)}`);
       if (!isCurrent) {
         progress.note(
           `No running server confirmed that ${origin.name} is up to date, so the backup covers only the time up to its last transaction. To cover the present, name the zoo.cfg or the admin server of a member that is in sync.`,
@@ -192,11 +141,13 @@ async function take(plan: Taking, folder: BackupFolder, progress: ProgressLine):
   }
 }
 
-const amount = (bytes: number) => (bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${Math.round(bytes / 1e6)} MB`);
+const sizeText = (bytes: number) => (bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${Math.round(bytes / 1e6)} MB`);
 
-/** A tar file wants to know how long each file will be, so a backup is made first and then sent. */
+/**
+ * A tar header needs the file's size in advance, so the backup is written to a temporary directory and then streamed.
+ */
 async function takeToStream(
-  plan: Taking,
+  plan: TakeBackupPlan,
   folderAt: (path: string) => BackupFolder,
   progress: ProgressLine,
   output: Writable,
@@ -229,7 +180,7 @@ async function list(folder: BackupFolder, terminal: Terminal, progress: Progress
   const problems: string[] = [];
   const backups = await folder.backups(({ message }) => problems.push(message));
   if (backups.length + problems.length === 0) {
-    throw new BackupError(`${folder.path} holds no backup`, "Name the folder that `vivarium backup` has written to.");
+    throw new BackupError(`${folder.path} contains no backups`, "Pass the folder that `vivarium backup` wrote to.");
   }
   for (const backup of backups) terminal.print(`${rangeOf(backup).trimStart()}\n`);
   for (const problem of problems) progress.note(`vivarium backup: ${problem}`);

@@ -1,4 +1,4 @@
-// docs/backup.md: an ensemble is backed up while it serves, loses everything, and comes back by the commands that it shows.
+// Runs the commands in docs/backup.md: back up a running ensemble, lose all of its data, and restore it.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -13,7 +13,7 @@ import { vivarium as command, freePorts, MemberProcesses } from "../../testing/m
 const page = await readFile(new URL("../../../../../docs/backup.md", import.meta.url), "utf8");
 const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 
-/** The commands below a heading, run where the page's places are those of a server here. */
+/** Runs the commands under a heading, after replacing the page's paths and addresses with those of a test server. */
 async function run(heading: string, places: Readonly<Record<string, string>>, cwd: string): Promise<string> {
   const section = page.split(/^## /m).find((one) => one.startsWith(heading)) ?? "";
   const commands = [...section.matchAll(/^```sh\n(.*?)^```/gms)].map(([, lines = ""]) => lines).join("");
@@ -24,7 +24,7 @@ async function run(heading: string, places: Readonly<Record<string, string>>, cw
   return stdout + stderr;
 }
 
-test("what docs/backup.md shows", { skip: process.platform === "win32", timeout: 300_000 }, async (t) => {
+test("the commands in docs/backup.md work", { skip: process.platform === "win32", timeout: 300_000 }, async (t) => {
   const [adminPort = 0] = await freePorts(1);
   const secret = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
   const servers = await MemberProcesses.prepare(t, [1, 2, 3], [secret, "admin.serverAddress=127.0.0.1"]);
@@ -56,27 +56,27 @@ test("what docs/backup.md shows", { skip: process.platform === "win32", timeout:
     await zk.create("/app", "all of it");
     await zk.create("/app/part", "a part");
   });
-  assert.match(await run("Taking backups", placesOf(1), directory), /A new backup.*A new backup/s);
+  assert.match(await run("Taking backups", placesOf(1), directory), /New full backup.*New full backup/s);
   await asClient((zk) => zk.setData("/app/part", "changed"));
-  assert.match(await run("Taking backups", placesOf(1), directory), /Continued.*Continued/s);
+  assert.match(await run("Taking backups", placesOf(1), directory), /Incremental backup.*Incremental backup/s);
   assert.match(await run("Archiving all the time", placesOf(1), directory), /archive\/[\w-]+: 0x0 to 0x1/);
   await run("Encryption", placesOf(2), directory);
-  assert.match(await run("Proving backups", placesOf(1), directory), /: whole, 7 znodes at 0x1/);
+  assert.match(await run("Proving backups", placesOf(1), directory), /: intact, 7 znodes at 0x1/);
 
   await asClient((zk) => zk.delete("/app/part"));
   assert.match(await run("Restoring a part", placesOf(1), directory), /\+ \/app\/part.*Nothing was changed.*changed/s);
   assert.equal(await part(), "changed");
 
-  // The empty snapshot with which a server begins names no members.
+  // A server's initial empty snapshot has no membership, so take a new one.
   const headers = { authorization: "digest super:secret" };
   await fetch(`http://127.0.0.1:${adminPort}/commands/snapshot?streaming=false`, { headers });
   await command("backup", first, "--to", join(directory, "later"));
 
   await Promise.all([1, 2, 3].map((id) => servers.kill(id)));
-  const strangers = join(directory, "strangers.cfg");
-  await writeFile(strangers, `dataDir=${join(directory, "strangers")}\nserver.1=elsewhere:2888:3888;2181\n`);
-  const refused = await command("restore", join(directory, "later"), "--to", strangers);
-  assert.match(`${refused.code} ${refused.err}`, /^1 .*does not look like the ensemble of this backup/);
+  const otherEnsemble = join(directory, "other.cfg");
+  await writeFile(otherEnsemble, `dataDir=${join(directory, "other")}\nserver.1=elsewhere:2888:3888;2181\n`);
+  const refused = await command("restore", join(directory, "later"), "--to", otherEnsemble);
+  assert.match(`${refused.code} ${refused.err}`, /^1 .*appears to be from a different ensemble/);
   for (const id of [1, 2, 3]) await run("Restoring an ensemble", placesOf(id), directory);
   await startAll();
   assert.equal(await part(), "changed");

@@ -1,4 +1,4 @@
-// What the words of `vivarium backup` and `vivarium restore` name: where data comes from, and where it goes to.
+// Resolves the arguments of `vivarium backup` and `vivarium restore`: the source, the destination and the key.
 
 import { readFile, stat } from "node:fs/promises";
 import type { VersionedMembership } from "@vivarium/core/protocol";
@@ -6,17 +6,14 @@ import { NodeDisk } from "@vivarium/core/runtime";
 import { BackupError, BackupKey, type LiveOrigin, liveOrigin, originOf } from "@vivarium/server/internal/backup";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { listLogs } from "@vivarium/server/internal/storage";
-import { type OptionSpec, UsageError } from "../../command-line.ts";
+import { UsageError } from "../../command-line.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
 import { serverOf } from "./server-status.ts";
 
-export const keyOption: OptionSpec = {
-  name: "key-file",
-  value: "FILE",
-  doc: "Encrypts, and opens what is encrypted: a file with 32 secret characters or more",
-};
-
-/** @param named the option or setting that names it. @throws UsageError, BackupError */
+/**
+ * @param named the option or setting that gave the file, for error messages
+ * @throws UsageError, BackupError
+ */
 export async function readKey(file: string | undefined, named = "--key-file"): Promise<BackupKey | null> {
   if (file === undefined) return null;
   const content = await readFile(file).catch((error: Error) => {
@@ -25,16 +22,16 @@ export async function readKey(file: string | undefined, named = "--key-file"): P
   return new BackupKey(content, file);
 }
 
-export interface DataPlace {
+export interface DataLocation {
   readonly dataDir: string;
   readonly dataLogDir: string;
-  /** Where a configuration was named. */
+  /** Set only if a configuration file was given. */
   readonly membership?: VersionedMembership;
   readonly snapRetainCount?: number;
 }
 
-/** A data directory, or the two of a configuration. */
-export async function readPlace(path: string): Promise<DataPlace> {
+/** Resolves a data directory or a configuration file to its dataDir and dataLogDir. */
+export async function readDataLocation(path: string): Promise<DataLocation> {
   return (await readConfig(path)) ?? { dataDir: path, dataLogDir: path };
 }
 
@@ -48,18 +45,18 @@ async function readConfig(path: string): Promise<ServerConfig | undefined> {
 export async function readOrigin(from: string, auth: string | undefined): Promise<LiveOrigin> {
   if (/^https?:\/\//.test(from)) return liveOrigin(from, auth === undefined ? null : `digest ${auth}`);
   const config = await readConfig(from);
-  const place: DataPlace = config ?? { dataDir: from, dataLogDir: from };
+  const place: DataLocation = config ?? { dataDir: from, dataLogDir: from };
   const origin = originOf(new NodeDisk(), place);
   if ((await stat(origin.snapshots).catch(() => null)) === null) {
     throw new BackupError(
-      `${from} is no server's data: there is no ${origin.snapshots}`,
-      "Name a data directory, a zoo.cfg, or an admin server: http://zk1:8080.",
+      `${from} is not a data directory: ${origin.snapshots} does not exist`,
+      "Pass a data directory, a zoo.cfg, or an admin server URL such as http://zk1:8080.",
     );
   }
   if (place.membership === undefined && (await listLogs(origin.disk, origin.logs)).length === 0) {
     throw new BackupError(
-      `${from} has no transaction log: if that is in a dataLogDir, a backup would lack all since the last snapshot`,
-      "Name the server's zoo.cfg.",
+      `${from} has no transaction log. If the log is in a separate dataLogDir, the backup would miss all writes since the last snapshot`,
+      "Pass the server's zoo.cfg instead.",
     );
   }
   const server = await serverOf(place.dataDir, config);

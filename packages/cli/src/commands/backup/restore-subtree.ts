@@ -1,7 +1,3 @@
-/**
- * A part of a backup goes into a live ensemble. What it needs is in the shell already: a snapshot's nodes as a file, the plan
- * that compares them with what there is, and `apply`, which makes it so.
- */
 import { createWriteStream } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -22,9 +18,9 @@ export interface RestoreSubtreeOptions {
   readonly subtree: string;
   readonly hosts: string;
   readonly isPruned: boolean;
-  /** Otherwise it is only shown. */
-  readonly isMeant: boolean;
-  readonly mayBeAnother: boolean;
+  /** If false, the changes are only shown. */
+  readonly isConfirmed: boolean;
+  readonly allowsOtherEnsemble: boolean;
   /** "user:PASSWORD" */
   readonly auth: string | undefined;
   /** Options of the shell, for TLS, SASL and tokens. */
@@ -33,7 +29,7 @@ export interface RestoreSubtreeOptions {
   readonly applyArguments: readonly string[];
 }
 
-/** What commands say on the way belongs to nobody here. */
+/** Collects the shell's output as a string. */
 class Collector extends Writable {
   text = "";
 
@@ -43,31 +39,35 @@ class Collector extends Writable {
   }
 }
 
+/**
+ * Restores one subtree of a backup into a running ensemble. It reuses the shell: `snapshot` exports the nodes to a
+ * file, `plan` compares that file with the live tree, and `apply` makes the changes.
+ */
 export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<ExitCode> {
-  const { tree, subtree, hosts, isPruned, isMeant, mayBeAnother, terminal } = options;
+  const { tree, subtree, hosts, isPruned, isConfirmed, allowsOtherEnsemble, terminal } = options;
   const directory = await mkdtemp(join(tmpdir(), "vivarium-restore-"));
   try {
     const [disk, clock] = [new NodeDisk(), new NodeClock()];
     const { path: snapshot } = await writePlainSnapshot(tree.snapshotSource(), { disk, clock, directory });
-    if (!mayBeAnother) await refuseAnother(options, snapshot);
+    if (!allowsOtherEnsemble) await requireSameEnsemble(options, snapshot);
     const file = join(directory, "backup.json");
     await writeSubtree(snapshot, subtree, file);
-    const change = isMeant ? ["apply", ...options.applyArguments].join(" ") : "plan";
+    const change = isConfirmed ? ["apply", ...options.applyArguments].join(" ") : "plan";
     const outcome = await inShell(options, [
       `${change} ${quoted(file)} --under ${quoted(subtree)}${isPruned ? " --prune" : ""}`,
     ]);
     const readable = (text: string) => text.replaceAll(file, "the backup");
-    terminal.print(readable(outcome.said));
-    if (outcome.complaints !== "") terminal.complain(readable(outcome.complaints));
+    terminal.print(readable(outcome.printed));
+    if (outcome.errorText !== "") terminal.complain(readable(outcome.errorText));
     if (outcome.exitCode !== 0) return ExitCode.unexpected;
-    if (!isMeant) terminal.print(`Nothing was changed. To make ${hosts} so, add --yes.\n`);
+    if (!isConfirmed) terminal.print(`Nothing was changed. To apply these changes to ${hosts}, add --yes.\n`);
     return ExitCode.ok;
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
 }
 
-/** Its nodes in the form that `plan` and `apply` read. */
+/** Exports the subtree in the format that `plan` and `apply` read. */
 async function writeSubtree(snapshot: string, subtree: string, file: string): Promise<void> {
   const output = createWriteStream(file, { mode: FileMode.secretFile });
   const errors = new Collector();
@@ -79,36 +79,38 @@ async function writeSubtree(snapshot: string, subtree: string, file: string): Pr
     errors,
   });
   await new Promise<void>((resolve) => output.end(resolve));
-  if (exitCode !== 0) throw new BackupError(`The backup has no node ${subtree} at that moment`, "Nothing was changed.");
+  if (exitCode !== 0) throw new BackupError(`The backup has no node ${subtree} at that restore point`, "Nothing was changed.");
 }
 
-/** One of the oldest nodes must be there with its birth, unless the backup has none that could be. */
-async function refuseAnother(options: RestoreSubtreeOptions, snapshot: string): Promise<void> {
+/**
+ * Checks that the backup is from this ensemble: one of its oldest nodes must still exist with the same czxid and ctime.
+ */
+async function requireSameEnsemble(options: RestoreSubtreeOptions, snapshot: string): Promise<void> {
   const file = { path: snapshot, zxid: 0, compression: Compression.none };
-  // What is to be restored may be gone altogether, and have been the oldest of all.
+  // The oldest nodes may all be in the subtree, which may have been deleted, so also check nodes outside it.
   const beside = await surveySnapshot(new NodeDisk(), file, (path) => !isBelow(path, options.subtree));
   const oldest = [...beside.oldest, ...(await surveySnapshot(new NodeDisk(), file)).oldest];
   if (oldest.length === 0) return;
-  const { said, exitCode, complaints } = await inShell(options, [
+  const { printed, exitCode, errorText } = await inShell(options, [
     "stat /",
     ...oldest.map(({ path }) => `stat ${quoted(path)}`),
   ]);
-  const births = said.split("\n").flatMap((line) => (line.startsWith('{"path"') ? [birthOf(JSON.parse(line))] : []));
-  // Not even the root: nobody answers.
-  if (births.length === 0) {
-    throw new BackupError(complaints.split("\n", 1)[0] || `exit code ${exitCode}`, "Nothing was changed.");
+  const creations = printed.split("\n").flatMap((line) => (line.startsWith('{"path"') ? [creationOf(JSON.parse(line))] : []));
+  // Even `stat /` failed, so no server is reachable.
+  if (creations.length === 0) {
+    throw new BackupError(errorText.split("\n", 1)[0] || `exit code ${exitCode}`, "Nothing was changed.");
   }
-  if (oldest.some((node) => births.includes(birthOf({ path: node.path, stat: node })))) return;
+  if (oldest.some((node) => creations.includes(creationOf({ path: node.path, stat: node })))) return;
   throw new BackupError(
-    `${options.hosts} does not look like the ensemble of this backup: none of its oldest nodes is there as it was`,
-    "Nothing was changed. If that is meant, or all of them were deleted, add --another-ensemble.",
+    `The backup appears to be from a different ensemble: none of its oldest nodes exists on ${options.hosts} with the same creation zxid and time`,
+    "Nothing was changed. If this is intended, or those nodes were all deleted, add --another-ensemble.",
   );
 }
 
-const birthOf = ({ path, stat }: { path: string; stat: { czxid: number; ctime: number } }) =>
+const creationOf = ({ path, stat }: { path: string; stat: { czxid: number; ctime: number } }) =>
   `${path} ${stat.czxid} ${stat.ctime}`;
 
-/** Runs commands as one who may write there. */
+/** Runs shell commands with the operator's credentials. */
 async function inShell({ hosts, auth, identity }: RestoreSubtreeOptions, lines: readonly string[]) {
   const [output, errors] = [new Collector(), new Collector()];
   const isData = lines[0]?.startsWith("stat ") === true;
@@ -119,5 +121,5 @@ async function inShell({ hosts, auth, identity }: RestoreSubtreeOptions, lines: 
     output,
     errors,
   });
-  return { exitCode, said: output.text, complaints: errors.text };
+  return { exitCode, printed: output.text, errorText: errors.text };
 }

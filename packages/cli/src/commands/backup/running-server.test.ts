@@ -10,16 +10,18 @@ import { CreateMode, connect } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/ensemble";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { logCommand } from "../files/log-command.ts";
-import { backupCommand } from "./backup-command.ts";
-import { restoreCommand } from "./restore-command.ts";
 import { openArchive } from "./server-archive.ts";
 
-async function run(command: typeof backupCommand, ...words: string[]) {
+const logCommand = cliCommand("log");
+const backupCommand = cliCommand("backup");
+const restoreCommand = cliCommand("restore");
+
+async function run(command: typeof backupCommand, ...args: string[]) {
   const terminal = new FakeTerminal();
-  const code = await command({ words, terminal, output: new PassThrough() });
-  return { code, out: terminal.printed, err: terminal.complaints };
+  const code = await command({ args, terminal, output: new PassThrough() });
+  return { code, out: terminal.printed, err: terminal.errors };
 }
 
 /** A server with ten sequential nodes under /log. */
@@ -47,14 +49,14 @@ async function start(t: TestContext) {
   return { config, server, hosts, zk, stop, append, entries, dataDir, folder: join(home, "backups") };
 }
 
-test("a restored subtree continues its sequence numbers, and undo writes them down", async (t) => {
+test("a restored subtree continues its sequence numbers, and log undo exports them", async (t) => {
   const { hosts, zk, append, entries, dataDir, folder } = await start(t);
-  // The names that remain do not show how far the counter was.
+  // The remaining names do not reveal the counter's value.
   for (const path of entries.slice(5)) await zk.delete(path);
   const trimmedAt = (await zk.exists("/log"))?.pzxid ?? 0;
   assert.equal((await run(backupCommand, dataDir, "--to", folder)).code, 0);
   for (const path of [...entries.slice(0, 5), "/log"]) await zk.delete(path);
-  const restored = await run(restoreCommand, folder, "--subtree", "/log", "--into", hosts, "--yes");
+  const restored = await run(restoreCommand, folder, "--subtree", "/log", "--server", hosts, "--yes");
   assert.equal(restored.code, 0, restored.err);
   assert.equal(await append(), "/log/e-0000000010");
   const undone = await run(logCommand, "undo", "/log", dataDir, "--to", `0x${trimmedAt.toString(16)}`);
@@ -90,7 +92,7 @@ test("the age of the archive is known before its first run, and after the metric
   await archive.close();
 });
 
-test("log undo --server brings back a sequence counter", async (t) => {
+test("log undo --server restores a sequence counter", async (t) => {
   const { hosts, zk, append, entries, dataDir } = await start(t);
   for (const path of entries) await zk.delete(path);
   const to = `0x${(await zk.exists("/log"))?.pzxid.toString(16)}`;

@@ -1,4 +1,3 @@
-/** The archive of a server, where its configuration asks for one. */
 
 import { type Logger, NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { Archive, BackupFolder, originOfServer } from "@vivarium/server/internal/backup";
@@ -6,6 +5,7 @@ import type { ServerConfig } from "@vivarium/server/internal/config";
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { readKey } from "./places.ts";
 
+/** Starts continuous archiving of a server's data into `path` (`archive.folder`). */
 export function openArchive(server: RunningServer, config: ServerConfig, logger: Logger, path: string): Archive {
   const disk = new NodeDisk();
   const clock = new NodeClock();

@@ -9,7 +9,7 @@ for (const [name, own, others, expected] of [
   ["a stopped member", null, [leader(9), follower(9)], null],
   ["a standalone server", { mode: "standalone", zxid: 7 }, [], { committed: 7, latest: 7 }],
   ["a lagging follower", follower(5), [leader(9), null], { committed: 5, latest: 9 }],
-  ["a follower whose leader does not answer", follower(5), [null, follower(5)], { committed: 5, latest: null }],
+  ["a follower whose leader does not respond", follower(5), [null, follower(5)], { committed: 5, latest: null }],
   ["a leader in a minority", leader(5), [null, null], { committed: 5, latest: null }],
   [
     "an observer, which is not a voter",
@@ -19,5 +19,5 @@ for (const [name, own, others, expected] of [
   ],
   ["a new epoch without a transaction", follower(5), [leader(2 ** 32), null], { committed: 5, latest: 5 }],
 ] as const) {
-  test(`what srvr shows about a data directory: ${name}`, () => assert.deepEqual(statusFrom(own, others), expected));
+  test(`backup source status from srvr: ${name}`, () => assert.deepEqual(statusFrom(own, others), expected));
 }

@@ -7,28 +7,28 @@ import { isEveryAddress } from "@vivarium/core/runtime";
 import type { Origin, OriginStatus } from "@vivarium/server/internal/backup";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { reachableAt } from "../reachable-at.ts";
-import { serverIn } from "../service/server-process.ts";
+import { serverPidFor } from "../service/server-process.ts";
 
-/** What a serving server answers to `srvr`. */
-export interface ServerAnswer {
+/** The mode and zxid from a server's `srvr` response. */
+export interface SrvrResponse {
   readonly mode: string;
   readonly zxid: Zxid;
 }
 
-/** What a backup can learn about a local data directory from its configuration, if one was named, and its server. */
+/** Describes a local data directory for a backup, using its configuration (if given) and its running server. */
 export async function serverOf(
   dataDir: string,
   config: ServerConfig | undefined,
 ): Promise<Pick<Origin, "isStandalone" | "status">> {
   const has = async (...names: string[]) => (await stat(join(dataDir, ...names)).catch(() => null)) !== null;
-  const isRunning = async () => (await serverIn(dataDir)) !== undefined;
+  const isRunning = async () => (await serverPidFor(dataDir)) !== undefined;
   // A running member has both files. A restored standalone server has only the epoch file.
   const isStandalone =
     config === undefined
       ? (await isRunning()) && !((await has("myid")) && (await has("version-2", "currentEpoch")))
       : !config.isDistributed;
   const status = async () => {
-    const answered = config === undefined ? null : await askMembers(config);
+    const answered = config === undefined ? null : await queryMembers(config);
     // A standalone server logs every write before it acknowledges it, so it is enough that it runs.
     return answered ?? (isStandalone && (await isRunning()) ? { committed: 0, latest: 0 } : null);
   };
@@ -36,7 +36,7 @@ export async function serverOf(
 }
 
 /** Null if the server is stopped, has no quorum, or has no plaintext client port. */
-async function askMembers(config: ServerConfig): Promise<OriginStatus | null> {
+async function queryMembers(config: ServerConfig): Promise<OriginStatus | null> {
   if (config.clientPort === undefined) return null;
   const { clientPort, clientPortAddress = "", membership, tickTimeMs } = config;
   const others = membership.members.filter(({ id, role }) => id !== config.id && role === "participant");
@@ -44,17 +44,17 @@ async function askMembers(config: ServerConfig): Promise<OriginStatus | null> {
     reachableAt({ host: clientPortAddress, port: clientPort }),
     ...others.map((member) => clientAddressOf(member, clientPort)),
   ];
-  const [own = null, ...answers] = await Promise.all(addresses.map((address) => ask(address, tickTimeMs)));
+  const [own = null, ...answers] = await Promise.all(addresses.map((address) => querySrvr(address, tickTimeMs)));
   return statusFrom(own, answers);
 }
 
 /**
- * A member cannot see that it lags, and a leader can be deposed without knowing it. So the latest zxid is known only if a
- * leader and a majority of the voters answer.
+ * Derives the status of a backup source from `srvr` responses. A member cannot see that it lags, and a leader can be
+ * deposed without knowing it. So the latest zxid is known only if a leader and a majority of the voters respond.
  *
- * @param others the answers of the other voters; null for one that does not serve
+ * @param others the responses of the other voters; null for a voter that is not serving
  */
-export function statusFrom(own: ServerAnswer | null, others: readonly (ServerAnswer | null)[]): OriginStatus | null {
+export function statusFrom(own: SrvrResponse | null, others: readonly (SrvrResponse | null)[]): OriginStatus | null {
   if (own === null) return null;
   if (own.mode === "standalone") return { committed: own.zxid, latest: own.zxid };
   const voters = own.mode === "observer" ? others : [own, ...others];
@@ -74,7 +74,7 @@ function clientAddressOf({ addresses, client }: Member, ownPort: number): string
   });
 }
 
-async function ask(address: string, timeoutMs: number): Promise<ServerAnswer | null> {
+async function querySrvr(address: string, timeoutMs: number): Promise<SrvrResponse | null> {
   const text = await fourLetterWord(address, "srvr", { timeoutMs }).catch(() => "");
   const mode = /^Mode: (standalone|leader|follower|observer)$/m.exec(text)?.[1];
   const zxid = /^Zxid: (0x[0-9a-f]+)$/m.exec(text)?.[1];

@@ -29,19 +29,19 @@ export async function verifyBackups(
   const failed: string[] = [];
   const unchecked: string[] = [];
   const record = (error: Error) => (error instanceof DamageError ? failed : unchecked).push(error.message);
-  // Before the backups are loaded, which can take long.
+  // Read the clock first, because loading the backups can take a long time.
   const nowMs = Date.now();
   const backups = await folder.backups(record);
   if (backups.length + failed.length + unchecked.length === 0) {
-    throw new BackupError(`${folder.path} holds no backup`, "Name the folder that `vivarium backup` has written to.");
+    throw new BackupError(`${folder.path} contains no backups`, "Pass the folder that `vivarium backup` wrote to.");
   }
   for (const backup of backups) {
     try {
-      const loaded = await loadBackup(backup, endOf(backup.manifest), (file) => progress.watch(file, 0));
+      const loaded = await loadBackup(backup, endOf(backup.manifest), (file) => progress.bar(file, 0));
       const { nodes, lastProcessedZxid } = loaded.tree;
       const content = `${nodes.size} znodes at 0x${zxidHex(lastProcessedZxid)}, ${loaded.replayed} transactions replayed`;
-      progress.end();
-      terminal.print(`${rangeOf(backup).trimStart()}: whole, ${content}\n`);
+      progress.clear();
+      terminal.print(`${rangeOf(backup).trimStart()}: intact, ${content}\n`);
     } catch (error) {
       if (!isExpected(error)) throw error;
       record(error);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ServerFacts } from "./ask-servers.ts";
+import type { ServerInfo } from "./ask-servers.ts";
 import { compareStates } from "./compare-members.ts";
 import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
 import type { MemberState } from "./member-states.ts";
@@ -8,13 +8,13 @@ import type { MemberState } from "./member-states.ts";
 /** Digests and node counts by zxid. */
 type Reported = readonly [digests: Record<number, number>, nodeCounts?: Record<number, number>];
 
-function serverOf(name: string, { metrics = {}, version = "3.9.5-vivarium-0.1.0" } = {}): ServerFacts {
-  const figures = new Map(Object.entries<number>(metrics));
+function serverOf(name: string, { metrics = {}, version = "3.9.5-vivarium-0.1.0" } = {}): ServerInfo {
+  const metrics = new Map(Object.entries<number>(metrics));
   return {
     name,
-    figures,
-    view: { isServing: true, version, state: "leader" } as ServerFacts["view"],
-  } as Partial<ServerFacts> as ServerFacts;
+    metrics,
+    view: { isServing: true, version, state: "leader" } as ServerInfo["view"],
+  } as Partial<ServerInfo> as ServerInfo;
 }
 
 function stateOf([digests, nodeCounts = {}]: Reported, index: number): MemberState {
@@ -29,10 +29,10 @@ function stateOf([digests, nodeCounts = {}]: Reported, index: number): MemberSta
 const comparisons: readonly [about: string, members: readonly Reported[], differs: string, uncompared: string][] = [
   ["all agree", [[{ 5: 1 }], [{ 5: 1 }], [{ 5: 1 }]], "", ""],
   ["a standalone server has no peer", [[{}]], "", ""],
-  ["the first member is the odd one", [[{ 5: 2 }], [{ 5: 1 }], [{ 5: 1 }]], "a", ""],
-  ["one has no digests", [[{}], [{ 5: 1 }], [{ 5: 1 }]], "", "a"],
-  ["none has digests", [[{}], [{}], [{}]], "", "bc"],
-  ["one has digests only at other zxids", [[{ 5: 1 }], [{ 5: 1 }], [{ 6: 1 }]], "", "c"],
+  ["the first member differs from the others", [[{ 5: 2 }], [{ 5: 1 }], [{ 5: 1 }]], "a", ""],
+  ["one member has no digests", [[{}], [{ 5: 1 }], [{ 5: 1 }]], "", "a"],
+  ["no member has digests", [[{}], [{}], [{}]], "", "bc"],
+  ["one member has digests only at other zxids", [[{ 5: 1 }], [{ 5: 1 }], [{ 6: 1 }]], "", "c"],
   [
     "busy members are at different zxids",
     [
@@ -66,7 +66,7 @@ const comparisons: readonly [about: string, members: readonly Reported[], differ
 for (const [about, members, differs, uncompared] of comparisons) {
   test(`members are compared when ${about}`, () => {
     const result = compareStates(members.map(stateOf));
-    const names = (servers: readonly ServerFacts[]) => servers.map(({ name }) => name).join("");
+    const names = (servers: readonly ServerInfo[]) => servers.map(({ name }) => name).join("");
     assert.deepEqual(
       [names(result.differences.map(({ other }) => other)), names(result.uncompared)],
       [differs, uncompared],

@@ -1,42 +1,42 @@
-/**
- * Compares the trees of live members by their digests and node counts at a common zxid. Where two differ, their nodes
- * are read to name the paths.
- */
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
 import { zxidText } from "@vivarium/server/internal/data-files";
-import type { ServerFacts } from "./ask-servers.ts";
+import type { ServerInfo } from "./ask-servers.ts";
 import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
 import type { MemberState } from "./member-states.ts";
 import { walkTree } from "./walk-tree.ts";
 
 /** How many differing paths are listed. */
-const TOLD = 10;
+const MAX_LISTED_PATHS = 10;
 
 /** Two members whose trees differ. */
 export interface Difference {
-  readonly one: ServerFacts;
-  readonly other: ServerFacts;
+  readonly one: ServerInfo;
+  readonly other: ServerInfo;
   readonly evidence: readonly string[];
 }
 
+/**
+ * Compares the trees of live members by their digests and node counts at a common zxid. If two members differ, it reads
+ * their nodes to find the differing paths.
+ */
 export async function compareMembers(
   members: readonly MemberState[],
-  options: { readonly identity: ClientOptions; readonly most: number },
+  options: { readonly identity: ClientOptions; readonly limit: number },
 ): Promise<Diagnosis> {
   const { differences, uncompared } = compareStates(members);
   const findings: Finding[] = [];
   for (const { one, other, evidence } of differences) {
     const paths = await differingNodes(one, other, options).catch((error: Error) => [`(${error.message})`]);
     findings.push({
-      kind: "unequal-data",
+      kind: "data-mismatch",
       severity: "error",
       where: `${one.name}, ${other.name}`,
-      cause: "These servers do not hold the same data: what clients read depends on where they are connected.",
+      cause: "These servers hold different data, so clients get different results depending on the server.",
       evidence: [
         ...evidence,
-        ...paths.slice(0, TOLD).map((path) => `They differ in ${path}`),
-        ...(paths.length > TOLD ? [`and ${paths.length - TOLD} more.`] : []),
+        ...paths.slice(0, MAX_LISTED_PATHS).map((path) => `They differ in ${path}`),
+        ...(paths.length > MAX_LISTED_PATHS ? [`and ${paths.length - MAX_LISTED_PATHS} more.`] : []),
       ],
       remedy: `Back up both, then decide which is right: usually the one that a quorum agrees with. ${REPAIR_ADVICE}`,
     });
@@ -51,10 +51,10 @@ export async function compareMembers(
 /** Compares every member with the largest group of members that agree. A member without a digest is never "equal". */
 export function compareStates(members: readonly MemberState[]): {
   differences: Difference[];
-  uncompared: ServerFacts[];
+  uncompared: ServerInfo[];
 } {
   const differences: Difference[] = [];
-  const uncompared: ServerFacts[] = [];
+  const uncompared: ServerInfo[] = [];
   const groups = members
     .toSorted((a, b) => b.digests.size - a.digests.size)
     .map((first) => [first, ...members.filter((other) => other !== first && compare(first, other)?.length === 0)]);
@@ -80,7 +80,7 @@ function compare(one: MemberState, other: MemberState): string[] | undefined {
   const digests = newestCommon(one.digests, other.digests);
   if (digests !== undefined && digests.one !== digests.other) {
     const [here, there] = [digests.one.toString(16), digests.other.toString(16)];
-    evidence.push(`After transaction ${zxidText(digests.zxid)} the digest of ${a} is ${here}, that of ${b} ${there}.`);
+    evidence.push(`After transaction ${zxidText(digests.zxid)}, ${a} has digest ${here} and ${b} has digest ${there}.`);
   }
   const counts = newestCommon(one.nodeCounts, other.nodeCounts);
   if (counts !== undefined && counts.one !== counts.other) {
@@ -97,27 +97,27 @@ function newestCommon<T>(ones: ReadonlyMap<number, T>, others: ReadonlyMap<numbe
 }
 
 async function differingNodes(
-  one: ServerFacts,
-  other: ServerFacts,
-  { identity, most }: { readonly identity: ClientOptions; readonly most: number },
+  one: ServerInfo,
+  other: ServerInfo,
+  { identity, limit }: { readonly identity: ClientOptions; readonly limit: number },
 ): Promise<string[]> {
-  const look = async () => {
-    const [here, there] = await Promise.all([nodesOf(one, identity, most), nodesOf(other, identity, most)]);
+  const scan = async () => {
+    const [here, there] = await Promise.all([nodesOf(one, identity, limit), nodesOf(other, identity, limit)]);
     const paths = [...new Set([...here.keys(), ...there.keys()])].filter((path) => here.get(path) !== there.get(path));
     return new Map(paths.map((path) => [path, `${here.get(path)} ${there.get(path)}`]));
   };
-  // What clients write meanwhile differs too, but not twice in the same way.
-  const [first, second] = [await look(), await look()];
+  // Concurrent writes also cause differences, so keep only those that are identical in two scans.
+  const [first, second] = [await scan(), await scan()];
   return [...first.keys()].filter((path) => first.get(path) === second.get(path)).sort();
 }
 
-/** What each node is, in a line. */
-async function nodesOf({ view }: ServerFacts, identity: ClientOptions, most: number): Promise<Map<string, string>> {
+/** Returns a fingerprint of each node's Stat and data, by path. */
+async function nodesOf({ view }: ServerInfo, identity: ClientOptions, limit: number): Promise<Map<string, string>> {
   const zk = new ZooKeeper(String(view.client), identity);
   try {
     await zk.sync("/");
     const nodes = new Map<string, string>();
-    for await (const batch of walkTree(zk, { most })) {
+    for await (const batch of walkTree(zk, { limit })) {
       const contents = await Promise.all(batch.map(({ path }) => zk.getData(path).catch(() => undefined)));
       for (const [index, { path, stat }] of batch.entries()) {
         const data = createHash("sha256")

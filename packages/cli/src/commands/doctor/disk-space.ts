@@ -1,37 +1,37 @@
-/** Whether a disk fills up, and when it is full. */
 import { bytesText, type Finding, plural } from "./finding.ts";
 
-export interface DirectoryFacts {
+export interface DirectoryInfo {
   readonly directory: string;
   /** Logs and snapshots. */
   readonly files: readonly { readonly sizeBytes: number; readonly modifiedMs: number }[];
   readonly snapshotCount: number;
   readonly freeBytes: number;
   readonly totalBytes: number;
-  /** Undefined when no configuration says. */
+  /** Whether autopurge is enabled. Undefined if no configuration file was given. */
   readonly isPurged: boolean | undefined;
   readonly nowMs: number;
 }
 
 const DAY_MS = 24 * 3600 * 1000;
 const HOUR_MS = 3600 * 1000;
-/** With less of both, a look is worth it, whoever fills the disk. */
-const LEAST_FREE_SHARE = 0.1;
-const LEAST_FREE_BYTES = 10 * 1024 ** 3;
-/** Of the time that counts for the rate. */
-const LOOKED_BACK_MS = 7 * DAY_MS;
-/** How long there is to do something about it. */
+/** Free space below both of these limits is reported, regardless of the write rate. */
+const MIN_FREE_RATIO = 0.1;
+const MIN_FREE_BYTES = 10 * 1024 ** 3;
+/** The period over which the write rate is measured. */
+const RATE_WINDOW_MS = 7 * DAY_MS;
+/** A disk that will be full within this time is reported. */
 const SOON_MS = 30 * DAY_MS;
-/** Somebody who purges keeps 3, unless autopurge.snapRetainCount says more. */
+/** This many snapshots suggest that purging is off: autopurge.snapRetainCount defaults to 3. */
 const MANY_SNAPSHOTS = 20;
 
-export function diskFindings(facts: DirectoryFacts): Finding[] {
-  const { directory, freeBytes, totalBytes, snapshotCount, isPurged, nowMs } = facts;
+/** Reports a disk that is filling up, with an estimate of when it will be full, and snapshots that are not purged. */
+export function diskFindings(info: DirectoryInfo): Finding[] {
+  const { directory, freeBytes, totalBytes, snapshotCount, isPurged, nowMs } = info;
   const findings: Finding[] = [];
-  const fullAt = isPurged === true ? undefined : fullAtMs(facts);
+  const fullAt = isPurged === true ? undefined : fullAtMs(info);
   const isSoon = fullAt !== undefined && fullAt - nowMs < SOON_MS;
   const space = `${bytesText(freeBytes)} of ${bytesText(totalBytes)} are free.`;
-  if (isSoon || freeBytes < Math.min(LEAST_FREE_BYTES, LEAST_FREE_SHARE * totalBytes)) {
+  if (isSoon || freeBytes < Math.min(MIN_FREE_BYTES, MIN_FREE_RATIO * totalBytes)) {
     const date = !isSoon ? undefined : new Date(fullAt).toISOString().slice(0, 16).replace("T", " ");
     findings.push({
       kind: "disk-full",
@@ -39,37 +39,37 @@ export function diskFindings(facts: DirectoryFacts): Finding[] {
       where: directory,
       cause:
         date === undefined
-          ? "The disk is nearly full. Without space a server ends."
-          : `At this rate the disk is full on ${date} UTC. Without space a server ends.`,
+          ? "The disk is nearly full. The server exits when it runs out of space."
+          : `At the current rate, the disk will be full on ${date} UTC. The server exits when it runs out of space.`,
       evidence: [
         space,
-        ...(fullAt === undefined ? [] : [`${bytesText(rateOf(facts) * DAY_MS)} are written in a day.`]),
+        ...(fullAt === undefined ? [] : [`${bytesText(rateOf(info) * DAY_MS)} are written per day.`]),
       ],
-      remedy: "Write autopurge.purgeInterval=1 if it is off, delete what is not ZooKeeper's, or move to a larger disk.",
+      remedy: "Set autopurge.purgeInterval=1 if purging is off, delete files that do not belong to ZooKeeper, or use a larger disk.",
     });
   }
   if (isPurged === undefined && snapshotCount >= MANY_SNAPSHOTS) {
     findings.push({
-      kind: "purge-off",
+      kind: "autopurge-disabled",
       severity: "warning",
       where: directory,
-      cause: "Old snapshots and logs seem never to be deleted.",
+      cause: "Old snapshots and logs do not appear to be purged.",
       evidence: [`There are ${plural(snapshotCount, "snapshot")}.`],
-      remedy: "Write autopurge.purgeInterval=1 into zoo.cfg, and restart the server.",
+      remedy: "Set autopurge.purgeInterval=1 in zoo.cfg, and restart the server.",
     });
   }
   return findings;
 }
 
-/** Undefined when there are too few files to tell. */
-function fullAtMs(facts: DirectoryFacts): number | undefined {
-  const rate = rateOf(facts);
-  return rate === 0 ? undefined : facts.nowMs + facts.freeBytes / rate;
+/** Estimates when the disk will be full. Undefined if there are too few recent files. */
+function fullAtMs(info: DirectoryInfo): number | undefined {
+  const rate = rateOf(info);
+  return rate === 0 ? undefined : info.nowMs + info.freeBytes / rate;
 }
 
-/** Bytes a millisecond: what was written lately, since the first of these files. */
-function rateOf({ files, nowMs }: DirectoryFacts): number {
-  const recent = files.filter(({ modifiedMs }) => nowMs - modifiedMs < LOOKED_BACK_MS);
+/** The write rate in bytes per millisecond, estimated from the recently modified files. */
+function rateOf({ files, nowMs }: DirectoryInfo): number {
+  const recent = files.filter(({ modifiedMs }) => nowMs - modifiedMs < RATE_WINDOW_MS);
   const sinceMs = nowMs - Math.min(...recent.map(({ modifiedMs }) => modifiedMs));
   if (recent.length < 2 || sinceMs < HOUR_MS) return 0;
   return recent.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) / sinceMs;

@@ -1,4 +1,5 @@
-// `vivarium doctor HOSTS` on three servers: nothing while they are well, and then each trouble that is planted.
+// Tests `vivarium doctor HOSTS` on three servers: no findings while they are healthy, and one for each injected
+// problem.
 
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
@@ -12,12 +13,14 @@ import { NodeClock, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
 import { Mutex } from "@vivarium/recipes";
 import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
 import { LoadSession } from "../../load-generator/index.ts";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { SlowDisk } from "../../testing/slow-disk.ts";
-import { doctorCommand } from "./doctor-command.ts";
 import type { Diagnosis } from "./finding.ts";
 
-/** Addresses of this machine, so that all can have the same ports. */
+const doctorCommand = cliCommand("doctor");
+
+/** Each server gets its own loopback address, so that all can use the same ports. */
 const network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;
 const hosts = [1, 2, 3].map((id) => `${network}.${id}:2181`);
 const serverLines = [1, 2, 3].map((id) => `server.${id}=${network}.${id}:2888:3888;${network}.${id}:2181`);
@@ -30,9 +33,9 @@ maxClientCnxns=20
 session.generateSecret=true
 `;
 
-async function examine(...words: string[]): Promise<Diagnosis & { readonly code: number }> {
+async function examine(...args: string[]): Promise<Diagnosis & { readonly code: number }> {
   const terminal = new FakeTerminal();
-  const code = await doctorCommand({ words: [...words, "--json"], terminal });
+  const code = await doctorCommand({ args: [...args, "--json"], terminal });
   return { code, ...(JSON.parse(terminal.printed) as Diagnosis) };
 }
 
@@ -66,10 +69,10 @@ async function starter(t: TestContext) {
 /** Only Linux has all of 127.0.0.0/8. */
 const onLinux = { skip: process.platform !== "linux", timeout: 600_000 };
 
-test("a healthy ensemble has no trouble, and each that is planted is found", onLinux, async (t) => {
+test("a healthy ensemble has no findings, and each injected problem is found", onLinux, async (t) => {
   const start = await starter(t);
   const [, , third] = await Promise.all([start(1), start(2), start(3)]);
-  // Not at the first, which is to be near its limit of connections, but not so near that it turns the doctor away.
+  // Avoid server 1: a subtest takes it close to its connection limit, and the doctor must still be able to connect.
   const clients = await Promise.all([0, 1].map(() => connect(hosts[1] as string)));
   for (const host of hosts) await (await connect(host)).close();
   t.after(() => Promise.all(clients.map((client) => client.close())));
@@ -78,13 +81,13 @@ test("a healthy ensemble has no trouble, and each that is planted is found", onL
   const healthy = await examine(hosts.join());
   assert.deepEqual(healthy, { code: 0, findings: [], notes: [] });
 
-  await t.test("in a named server that the membership does not list", async () => {
+  await t.test("a stopped server that is not in the membership", async () => {
     const stopped = `${network}.4:2181`;
     const { code, findings } = await examine([...hosts, stopped].join());
     assert.deepEqual([code, findings.map(({ kind, where }) => [kind, where])], [1, [["not-serving", stopped]]]);
   });
 
-  await t.test("in the tree and among clients", async () => {
+  await t.test("problems in the tree and with clients", async () => {
     const names = Array.from({ length: 800 }, (_, index) => `/app/${"n".repeat(1000)}${index}`);
     await Promise.all(names.map((name) => zk.create(name)));
     await zk.create("/large", "x".repeat(800_000));
@@ -101,33 +104,33 @@ test("a healthy ensemble has no trouble, and each that is planted is found", onL
     const node = { path: "/left", data: new Uint8Array(), acl: [...OPEN_ACL_UNSAFE], flags: 1 };
     await leaving.call(OpCode.create, (writer) => CreateRequest.write(writer, node));
     leaving.drop();
-    await zk.setData("/app", "by now its server has noticed");
+    await zk.setData("/app", "a write, so that the server notices the dropped connection");
 
     const found = await examine(hosts.join());
-    assert.deepEqual(kindsOf(found), ["connections", "deadlock", "large-node", "many-children", "stuck-ephemerals"]);
-    assert.deepEqual(found.findings.find(({ kind }) => kind === "stuck-ephemerals")?.where, "/left");
-    assert.ok(kindsOf(await examine(hosts.join(), "--nodes", "2")).includes("many-children"), "by the parent alone");
+    assert.deepEqual(kindsOf(found), ["connections", "deadlock", "large-node", "many-children", "orphaned-ephemerals"]);
+    assert.deepEqual(found.findings.find(({ kind }) => kind === "orphaned-ephemerals")?.where, "/left");
+    assert.ok(kindsOf(await examine(hosts.join(), "--nodes", "2")).includes("many-children"), "found by scanning only the parent");
     stop.abort();
     await Promise.all(waiting);
     for (const handle of held) await handle.release();
     await Promise.all(sessions.slice(1).map((session) => session.close()));
   });
 
-  await t.test("in one of the servers", async () => {
+  await t.test("problems on one server", async () => {
     await third.stop();
     assert.deepEqual(
-      kindsOf(await examine(hosts.join())).filter((kind) => !/node|children|stuck/.test(kind)),
+      kindsOf(await examine(hosts.join())).filter((kind) => !/node|children|orphaned/.test(kind)),
       ["not-serving"],
     );
     const disk = new SlowDisk();
     disk.syncDelayMs = 40;
-    const spoilt = await start(3, "syncLimit=77\nmemoryLimit=1000000\ndigest.onMismatch=log\n", {
+    const faulty = await start(3, "syncLimit=77\nmemoryLimit=1000000\ndigest.onMismatch=log\n", {
       clock: new FastClock(),
       disk,
     });
     const direct = await connect(hosts[2] as string);
     t.after(() => direct.close());
-    const { tree } = spoilt.server;
+    const { tree } = faulty.server;
     const zxid = tree.lastProcessedZxid;
     const header = { clientId: 0n, cxid: 0, zxid, time: 1, type: OpCode.setData };
     tree.apply({
@@ -135,22 +138,22 @@ test("a healthy ensemble has no trouble, and each that is planted is found", onL
       body: { type: OpCode.setData, path: "/app", data: Buffer.from("ill"), version: 9 },
       digest: null,
     });
-    // Digests of every 128th transaction are kept, and a few syncs say little about a disk.
-    const { fsync } = spoilt.facts().stats;
+    // Only every 128th transaction's digest is kept, and the slow-fsync check needs at least 20 samples.
+    const { fsync } = faulty.facts().stats;
     for (let count = 0; count < 130 || fsync.count < 20; count++) await zk.setData("/large", "small");
     await direct.sync("/");
     const found = await examine(hosts.join());
     const kinds = kindsOf(found);
-    for (const kind of ["clocks", "configuration-differs", "digest-mismatch", "memory", "slow-fsync", "unequal-data"]) {
+    for (const kind of ["clock-skew", "configuration-differs", "digest-mismatch", "memory", "slow-fsync", "data-mismatch"]) {
       assert.ok(kinds.includes(kind), `${kind} is not among ${kinds}`);
     }
-    const unequal = found.findings.find(({ kind }) => kind === "unequal-data");
+    const unequal = found.findings.find(({ kind }) => kind === "data-mismatch");
     assert.match(String(unequal?.evidence), /They differ in \/app\b/);
   });
 });
 
 test(
-  "busy members are healthy, one without digests is not checked, and a quarantined one is named",
+  "busy members are healthy, a member without digests is unchecked, and a quarantined member is reported",
   onLinux,
   async (t) => {
     const start = await starter(t);

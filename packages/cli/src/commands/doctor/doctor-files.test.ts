@@ -1,4 +1,4 @@
-// `vivarium doctor` on configuration files and data directories, healthy and with a trouble in each.
+// Tests `vivarium doctor` on configuration files and data directories, both healthy and with injected problems.
 
 import assert from "node:assert/strict";
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -9,24 +9,26 @@ import { buffer, number, ustring } from "@vivarium/core/jute";
 import { OPEN_ACL_UNSAFE, type SnapshotSource, StatPersisted } from "@vivarium/core/protocol";
 import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { Compression, writeSnapshot } from "@vivarium/server/internal/storage";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import type { ServerFacts } from "./ask-servers.ts";
+import type { ServerInfo } from "./ask-servers.ts";
 import { diskFindings } from "./disk-space.ts";
-import { doctorCommand } from "./doctor-command.ts";
 import type { Diagnosis } from "./finding.ts";
 import { serverChecks } from "./server-findings.ts";
 
+const doctorCommand = cliCommand("doctor");
+
 const sample = new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url);
 
-async function examine(...words: string[]): Promise<{ code: number; kinds: string[]; text: string }> {
+async function examine(...args: string[]): Promise<{ code: number; kinds: string[]; text: string }> {
   const terminal = new FakeTerminal();
-  const code = await doctorCommand({ words: [...words, "--json"], terminal });
-  // How full this machine's disk is, is not for a test to say.
+  const code = await doctorCommand({ args: [...args, "--json"], terminal });
+  // Ignore disk-full, which depends on the test machine.
   const found = (JSON.parse(terminal.printed) as Diagnosis).findings.filter(({ kind }) => kind !== "disk-full");
   return { code, kinds: found.map(({ kind }) => kind).sort(), text: JSON.stringify(found) };
 }
 
-/** A folder with a copy of what an Apache server has written, below `data`. */
+/** Creates a folder whose `data` directory is a copy of files written by Apache ZooKeeper. */
 async function folderWithData(t: TestContext): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-doctor-"));
   t.after(() => rm(folder, { recursive: true }));
@@ -34,15 +36,15 @@ async function folderWithData(t: TestContext): Promise<string> {
   return folder;
 }
 
-async function spoil(path: string): Promise<void> {
+async function corrupt(path: string): Promise<void> {
   const bytes = await readFile(path);
   const at = 600;
   bytes[at] = (bytes[at] as number) ^ 1;
   await writeFile(path, bytes);
 }
 
-/** An ephemeral node whose session is over. */
-async function strayNode(directory: string): Promise<void> {
+/** Writes a snapshot with an ephemeral node whose session no longer exists. */
+async function writeOrphanedEphemeral(directory: string): Promise<void> {
   await rm(directory, { recursive: true });
   await mkdir(directory);
   const stat = { czxid: 1, mzxid: 1, ctime: 1, mtime: 1, version: 0, cversion: 0, aversion: 0, pzxid: 1 };
@@ -73,11 +75,11 @@ async function strayNode(directory: string): Promise<void> {
   await writeSnapshot(source, { ...options, directory, signal, disk: new NodeDisk(), clock: new NodeClock() });
 }
 
-const plants: readonly [about: string, plant: (directory: string) => Promise<void>, kinds: readonly string[]][] = [
+const injections: readonly [about: string, inject: (directory: string) => Promise<void>, kinds: readonly string[]][] = [
   ["nothing", async () => {}, []],
-  ["a damaged log", (directory) => spoil(join(directory, "log.21")), ["damaged-log"]],
-  ["a log that is gone", (directory) => rm(join(directory, "log.11")), ["damaged-log"]],
-  ["a damaged snapshot", (directory) => spoil(join(directory, "snapshot.1f")), ["damaged-snapshot"]],
+  ["a damaged log", (directory) => corrupt(join(directory, "log.21")), ["damaged-log"]],
+  ["a missing log", (directory) => rm(join(directory, "log.11")), ["damaged-log"]],
+  ["a damaged snapshot", (directory) => corrupt(join(directory, "snapshot.1f")), ["damaged-snapshot"]],
   [
     "logs without a snapshot",
     async (directory) => {
@@ -86,33 +88,33 @@ const plants: readonly [about: string, plant: (directory: string) => Promise<voi
     ["damaged-files"],
   ],
   [
-    "snapshots that nobody deletes",
+    "snapshots that are never purged",
     async (directory) => {
       for (let at = 2; at < 0x14; at++)
         await cp(join(directory, "snapshot.0"), join(directory, `snapshot.${at.toString(16)}`));
     },
-    ["purge-off"],
+    ["autopurge-disabled"],
   ],
-  ["an ephemeral node without its session", strayNode, ["stuck-ephemerals"]],
+  ["an ephemeral node without its session", writeOrphanedEphemeral, ["orphaned-ephemerals"]],
 ];
 
-for (const [about, plant, kinds] of plants) {
-  test(`in a data directory it finds ${about}`, async (t) => {
+for (const [about, inject, kinds] of injections) {
+  test(`checking a data directory finds ${about}`, async (t) => {
     const folder = await folderWithData(t);
-    await plant(join(folder, "data", "version-2"));
+    await inject(join(folder, "data", "version-2"));
     const found = await examine(join(folder, "data"));
     assert.deepEqual(found.kinds, kinds, found.text);
   });
 }
 
-test("configurations are checked, alone and beside each other", async (t) => {
+test("configuration files are checked individually and compared with each other", async (t) => {
   const folder = await folderWithData(t);
   const write = async (name: string, ...lines: string[]): Promise<string> => {
     const home = join(folder, name);
     await mkdir(home);
     await writeFile(join(home, "myid"), name.slice(-1));
     const file = join(folder, `${name}.cfg`);
-    // Port 1 is nobody's.
+    // Nothing listens on port 1.
     await writeFile(file, [`dataDir=${home}`, "clientPort=1", "autopurge.purgeInterval=1", ...lines].join("\n"));
     return file;
   };
@@ -127,39 +129,38 @@ test("configurations are checked, alone and beside each other", async (t) => {
   const differing = await examine(good, odd);
   assert.deepEqual(differing.kinds, ["configuration-differs"]);
   assert.match(differing.text, /tickTime/);
-  assert.match((await examine(good, await write("twin-1", ...members))).text, /Two servers have the number 1/);
+  assert.match((await examine(good, await write("twin-1", ...members))).text, /Two servers have the ID 1/);
   assert.deepEqual((await examine(await write("off-1", "autopurge.purgeInterval=0"))).kinds, [
-    "configuration",
-    "purge-off",
+    "autopurge-disabled", "configuration",
   ]);
   const wrong = await examine(await write("wrong-1", "tickTime=soon"));
   assert.deepEqual([wrong.code, wrong.kinds], [1, ["configuration"]]);
 });
 
-test("a disk that fills up is told with the date when it is full", () => {
+test("a disk that is filling up is reported with the date when it will be full", () => {
   const day = 24 * 3600 * 1000;
   const nowMs = Date.parse("2026-12-24T12:00:00Z");
   const file = (age: number) => ({ sizeBytes: 1e9, modifiedMs: nowMs - age * day });
-  const facts = { directory: "/data", snapshotCount: 3, totalBytes: 100e9, isPurged: false, nowMs };
+  const info = { directory: "/data", snapshotCount: 3, totalBytes: 100e9, isPurged: false, nowMs };
   const files = [file(0), file(1), file(2), file(9)];
-  const [soon] = diskFindings({ ...facts, files, freeBytes: 15e9 });
+  const [soon] = diskFindings({ ...info, files, freeBytes: 15e9 });
   assert.match(soon?.cause ?? "", /full on 2027-01-03 12:00 UTC/);
-  assert.deepEqual(diskFindings({ ...facts, files, freeBytes: 99e9 }), []);
-  assert.deepEqual(diskFindings({ ...facts, files, freeBytes: 15e9, isPurged: true }), []);
-  assert.match(diskFindings({ ...facts, files, freeBytes: 5e9, isPurged: true })[0]?.cause ?? "", /nearly full/);
+  assert.deepEqual(diskFindings({ ...info, files, freeBytes: 99e9 }), []);
+  assert.deepEqual(diskFindings({ ...info, files, freeBytes: 15e9, isPurged: true }), []);
+  assert.match(diskFindings({ ...info, files, freeBytes: 5e9, isPurged: true })[0]?.cause ?? "", /nearly full/);
 });
 
-/** What cannot be planted without harm to the machine that runs this. */
-const figures: readonly [kind: string, figures: Readonly<Record<string, number>>, lag?: number][] = [
+/** Problems that cannot be injected without harming the test machine. */
+const cases: readonly [kind: string, cases: Readonly<Record<string, number>>, lag?: number][] = [
   ["lag", {}, 5000],
   ["file-descriptors", { open_file_descriptor_count: 900, max_file_descriptor_count: 1000 }],
   ["watches", { watch_count: 3_000_000 }],
-  ["clocks", { min_proposal_latency: 5000, cnt_proposal_latency: 50 }],
+  ["clock-skew", { min_proposal_latency: 5000, cnt_proposal_latency: 50 }],
 ];
 
-for (const [kind, values, lag = 0] of figures) {
-  test(`figures tell of ${kind}`, () => {
-    const view = { id: 1, client: "zk1:2181", isServing: true, lag, state: "follower" } as ServerFacts["view"];
+for (const [kind, values, lag = 0] of cases) {
+  test(`metrics reveal the problem ${kind}`, () => {
+    const view = { id: 1, client: "zk1:2181", isServing: true, lag, state: "follower" } as ServerInfo["view"];
     const none = {
       settings: new Map(),
       digests: new Map(),
@@ -168,9 +169,9 @@ for (const [kind, values, lag = 0] of figures) {
       clients: [],
       refused: [],
     };
-    const facts = { ...none, view, name: "server 1", clock: undefined, figures: new Map(Object.entries(values)) };
+    const info = { ...none, view, name: "server 1", clock: undefined, cases: new Map(Object.entries(values)) };
     assert.deepEqual(
-      serverChecks.flatMap((check) => check([facts])).map((finding) => finding.kind),
+      serverChecks.flatMap((check) => check([info])).map((finding) => finding.kind),
       [kind],
     );
   });

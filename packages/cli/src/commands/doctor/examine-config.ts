@@ -1,4 +1,4 @@
-/** What is wrong with configuration files: each in itself, and those of members beside each other. */
+/** Checks configuration files individually, and compares those of the members of an ensemble. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { isEveryAddress } from "@vivarium/core/runtime";
@@ -8,11 +8,11 @@ import { environmentFilesBeside } from "../environment/environment-files.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
 
 export interface ExaminedConfig extends Diagnosis {
-  /** Undefined when it cannot be used. */
+  /** Undefined if the file is invalid. */
   readonly config: ServerConfig | undefined;
 }
 
-/** @param isCompared with others, so that it may have been copied from another machine */
+/** @param isCompared whether several files are compared, in which case this one may be a copy from another machine */
 export async function examineConfig(file: string, isCompared: boolean): Promise<ExaminedConfig> {
   const examined = await examineFile(file, isCompared);
   const scripts = environmentFilesBeside(file);
@@ -26,7 +26,7 @@ async function examineFile(file: string, isCompared: boolean): Promise<ExaminedC
     const { config, warnings } = await loadConfig({ file, assumesId: isCompared });
     const findings = [...warnings.map((problem) => findingOf(problem, file, "warning")), ...purgeOf(config, file)];
     if (!config.isDistributed || existsSync(join(config.dataDir, "myid"))) return { config, findings, notes: [] };
-    const notes = [`${file}: there is no myid in ${config.dataDir}, so it is taken for a copy from another machine.`];
+    const notes = [`${file}: ${config.dataDir} has no myid, so the file is treated as a copy from another machine.`];
     return { config: { ...config, id: undefined }, findings, notes };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
@@ -40,7 +40,7 @@ function findingOf(problem: ConfigProblem, file: string, severity: Finding["seve
     kind: "configuration",
     severity,
     where: line === undefined ? file : `${file}:${line}`,
-    cause: severity === "error" ? `No server can start with it: ${key}: ${message}.` : `${key}: ${message}.`,
+    cause: severity === "error" ? `A server cannot start with this file: ${key}: ${message}.` : `${key}: ${message}.`,
     evidence: [formatProblem({ ...problem, hint: "" })],
     remedy: hint === "" ? "Correct that line." : hint,
   };
@@ -50,17 +50,17 @@ function purgeOf(config: ServerConfig, file: string): Finding[] {
   if (config.autopurgePurgeIntervalHours > 0) return [];
   return [
     {
-      kind: "purge-off",
+      kind: "autopurge-disabled",
       severity: "warning",
       where: file,
-      cause: "Old snapshots and logs are never deleted, and fill the disk in the end.",
+      cause: "Old snapshots and logs are never deleted, and will eventually fill the disk.",
       evidence: [`autopurge.purgeInterval=${config.given.get("autopurge.purgeInterval") ?? "0 (the default)"}`],
-      remedy: "Write autopurge.purgeInterval=1, and restart the server.",
+      remedy: "Set autopurge.purgeInterval=1, and restart the server.",
     },
   ];
 }
 
-/** What servers of one ensemble have to agree about, or clients and servers would see different rules. */
+/** Settings that must be the same on all members of an ensemble. */
 const COMMON: readonly (readonly [
   name: string,
   read: (config: ServerConfig, all: readonly NamedConfig[]) => unknown,
@@ -79,7 +79,10 @@ const COMMON: readonly (readonly [
   ["server lines", ({ membership }, all) => membership.members.map((member) => memberText(member, all)).join(" ")],
 ];
 
-/** A server may write 0.0.0.0 for itself: that stands for what the others call it. */
+/**
+ * Formats a server line for comparison. A server may list itself as 0.0.0.0, so that is replaced by its host in the
+ * other files.
+ */
 function memberText(
   { id, role, addresses }: ServerConfig["membership"]["members"][number],
   all: readonly NamedConfig[],
@@ -97,7 +100,7 @@ export interface NamedConfig {
   readonly config: ServerConfig;
 }
 
-/** Of members of one ensemble. */
+/** Compares the configurations of the members of one ensemble. */
 export function compareConfigs(configs: readonly NamedConfig[]): Finding[] {
   const findings: Finding[] = COMMON.flatMap(([name, read]) => {
     const values = configs.map(({ file, config }) => ({ file, value: String(read(config, configs) ?? "(default)") }));
@@ -107,27 +110,28 @@ export function compareConfigs(configs: readonly NamedConfig[]): Finding[] {
         kind: "configuration-differs",
         severity: "error",
         where: configs.map(({ file }) => file).join(", "),
-        cause: `Members of one ensemble do not agree about ${name}.`,
+        cause: `The members have different values for ${name}.`,
         evidence: values.map(({ file, value }) => `${file}: ${value}`),
-        remedy: "Write the same in all files, and restart those servers whose file has changed, one after the other.",
+        remedy: "Use the same value in all files, and do a rolling restart of the servers whose file changed.",
       },
     ];
   });
   for (const [index, { file, config }] of configs.entries()) {
-    // Copies from several machines that name one directory all find the myid of this one.
-    const twin = configs
+    // Files copied from several machines may share a dataDir path. They then all read the local myid, which is not a
+    // conflict.
+    const duplicate = configs
       .slice(0, index)
       .find(
         (other) => config.id !== undefined && other.config.id === config.id && other.config.dataDir !== config.dataDir,
       );
-    if (twin === undefined) continue;
+    if (duplicate === undefined) continue;
     findings.push({
       kind: "configuration-differs",
       severity: "error",
-      where: `${twin.file}, ${file}`,
-      cause: `Two servers have the number ${config.id}: the others take one for the other.`,
-      evidence: [twin, { file, config }].map((each) => `${each.config.dataDir}/myid: ${config.id}`),
-      remedy: "Write into myid the number that the server's own line has.",
+      where: `${duplicate.file}, ${file}`,
+      cause: `Two servers have the ID ${config.id}, so the other members cannot distinguish them.`,
+      evidence: [duplicate, { file, config }].map((each) => `${each.config.dataDir}/myid: ${config.id}`),
+      remedy: "Set each myid to the N of that server's server.N line.",
     });
   }
   return findings;

@@ -1,4 +1,3 @@
-/** What is wrong with servers that run: what they tell of themselves, and what is in their tree. Nothing is changed. */
 import {
   type ClientOptions,
   parseConnectString,
@@ -10,7 +9,7 @@ import {
 } from "@vivarium/client";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { inspectLocks } from "@vivarium/recipes";
-import { askServer, type ServerFacts } from "./ask-servers.ts";
+import { queryServer, type ServerInfo } from "./ask-servers.ts";
 import { compareMembers } from "./compare-members.ts";
 import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding } from "./finding.ts";
 import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
@@ -26,46 +25,47 @@ export interface ExamineOptions {
   readonly hosts: string;
   readonly identity: ClientOptions;
   readonly timeoutMs: number;
-  /** How many nodes are looked at. */
-  readonly mostNodes: number;
+  /** The maximum number of nodes to scan. */
+  readonly maxNodes: number;
 }
 
-export async function examineEnsemble(options: ExamineOptions): Promise<Diagnosis> {
-  const { hosts, identity, timeoutMs, mostNodes } = options;
+/** Checks a running ensemble: the state that its servers report, and its tree. Nothing is changed. */
+export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis> {
+  const { hosts, identity, timeoutMs, maxNodes } = options;
   const zk = new ZooKeeper(hosts, { ...identity, requestTimeoutMs: timeoutMs });
   try {
     const { config, servers: views, problems } = await viewEnsemble(zk, { hosts, timeoutMs, tls: identity.tls });
-    // The port in a member's line is a plain one.
-    const asking = { timeoutMs, tls: config === undefined ? identity.tls : undefined };
+    // The client port in a server line is a plaintext port.
+    const queryOptions = { timeoutMs, tls: config === undefined ? identity.tls : undefined };
     if (config === undefined && views.every(({ answerMs }) => answerMs === null)) return unreachable(views);
-    const members = await Promise.all(views.map((view) => askServer(view, asking)));
-    const { outsiders, unidentified } = await askOutsiders(members, options);
-    const servers = [...members, ...outsiders];
+    const members = await Promise.all(views.map((view) => queryServer(view, queryOptions)));
+    const { nonMembers, unidentified } = await queryNonMembers(members, options);
+    const servers = [...members, ...nonMembers];
     const findings = serverChecks.flatMap((check) => check(servers));
     if (config === undefined) findings.push(noQuorum(hosts, problems));
     findings.push(...sessionFindings(members, Date.now()));
     const refused = servers.filter((server) => server.refused.length > 0);
     const notes = refused.map(
       (server) =>
-        `${server.name} does not answer ${server.refused.join(", ")}: with these in its 4lw.commands.whitelist, more can be told.`,
+        `${server.name} does not allow ${server.refused.join(", ")}. Add them to 4lw.commands.whitelist to enable more checks.`,
     );
     for (const { name, restricted = [] } of servers) {
       if (restricted.length === 0) continue;
       notes.push(
-        `${name} requires authentication and does not answer ${restricted.join(", ")}, so its sessions and connections were not checked. enforce.auth.commands=false allows these words.`,
+        `${name} requires authentication and refuses ${restricted.join(", ")}, so its sessions and connections were not checked. enforce.auth.commands=false allows these four-letter words.`,
       );
     }
     for (const { name } of unidentified) {
-      notes.push(`${name} was taken for another address of a member. Add conf to 4lw.commands.whitelist to be sure.`);
+      notes.push(`${name} was assumed to be another address of a member. Add conf to 4lw.commands.whitelist to confirm this.`);
     }
     const serving = servers.filter(({ view }) => view.isServing);
-    const states = await sampleMembers(serving, asking);
+    const states = await sampleMembers(serving, queryOptions);
     findings.push(...severalLeaders(states), ...differentClusters(serving));
     const parts = [{ findings, notes }, digestAlarms(servers), withoutAddress(members), examineLivePasswords(members)];
-    parts.push(await compareMembers(states, { identity, most: mostNodes }));
+    parts.push(await compareMembers(states, { identity, limit: maxNodes }));
     if (config === undefined) return diagnosisOf(parts);
-    const tree = await examineTree(zk, mostNodes).catch((error: unknown) => {
-      // An ensemble in trouble may stop answering; what was found so far is still reported.
+    const tree = await examineTree(zk, maxNodes).catch((error: unknown) => {
+      // An unhealthy ensemble may stop responding. The findings so far are still reported.
       if (!(error instanceof RequestError)) throw error;
       return couldNotCheck(`The tree could not be read: ${error.message}`);
     });
@@ -75,20 +75,20 @@ export async function examineEnsemble(options: ExamineOptions): Promise<Diagnosi
   }
 }
 
-function withoutAddress(members: readonly ServerFacts[]): Diagnosis {
-  const unasked = members.filter(({ view }) => view.client === null);
+function withoutAddress(members: readonly ServerInfo[]): Diagnosis {
+  const unqueried = members.filter(({ view }) => view.client === null);
   return couldNotCheck(
-    ...unasked.map(
+    ...unqueried.map(
       ({ view }) =>
-        `The server.${view.id} line has no client port, so that member was not asked. Name every member in the connection string.`,
+        `The server.${view.id} line has no client port, so that member was not queried. List every member in the connection string.`,
     ),
   );
 }
 
-/** Without a single answer, a stopped ensemble cannot be told from a wrong address or a firewall. */
+/** If no server responds, a stopped ensemble is indistinguishable from a wrong address or a firewall. */
 function unreachable(views: readonly ServerView[]): Diagnosis {
   return couldNotCheck(
-    ...views.map(({ client, problem }) => `${client} did not answer: ${problem}. Check the address, and that it runs.`),
+    ...views.map(({ client, problem }) => `${client} did not respond: ${problem}. Check the address, and that the server is running.`),
   );
 }
 
@@ -97,26 +97,26 @@ function unreachable(views: readonly ServerView[]): Diagnosis {
  * `recover`. One server can have several addresses, so a serving one is an outsider only if its server ID or its cluster
  * ID shows that.
  */
-async function askOutsiders(
-  members: readonly ServerFacts[],
+async function queryNonMembers(
+  members: readonly ServerInfo[],
   options: ExamineOptions,
-): Promise<{ outsiders: ServerFacts[]; unidentified: ServerFacts[] }> {
+): Promise<{ nonMembers: ServerInfo[]; unidentified: ServerInfo[] }> {
   const { hosts, identity, timeoutMs } = options;
-  const asking = { timeoutMs };
+  const queryOptions = { timeoutMs };
   const ids = new Set(members.map(({ view }) => view.id));
-  if (ids.has(null) || identity.tls !== undefined) return { outsiders: [], unidentified: [] };
+  if (ids.has(null) || identity.tls !== undefined) return { nonMembers: [], unidentified: [] };
   const addresses = new Set(members.map(({ view }) => view.client));
   const others = parseConnectString(hosts).hosts.filter((host) => !addresses.has(formatHostAndPort(host)));
   const asked = others.map((client) => ({ id: -1, role: "participant" as const, addresses: [], client }));
-  const views = await viewMembers(asked, { hosts, ...asking });
-  const servers = await Promise.all(views.map((view) => askServer({ ...view, id: null, role: null }, asking)));
-  const isOutsider = (server: ServerFacts): boolean =>
+  const views = await viewMembers(asked, { hosts, ...queryOptions });
+  const servers = await Promise.all(views.map((view) => queryServer({ ...view, id: null, role: null }, queryOptions)));
+  const isNonMember = (server: ServerInfo): boolean =>
     !server.view.isServing ||
     differentClusters([...members, server]).length > differentClusters(members).length ||
     (server.settings.has("serverId") && !ids.has(Number(server.settings.get("serverId"))));
   return {
-    outsiders: servers.filter(isOutsider),
-    unidentified: servers.filter((server) => !isOutsider(server) && !server.settings.has("serverId")),
+    nonMembers: servers.filter(isNonMember),
+    unidentified: servers.filter((server) => !isNonMember(server) && !server.settings.has("serverId")),
   };
 }
 
@@ -125,41 +125,41 @@ function noQuorum(hosts: string, problems: readonly string[]): Finding {
     kind: "no-quorum",
     severity: "error",
     where: hosts,
-    cause: "No quorum serves: nothing can be written.",
+    cause: "The ensemble has no quorum, so it cannot accept writes.",
     evidence: problems,
     remedy:
-      "Start the servers that do not run, until more than half of the voters do. Only if they are lost for good, back up the remaining members and run vivarium recover on the one with the latest data.",
+      "Start the stopped servers until a majority of the voters is running. Only if they are permanently lost, back up the remaining members and run vivarium recover on the member with the latest data.",
   };
 }
 
-async function examineTree(zk: ZooKeeper, most: number): Promise<Diagnosis> {
+async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
   const survey = new TreeSurvey();
   const parents = new Set<string>();
-  const walk = walkTree(zk, { most });
+  const walk = walkTree(zk, { limit });
   let next = await walk.next();
   for (; next.done !== true; next = await walk.next()) {
     for (const { path, stat, children } of next.value) {
       survey.add({ path, dataBytes: stat.dataLength, children });
-      // Who waits for a lock has a numbered node there that ends with its session.
+      // A lock's holder and waiters each have an ephemeral sequential node.
       if (stat.ephemeralOwner !== 0n && /\d{10}$/.test(path)) parents.add(path.slice(0, path.lastIndexOf("/")) || "/");
     }
   }
-  const notes = next.value ? [] : [`Only the first ${most.toLocaleString("en-US")} nodes were looked at: see --nodes.`];
+  const notes = next.value ? [] : [`Only the first ${limit.toLocaleString("en-US")} nodes were scanned. Use --nodes to scan more.`];
   return { findings: [...survey.findings(), ...(await deadlocks(zk, [...parents]))], notes };
 }
 
 async function deadlocks(zk: ZooKeeper, paths: readonly string[]): Promise<Finding[]> {
-  const { deadlocks: circles } = await inspectLocks(zk, paths);
-  return circles.map((circle) => ({
+  const { deadlocks: cycles } = await inspectLocks(zk, paths);
+  return cycles.map((cycle) => ({
     kind: "deadlock",
     severity: "error",
-    where: circle.map(({ waitsFor }) => waitsFor).join(", "),
-    cause: "These wait for each other's locks, and will wait for ever.",
-    evidence: circle.map(
+    where: cycle.map(({ waitsFor }) => waitsFor).join(", "),
+    cause: "These clients are deadlocked: each waits for a lock that another holds.",
+    evidence: cycle.map(
       ({ sessionId, holder, waitsFor }, index) =>
-        `${holder} (session 0x${BigInt.asUintN(64, sessionId).toString(16)}) waits for ${waitsFor}, which ${circle[(index + 1) % circle.length]?.holder} holds.`,
+        `${holder} (session 0x${BigInt.asUintN(64, sessionId).toString(16)}) waits for ${waitsFor}, which ${cycle[(index + 1) % cycle.length]?.holder} holds.`,
     ),
     remedy:
-      "End one of these programs, or delete the node by which it waits. Let all take their locks in the same order, or give up after a time.",
+      "Stop one of these clients, or delete its waiting node. To prevent deadlocks, acquire locks in a consistent order or use a timeout.",
   }));
 }

@@ -1,4 +1,3 @@
-/** Checks a server's files. Nothing is changed, and the server may be running. */
 import { statfs } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -19,7 +18,7 @@ import {
   readWatermark,
   StorageError,
 } from "@vivarium/server/internal/storage";
-import { type DirectoryFacts, diskFindings } from "./disk-space.ts";
+import { type DirectoryInfo, diskFindings } from "./disk-space.ts";
 import {
   couldNotCheck,
   type Diagnosis,
@@ -28,13 +27,13 @@ import {
   OUT_OF_SERVICE_ADVICE,
   REPAIR_ADVICE,
 } from "./finding.ts";
-import { stuckEphemerals, TreeSurvey } from "./tree-survey.ts";
+import { orphanedEphemerals, TreeSurvey } from "./tree-survey.ts";
 
 export interface ExaminedFiles {
   /** The version-2 directories. */
   readonly snapshots: string;
   readonly logs: string;
-  /** Whether old files are deleted; undefined when no configuration says. */
+  /** Whether autopurge is enabled. Undefined if no configuration file was given. */
   readonly isPurged: boolean | undefined;
   /** `jute.maxbuffer` */
   readonly maxBufferBytes?: number | undefined;
@@ -50,13 +49,14 @@ const UNNEEDED_LOG_ADVICE =
 
 const disk = new NodeDisk();
 
+/** Checks a server's files. Nothing is changed, and the server may be running. */
 export async function examineFiles(files: ExaminedFiles): Promise<Diagnosis> {
   const before = await newestLogVersion(files);
   const diagnosis = await examineOnce(files);
-  const isInDoubt =
+  const needsRecheck =
     diagnosis.unchecked !== undefined || diagnosis.findings.some(({ kind }) => kind.startsWith("damaged-"));
   // A log that grows between two reads can look as if it had a hole. Real damage is found again.
-  return isInDoubt && (await newestLogVersion(files)) !== before ? examineOnce(files) : diagnosis;
+  return needsRecheck && (await newestLogVersion(files)) !== before ? examineOnce(files) : diagnosis;
 }
 
 /** A text that changes whenever the server writes to its log. Errors are left to the examination to report. */
@@ -88,7 +88,7 @@ async function examineOnce(files: ExaminedFiles): Promise<Diagnosis> {
   return { ...diagnosis, findings: findings.filter((finding, index) => !isRepeated(finding, index)) };
 }
 
-/** Runs one check. Damaged data becomes a finding; any other error of the files says nothing about the data. */
+/** Runs one check. Damaged data becomes a finding. Any other I/O error is reported as "could not check". */
 async function attempt(check: () => Promise<Diagnosis>): Promise<Diagnosis> {
   try {
     return await check();
@@ -101,7 +101,7 @@ async function attempt(check: () => Promise<Diagnosis>): Promise<Diagnosis> {
 
 const found = (...findings: Finding[]): Diagnosis => ({ findings, notes: [] });
 
-/** Finds the reasons for which the directories do not hold one server's complete data. */
+/** Checks whether the directories hold one server's complete data. If not, the other checks cannot run. */
 async function findObstacle(files: ExaminedFiles): Promise<Diagnosis> {
   const { snapshots, logs } = files;
   const marker = await readRepairMarker(disk, files);
@@ -132,7 +132,7 @@ async function findObstacle(files: ExaminedFiles): Promise<Diagnosis> {
 }
 
 /** The stored reasons not to trust data that loads without an error: a digest alarm, or a refusal by the cluster. */
-export async function storedVerdicts(snapshots: string, lastZxid: Zxid): Promise<readonly Finding[]> {
+export async function storedIntegrityFindings(snapshots: string, lastZxid: Zxid): Promise<readonly Finding[]> {
   return diagnosisOf([await digestAlarm({ snapshots }), await refusal({ snapshots }, lastZxid)]).findings;
 }
 
@@ -145,7 +145,7 @@ async function digestAlarm({ snapshots }: Pick<ExaminedFiles, "snapshots">): Pro
     severity: "error",
     where: snapshots,
     cause: isQuarantined
-      ? "This server does not serve, because its data is wrong."
+      ? "This server is quarantined and not serving, because its data is wrong."
       : "This server's digest alarm is open.",
     evidence: [`${digestAlarmText(alarm)}.`],
     remedy: `See docs/digests.md. ${REPAIR_ADVICE}`,
@@ -201,7 +201,7 @@ async function damagedSnapshot(path: string, isNewest: boolean): Promise<Diagnos
       cause: isNewest ? "The newest snapshot cannot be read." : "An older snapshot cannot be read.",
       evidence: [`${error.problem}.`],
       remedy:
-        "Keep this file and all logs, and check the disk. A server uses another snapshot if its log continues from there; if not, a further finding says so.",
+        "Keep this file and all logs, and check the disk. A server falls back to another snapshot if the log continues from there. If it cannot, a separate finding reports that.",
     });
   }
 }
@@ -215,7 +215,7 @@ async function recovery(files: ExaminedFiles): Promise<Diagnosis> {
     directories: { snapshots, logs, dataLogDir: dirname(logs) },
     state: replay,
     trustEmptySnapshot,
-    // The checks of single files report the same.
+    // The per-file checks report the same warnings.
     onWarning: () => {},
   });
   const parts = [found(...examineTree(PastTree.of({ disk, ...files }, recovered.state), files))];
@@ -252,7 +252,7 @@ async function refusal({ snapshots }: Pick<ExaminedFiles, "snapshots">, lastZxid
     kind: "out-of-service",
     severity: "error",
     where: snapshots,
-    cause: "The cluster has refused this member, because its history is a different one.",
+    cause: "The cluster has refused this member, because its transaction history has diverged.",
     evidence: [`It ${stored.reason}.`],
     remedy: REPAIR_ADVICE,
   });
@@ -261,7 +261,7 @@ async function refusal({ snapshots }: Pick<ExaminedFiles, "snapshots">, lastZxid
 async function diskSpace({ snapshots, logs, isPurged }: ExaminedFiles): Promise<Diagnosis> {
   const findings: Finding[] = [];
   for (const directory of new Set([snapshots, logs]))
-    findings.push(...diskFindings(await factsOf(directory, isPurged)));
+    findings.push(...diskFindings(await directoryInfoOf(directory, isPurged)));
   return found(...findings);
 }
 
@@ -277,7 +277,7 @@ function damageFinding({ file, problem, damage }: DamagedDataError): Finding {
   };
 }
 
-/** What keeps the tree from being read keeps a server from starting. */
+/** Converts a StorageError from loading the tree into a finding. Rethrows any other error. */
 export function cannotStart(error: unknown): Finding[] {
   if (!(error instanceof StorageError)) throw error;
   const [cause = "", ...advice] = error.message.split(". ");
@@ -293,7 +293,7 @@ export function cannotStart(error: unknown): Finding[] {
   ];
 }
 
-async function factsOf(directory: string, isPurged: boolean | undefined): Promise<DirectoryFacts> {
+async function directoryInfoOf(directory: string, isPurged: boolean | undefined): Promise<DirectoryInfo> {
   const files = [...(await listLogs(disk, directory)), ...(await listSnapshots(disk, directory))];
   const stats = await Promise.all(files.map(({ path }) => disk.stat(path)));
   const { bavail, blocks, bsize } = await statfs(directory);
@@ -320,5 +320,5 @@ function examineTree(past: PastTree, files: ExaminedFiles): Finding[] {
     owners.set(owner, paths);
   }
   const alive = new Set([...past.sessions].map((id) => BigInt.asUintN(64, id).toString(16)));
-  return [...survey.findings(), ...stuckEphemerals(files.snapshots, owners, alive)];
+  return [...survey.findings(), ...orphanedEphemerals(files.snapshots, owners, alive)];
 }

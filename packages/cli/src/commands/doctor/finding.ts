@@ -1,18 +1,18 @@
-/** What the doctor tells: a trouble with its cause, what shows it, and what to do about it. */
 import { escapeControls } from "@vivarium/core/base";
 
+/** A problem found by `vivarium doctor`, with its cause, evidence and suggested fix. */
 export interface Finding {
-  /** The same for the same trouble, for scripts: "slow-fsync". */
+  /** A stable identifier for scripts, such as "slow-fsync". */
   readonly kind: string;
-  /** "error": something does not work, or data is at risk. "warning": it will come to that, or is slower than need be. */
+  /** "error": something is broken or data is at risk. "warning": a future failure or poor performance is likely. */
   readonly severity: "error" | "warning";
-  /** Which server, file or node. */
+  /** The affected server, file or node. */
   readonly where: string;
-  /** A sentence. */
+  /** A complete sentence. */
   readonly cause: string;
-  /** Lines and figures that show it. */
+  /** The observations and measurements that support the finding. */
   readonly evidence: readonly string[];
-  /** Sentences. */
+  /** The suggested fix, in complete sentences. */
   readonly remedy: string;
 }
 
@@ -30,9 +30,9 @@ export interface Diagnosis {
   readonly advisories?: readonly Finding[];
 }
 
-/** One of several; errors come first, otherwise in the order of looking. */
+/** Merges diagnoses. Errors come first; otherwise the order is preserved. */
 export function diagnosisOf(parts: readonly Diagnosis[]): Diagnosis {
-  // Several members lead to one ensemble, whose troubles are told once.
+  // Several configuration files can lead to the same ensemble, whose findings should appear only once.
   const findings = distinct(parts.flatMap((part) => part.findings));
   const advisories = distinct(parts.flatMap((part) => part.advisories ?? []));
   const ranks = { error: 0, warning: 1 } as const;
@@ -67,7 +67,7 @@ export function bytesText(bytes: number): string {
   return `${value.toFixed(value < 10 && power > 0 ? 1 : 0)} ${UNITS[power]}`;
 }
 
-/** Formats a finding for people. Its texts may quote clients, so control characters are escaped. */
+/** Formats a finding for the terminal. Its texts may contain client data, so control characters are escaped. */
 export function findingText({ kind, severity, where, cause, evidence, remedy }: Finding): string {
   const shown = evidence.map((line) => `    ${escapeControls(line)}\n`).join("");
   return `${severity === "error" ? "ERROR  " : "WARNING"} ${kind}: ${escapeControls(where)}\n  ${escapeControls(cause)}\n${shown}  → ${escapeControls(remedy)}\n`;

@@ -1,34 +1,34 @@
 /** Findings about the integrity of the data, from what running servers report about themselves. */
-import type { ServerFacts } from "./ask-servers.ts";
+import type { ServerInfo } from "./ask-servers.ts";
 import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
 import type { MemberState } from "./member-states.ts";
 
 /** Open digest alarms and past mismatches. A serving member without metrics counts as not checked. */
-export function digestAlarms(servers: readonly ServerFacts[]): Diagnosis {
-  const unchecked = servers.flatMap(({ name, view, figures }) => {
+export function digestAlarms(servers: readonly ServerInfo[]): Diagnosis {
+  const unchecked = servers.flatMap(({ name, view, metrics }) => {
     if (!view.isServing) return [`The data of ${name} was not checked, because it is not serving.`];
-    if (figures.size > 0) return [];
-    return [`${name} did not answer mntr, so a digest mismatch would go unseen. Add mntr to 4lw.commands.whitelist.`];
+    if (metrics.size > 0) return [];
+    return [`${name} did not respond to mntr, so a digest mismatch would not be detected. Add mntr to 4lw.commands.whitelist.`];
   });
-  // Apache also counts the mismatches in the fuzzy range of a snapshot from its leader, which mean nothing.
+  // Apache also counts mismatches in the fuzzy range of a snapshot from its leader, which are harmless.
   const hasPeers = servers.filter(({ view }) => view.isServing).length > 1;
   const apache = servers.filter(({ view }) => hasPeers && view.version?.includes("vivarium") === false);
   const notes = apache
-    .filter(({ figures }) => (figures.get("digest_mismatches_count") ?? 0) > 0)
+    .filter(({ metrics }) => (metrics.get("digest_mismatches_count") ?? 0) > 0)
     .map(({ name }) => `${name} has counted digest mismatches, as Apache can after a SNAP sync under load.`);
   return { findings: servers.filter((server) => !apache.includes(server)).flatMap(digestAlarm), notes, unchecked };
 }
 
-function digestAlarm({ name, figures }: ServerFacts): Finding[] {
-  const mismatches = figures.get("digest_mismatches_count") ?? 0;
-  const alarm = figures.get("digest_alarm");
+function digestAlarm({ name, metrics }: ServerInfo): Finding[] {
+  const mismatches = metrics.get("digest_mismatches_count") ?? 0;
+  const alarm = metrics.get("digest_alarm");
   if (mismatches === 0 && alarm !== 1) return [];
   const evidence = [
     `${plural(mismatches, "transaction")} since the server started had a different digest than its tree.`,
     ...(alarm === 1 ? ["Its digest alarm is open."] : []),
   ];
   const common = { kind: "digest-mismatch", where: name, evidence };
-  if (alarm === 0 && (figures.get("digest_comparisons_count") ?? 0) > 0) {
+  if (alarm === 0 && (metrics.get("digest_comparisons_count") ?? 0) > 0) {
     return [
       {
         ...common,
@@ -66,7 +66,7 @@ export function severalLeaders(members: readonly MemberState[]): Finding[] {
 }
 
 /** Servers with different cluster IDs have separate histories. */
-export function differentClusters(servers: readonly ServerFacts[]): Finding[] {
+export function differentClusters(servers: readonly ServerInfo[]): Finding[] {
   const known = servers.filter(({ clusterId }) => clusterId !== undefined);
   if (new Set(known.map(({ clusterId }) => clusterId)).size < 2) return [];
   return [

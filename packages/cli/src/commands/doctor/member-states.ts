@@ -1,11 +1,11 @@
-/** Collects digests and node counts from live members, by four-letter words. */
+/** Collects digests and node counts from live members with four-letter words. */
 import { setTimeout as delay } from "node:timers/promises";
 import { fourLetterWord, type ViewOptions } from "@vivarium/client";
-import type { ServerFacts } from "./ask-servers.ts";
+import type { ServerInfo } from "./ask-servers.ts";
 
-/** What one member reported about its tree. The maps are keyed by zxid. */
+/** The state of one member's tree, as reported by that member. The maps are keyed by zxid. */
 export interface MemberState {
-  readonly server: ServerFacts;
+  readonly server: ServerInfo;
   /** Whether it claimed to lead in every sample. */
   readonly leads: boolean;
   /** The lowest 48 bits of the tree's digest: from `hash` for every 128th zxid, and from `mntr` for the latest. */
@@ -13,16 +13,16 @@ export interface MemberState {
   readonly nodeCounts: ReadonlyMap<number, number>;
 }
 
-type Asking = Omit<ViewOptions, "hosts">;
+type QueryOptions = Omit<ViewOptions, "hosts">;
 
-/** Members are sampled this many times at most, in the hope of finding them all at one zxid. */
+/** The maximum number of attempts to sample all members at the same zxid. */
 const MAX_SAMPLES = 6;
 const SAMPLE_PAUSE_MS = 50;
 const DIGEST_BITS = 48;
 
 /** Samples the serving members at about the same time, until they are at one zxid or it is clear that they are busy. */
-export async function sampleMembers(servers: readonly ServerFacts[], asking: Asking): Promise<MemberState[]> {
-  const samplers = servers.map((server) => new Sampler(server, asking));
+export async function sampleMembers(servers: readonly ServerInfo[], queryOptions: QueryOptions): Promise<MemberState[]> {
+  const samplers = servers.map((server) => new Sampler(server, queryOptions));
   for (let count = 1; count <= MAX_SAMPLES; count++) {
     const zxids = new Set(await Promise.all(samplers.map((sampler) => sampler.sample())));
     if (zxids.size === 1 && !zxids.has(undefined)) break;
@@ -33,26 +33,26 @@ export async function sampleMembers(servers: readonly ServerFacts[], asking: Ask
 }
 
 class Sampler implements MemberState {
-  readonly server: ServerFacts;
+  readonly server: ServerInfo;
   leads = true;
   readonly digests = new Map<number, bigint>();
   readonly nodeCounts = new Map<number, number>();
-  readonly #asking: Asking;
+  readonly #queryOptions: QueryOptions;
   #previous = "";
 
-  constructor(server: ServerFacts, asking: Asking) {
+  constructor(server: ServerInfo, queryOptions: QueryOptions) {
     this.server = server;
-    this.#asking = asking;
+    this.#queryOptions = queryOptions;
   }
 
   /** Returns the member's zxid if it has not moved since the previous sample. */
   async sample(): Promise<number | undefined> {
-    const metrics = await this.#ask("mntr");
+    const metrics = await this.#query("mntr");
     const metric = (name: string) => new RegExp(`^zk_${name}\\t(\\d+)$`, "m").exec(metrics)?.[1];
     const [digest, digestZxid] = [metric("tree_digest"), metric("tree_digest_zxid")];
     if (digest !== undefined && digestZxid !== undefined) this.digests.set(Number(digestZxid), BigInt(digest));
 
-    const status = await this.#ask("srvr");
+    const status = await this.#query("srvr");
     this.leads &&= /^Mode: (leader|standalone)$/m.test(status);
     const hex = /^Zxid: 0x([0-9a-f]+)$/m.exec(status)?.[1];
     const count = /^Node count: (\d+)$/m.exec(status)?.[1];
@@ -66,16 +66,16 @@ class Sampler implements MemberState {
   }
 
   async readHistory(): Promise<void> {
-    for (const [, hex = "", digest = ""] of (await this.#ask("hash")).matchAll(/^([0-9a-f]+): (-?\d+)$/gm)) {
+    for (const [, hex = "", digest = ""] of (await this.#query("hash")).matchAll(/^([0-9a-f]+): (-?\d+)$/gm)) {
       const zxid = Number.parseInt(hex, 16);
       if (!this.digests.has(zxid)) this.digests.set(zxid, BigInt.asUintN(DIGEST_BITS, BigInt(digest)));
     }
   }
 
-  /** A member that does not answer contributes nothing, and is later reported as not compared. */
-  async #ask(word: "mntr" | "srvr" | "hash"): Promise<string> {
+  /** A member that does not respond contributes nothing, and is later reported as not compared. */
+  async #query(word: "mntr" | "srvr" | "hash"): Promise<string> {
     const { view, refused } = this.server;
     if (view.client === null || refused.includes(word)) return "";
-    return fourLetterWord(view.client, word, this.#asking).catch(() => "");
+    return fourLetterWord(view.client, word, this.#queryOptions).catch(() => "");
   }
 }

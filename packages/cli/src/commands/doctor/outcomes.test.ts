@@ -10,12 +10,14 @@ import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
 import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
 import { ExitCode } from "../../exit-code.ts";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { tamperWithLogDigest, tamperWithSnapshotData } from "../../testing/tampered-files.ts";
-import { logCommand } from "../files/log-command.ts";
-import { snapshotCommand } from "../files/snapshot-command.ts";
-import { doctorCommand } from "./doctor-command.ts";
 import type { Diagnosis } from "./finding.ts";
+
+const logCommand = cliCommand("log");
+const snapshotCommand = cliCommand("snapshot");
+const doctorCommand = cliCommand("doctor");
 
 const [HEALTHY, DAMAGED, UNCHECKED] = [ExitCode.ok, ExitCode.unexpected, ExitCode.couldNotCheck];
 
@@ -26,25 +28,25 @@ async function folderOf(t: TestContext): Promise<string> {
 }
 
 /** The kinds of findings, and "unchecked" if the data could not be checked. */
-async function doctor(...words: string[]): Promise<string[]> {
+async function doctor(...args: string[]): Promise<string[]> {
   const terminal = new FakeTerminal();
-  const code = await doctorCommand({ words: [...words, "--json"], terminal });
+  const code = await doctorCommand({ args: [...args, "--json"], terminal });
   const { findings, unchecked } = JSON.parse(terminal.printed) as Diagnosis;
   assert.equal(code, findings.length > 0 ? DAMAGED : unchecked === undefined ? HEALTHY : UNCHECKED);
   for (const { remedy } of findings) assert.doesNotMatch(remedy, /\bempty (its|the)|\bDelete th/);
-  // How full this machine's disk is, is not for a test to say.
+  // Ignore disk-full, which depends on the test machine.
   const kinds = findings.map(({ kind }) => kind).filter((kind) => kind !== "disk-full");
   return [...kinds, ...(unchecked === undefined ? [] : ["unchecked"])].sort();
 }
 
 const verify = (command: typeof logCommand, place: string) =>
-  command({ words: ["verify", place], terminal: new FakeTerminal() });
+  command({ args: ["verify", place], terminal: new FakeTerminal() });
 
 interface Case {
   readonly about: string;
   /** A directory that Apache wrote. Default: "rolled". */
   readonly sample?: string;
-  plant?(path: (name: string) => string): Promise<void>;
+  inject?(path: (name: string) => string): Promise<void>;
   readonly doctor: readonly string[];
   readonly snapshots: ExitCode;
   readonly logs?: ExitCode;
@@ -61,27 +63,27 @@ const cases: readonly Case[] = [
   { about: "files without digests", sample: "no-digest", doctor: ["unchecked"], snapshots: UNCHECKED, logs: UNCHECKED },
   {
     about: "changed data in a snapshot with valid checksums",
-    plant: (path) => tamperWithSnapshotData(path("snapshot.1f"), "secret"),
+    inject: (path) => tamperWithSnapshotData(path("snapshot.1f"), "secret"),
     doctor: ["digest-mismatch"],
     snapshots: DAMAGED,
     logs: HEALTHY,
   },
   {
     about: "a wrong digest in a log with valid checksums",
-    plant: (path) => tamperWithLogDigest(path("log.21")),
+    inject: (path) => tamperWithLogDigest(path("log.21")),
     doctor: ["digest-mismatch"],
     snapshots: HEALTHY,
     logs: DAMAGED,
   },
   {
     about: "a truncated older snapshot",
-    plant: (path) => truncate(path("snapshot.f"), 500),
+    inject: (path) => truncate(path("snapshot.f"), 500),
     doctor: ["damaged-snapshot"],
     snapshots: DAMAGED,
   },
   {
     about: "a snapshot that cannot be opened",
-    plant: async (path) => {
+    inject: async (path) => {
       await rm(path("snapshot.1f"));
       await symlink("snapshot.1f", path("snapshot.1f"));
     },
@@ -91,32 +93,32 @@ const cases: readonly Case[] = [
   {
     about: "an invalid epoch file",
     sample: "ensemble",
-    plant: (path) => writeFile(path("acceptedEpoch"), "x"),
+    inject: (path) => writeFile(path("acceptedEpoch"), "x"),
     doctor: ["damaged-files"],
     snapshots: HEALTHY,
   },
   {
     about: "an open digest alarm",
-    plant: (path) => writeDigestAlarm(new NodeDisk(), path(""), { state: "mismatch", zxid: 3 }),
+    inject: (path) => writeDigestAlarm(new NodeDisk(), path(""), { state: "mismatch", zxid: 3 }),
     doctor: ["digest-mismatch"],
     snapshots: HEALTHY,
   },
   ...[0x27, 0x26].map((lastZxid) => ({
     about: `a refusal at zxid ${lastZxid}, of data that ends at ${0x27}`,
-    plant: (path: (name: string) => string) =>
+    inject: (path: (name: string) => string) =>
       writeRefusal(new NodeDisk(), path(""), { lastZxid, currentEpoch: 0, reason: "has forked" }),
     doctor: lastZxid === 0x27 ? ["out-of-service"] : [],
     snapshots: HEALTHY,
   })),
   {
     about: "an unfinished repair",
-    plant: (path) => writeFile(path("repair"), ""),
+    inject: (path) => writeFile(path("repair"), ""),
     doctor: ["out-of-service"],
     snapshots: HEALTHY,
   },
   {
     about: "no files",
-    plant: async (path) => {
+    inject: async (path) => {
       for (const name of await readdir(path(""))) await rm(path(name));
     },
     doctor: ["unchecked"],
@@ -124,20 +126,20 @@ const cases: readonly Case[] = [
   },
 ];
 
-for (const { about, sample = "rolled", plant, ...expected } of cases) {
+for (const { about, sample = "rolled", inject, ...expected } of cases) {
   test(`the outcomes for ${about}`, async (t) => {
     const data = await folderOf(t);
     await cp(new URL(`../../../../server/src/storage/testdata/apache-3.9.5/${sample}`, import.meta.url), data, {
       recursive: true,
     });
-    await plant?.((name) => join(data, "version-2", name));
+    await inject?.((name) => join(data, "version-2", name));
     assert.deepEqual(await doctor(data), expected.doctor);
     assert.equal(await verify(snapshotCommand, data), expected.snapshots, "snapshot verify");
     if (expected.logs !== undefined) assert.equal(await verify(logCommand, data), expected.logs, "log verify");
   });
 }
 
-test("a separate log directory is not taken for lost logs, but its loss is found", async (t) => {
+test("a separate log directory is not mistaken for lost logs, but its loss is detected", async (t) => {
   const folder = await folderOf(t);
   const [file, data, logs] = ["zoo.cfg", "data", "logs"].map((name) => join(folder, name)) as [string, string, string];
   const settings = `dataDir=${data}\ndataLogDir=${logs}\nclientPortAddress=127.0.0.1\nautopurge.purgeInterval=1\npreAllocSize=0\n`;
@@ -157,7 +159,7 @@ test("a separate log directory is not taken for lost logs, but its loss is found
   assert.deepEqual(await doctor(file), ["damaged-files"]);
 });
 
-test("servers that do not answer could not be checked", async () => {
+test("unreachable servers are reported as unchecked", async () => {
   assert.deepEqual(await doctor("127.0.0.1:1", "--timeout", "100"), ["unchecked"]);
 });
 
@@ -173,7 +175,7 @@ for (const [file, remedy] of [
     const path = join(data, "version-2", file);
     await writeFile(path, (await readFile(path)).fill("X", 600, 601));
     const terminal = new FakeTerminal();
-    await doctorCommand({ words: [data, "--json"], terminal });
+    await doctorCommand({ args: [data, "--json"], terminal });
     const { findings } = JSON.parse(terminal.printed) as Diagnosis;
     assert.match(findings.find(({ kind }) => kind === "damaged-log")?.remedy ?? "", remedy);
   });

@@ -1,40 +1,40 @@
-/**
- * Ephemeral nodes that stay without a client: their session is over, which is a fault of the server, or its client has gone
- * without closing it and asked for a very long timeout.
- */
-import type { ServerFacts } from "./ask-servers.ts";
+import type { ServerInfo } from "./ask-servers.ts";
 import type { Finding } from "./finding.ts";
-import { stuckEphemerals } from "./tree-survey.ts";
+import { orphanedEphemerals } from "./tree-survey.ts";
 
-/** A client that comes back within its timeout is as it should be; so long, somebody waits for it in vain. */
+/** A disconnected session is normal. It is reported only if its expiry is at least this far away. */
 const LONG_MS = 5 * 60 * 1000;
 
-export function sessionFindings(servers: readonly ServerFacts[], nowMs: number): Finding[] {
-  const decider = servers.find(({ view, dump }) => ["leader", "standalone"].includes(view.state) && dump !== "");
-  // Without every server's word a client may be connected elsewhere.
-  if (decider === undefined || servers.some(({ dump }) => dump === "")) return [];
-  const { expiry, owners } = readDump(decider.dump);
+/**
+ * Finds ephemeral nodes without a client. Either their session has ended, which indicates a server bug, or the client
+ * disconnected without closing a session that has a very long timeout.
+ */
+export function sessionFindings(servers: readonly ServerInfo[], nowMs: number): Finding[] {
+  const leader = servers.find(({ view, dump }) => ["leader", "standalone"].includes(view.state) && dump !== "");
+  // If any server's dump is missing, the client may be connected to that server.
+  if (leader === undefined || servers.some(({ dump }) => dump === "")) return [];
+  const { expiry, owners } = readDump(leader.dump);
   const connected = new Set(
     servers.flatMap(({ dump }) => [...dump.matchAll(/sessionId: 0x([0-9a-f]+)/g)].map(([, id = ""]) => id)),
   );
-  const findings = stuckEphemerals(decider.name, owners, new Set([...expiry.keys(), ...connected]));
+  const findings = orphanedEphemerals(leader.name, owners, new Set([...expiry.keys(), ...connected]));
   for (const [session, paths] of owners) {
     const dueMs = expiry.get(session) ?? 0;
     if (connected.has(session) || dueMs - nowMs < LONG_MS) continue;
     findings.push({
-      kind: "stuck-ephemerals",
+      kind: "orphaned-ephemerals",
       severity: "warning",
       where: paths.slice(0, 5).join(", "),
-      cause: `The client of these ephemeral nodes has gone, but they stay until ${new Date(dueMs).toISOString()}.`,
-      evidence: [`Session 0x${session} is connected to no server, and has so long a timeout.`],
+      cause: `The client that owns these ephemeral nodes is disconnected, but they remain until ${new Date(dueMs).toISOString()}.`,
+      evidence: [`Session 0x${session} is not connected to any server and has a very long timeout.`],
       remedy:
-        "If the client will not come back, delete the nodes. Let it ask for a shorter timeout, or lower maxSessionTimeout.",
+        "If the client will not reconnect, delete the nodes. Configure it with a shorter session timeout, or lower maxSessionTimeout.",
     });
   }
   return findings;
 }
 
-/** When sessions expire, and the ephemeral nodes of each; ids are in hexadecimal. */
+/** Parses `dump` into each session's expiry time and ephemeral nodes, keyed by hexadecimal session ID. */
 function readDump(dump: string): { expiry: Map<string, number>; owners: Map<string, string[]> } {
   const [sessions = "", more = ""] = dump.split("ephemeral nodes dump:");
   const [ephemerals = ""] = more.split("Connections dump:");

@@ -4,7 +4,7 @@ import { NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { SESSION_PASSWORD_ADVICE } from "@vivarium/server/internal/service";
 import { listSnapshots, readEpochs, readSessionSecret } from "@vivarium/server/internal/storage";
-import type { ServerFacts } from "./ask-servers.ts";
+import type { ServerInfo } from "./ask-servers.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
 
 type SessionConfig = Pick<ServerConfig, "sessionSecretFile" | "sessionPasswords">;
@@ -44,15 +44,17 @@ async function storedEvidence(snapshots: string, config: SessionConfig | undefin
     : "No generated session secret is in use, and session.secretFile is not set.";
 }
 
-/** Examines the servers that answer `mntr`. One without these metrics is Apache ZooKeeper or an older Vivarium. */
-export function examineLivePasswords(servers: readonly Pick<ServerFacts, "name" | "figures">[]): Diagnosis {
+/**
+ * Checks the servers that respond to `mntr`. A server without these metrics is Apache ZooKeeper or an older Vivarium.
+ */
+export function examineLivePasswords(servers: readonly Pick<ServerInfo, "name" | "figures">[]): Diagnosis {
   const states = servers
-    .filter(({ figures }) => figures.size > 0)
-    .map(({ name, figures }) => ({
+    .filter(({ metrics }) => metrics.size > 0)
+    .map(({ name, metrics }) => ({
       name,
-      acceptsComputed: figures.get("session_passwords_predictable") !== 0,
-      issuesSecret: figures.get("session_passwords_secret") === 1,
-      secretId: figures.get("session_secret_id") ?? 0,
+      acceptsComputed: metrics.get("session_passwords_predictable") !== 0,
+      issuesSecret: metrics.get("session_passwords_secret") === 1,
+      secretId: metrics.get("session_secret_id") ?? 0,
     }));
   type State = (typeof states)[number];
   const accepts = (server: State, issuer: State): boolean =>

@@ -1,24 +1,24 @@
-/** Nodes that will not fit any more into what servers and clients take at once, and ephemeral nodes that nobody owns. */
 import { baseName, parentPath } from "@vivarium/core/protocol";
 import { bytesText, type Finding, plural } from "./finding.ts";
 
-/** What is written for each name in a list of children, besides the name. */
+/** The length prefix of each name in a child list. */
 const NAME_BYTES = 4;
-/** The default of `jute.maxbuffer`, which clients have too. */
+/** The default of `jute.maxbuffer`, on both servers and clients. */
 const MAX_BUFFER_BYTES = 0xfffff;
-/** From here on there is still time. */
-const NEAR = 0.7;
+/** Sizes above this fraction of the limit are reported, which leaves time to react. */
+const WARNING_RATIO = 0.7;
 
 export interface SurveyedNode {
   readonly path: string;
   readonly dataBytes: number;
-  /** Where they are known at once; otherwise each counts when it is added itself. */
+  /** The child names, if known. Otherwise each child is counted when it is added. */
   readonly children?: readonly string[];
 }
 
+/** Finds nodes whose data or child list is close to the `jute.maxbuffer` packet limit. */
 export class TreeSurvey {
   readonly #maxBufferBytes: number;
-  /** What the names below a node take, in bytes, and how many they are. */
+  /** The number of children and the encoded size of their names, by parent path. */
   readonly #parents = new Map<string, { count: number; sizeBytes: number }>();
   readonly #large: SurveyedNode[] = [];
 
@@ -28,7 +28,7 @@ export class TreeSurvey {
 
   add(node: SurveyedNode): void {
     const { path, dataBytes, children } = node;
-    if (dataBytes >= NEAR * this.#maxBufferBytes) this.#large.push(node);
+    if (dataBytes >= WARNING_RATIO * this.#maxBufferBytes) this.#large.push(node);
     if (children !== undefined) for (const name of children) this.#addChild(path, name);
     else if (path !== "/") this.#addChild(parentPath(path) || "/", baseName(path));
   }
@@ -41,8 +41,8 @@ export class TreeSurvey {
   }
 
   findings(): Finding[] {
-    const limit = `jute.maxbuffer is ${bytesText(this.#maxBufferBytes)} unless server and clients say otherwise.`;
-    const crowded = [...this.#parents].filter(([, { sizeBytes }]) => sizeBytes >= NEAR * this.#maxBufferBytes);
+    const limit = `jute.maxbuffer is ${bytesText(this.#maxBufferBytes)}, unless it is overridden on the servers and clients.`;
+    const crowded = [...this.#parents].filter(([, { sizeBytes }]) => sizeBytes >= WARNING_RATIO * this.#maxBufferBytes);
     return [
       ...crowded.map(([path, { count, sizeBytes }]): Finding => {
         const isOver = sizeBytes >= this.#maxBufferBytes;
@@ -51,11 +51,11 @@ export class TreeSurvey {
           severity: isOver ? "error" : "warning",
           where: path,
           cause: isOver
-            ? "It has so many children that clients cannot list them."
-            : "It has nearly so many children that clients cannot list them.",
+            ? "This node has so many children that clients cannot list them."
+            : "This node has almost too many children for clients to list them.",
           evidence: [`${plural(count, "child", "children")}, whose names take ${bytesText(sizeBytes)}.`, limit],
           remedy:
-            "Spread them over several parents, and find out who should have deleted them. To delete them by force, raise jute.maxbuffer for one client.",
+            "Spread the children over several parents, and find the application that should have deleted them. To delete them now, use a client with a larger jute.maxbuffer.",
         };
       }),
       ...this.#large.map(({ path, dataBytes }): Finding => {
@@ -63,17 +63,21 @@ export class TreeSurvey {
           kind: "large-node",
           severity: "warning",
           where: path,
-          cause: "Its data is nearly as large as a packet may be. Every reader and every server carries that much.",
+          cause: "This node's data is close to the maximum packet size. Every read and every replicated write transfers all of it.",
           evidence: [`${bytesText(dataBytes)} of data.`, limit],
-          remedy: "Keep the data elsewhere, and in the node only where that is.",
+          remedy: "Store the data elsewhere, and keep only a reference in the node.",
         };
       }),
     ];
   }
 }
 
-/** @param owners paths by session, in hexadecimal */
-export function stuckEphemerals(
+/**
+ * Reports ephemeral nodes whose session no longer exists.
+ *
+ * @param owners the ephemeral paths, by hexadecimal session ID
+ */
+export function orphanedEphemerals(
   where: string,
   owners: ReadonlyMap<string, readonly string[]>,
   alive: ReadonlySet<string>,
@@ -82,12 +86,12 @@ export function stuckEphemerals(
   if (stuck.length === 0) return [];
   return [
     {
-      kind: "stuck-ephemerals",
+      kind: "orphaned-ephemerals",
       severity: "error",
       where,
-      cause: "There are ephemeral nodes of sessions that are over. Nobody will delete them.",
+      cause: "These ephemeral nodes belong to sessions that have ended, and will never be deleted automatically.",
       evidence: stuck.slice(0, 10).map(([owner, paths]) => `Session 0x${owner}: ${paths.slice(0, 5).join(", ")}`),
-      remedy: "Delete the nodes. Their owners have gone, so locks and registrations that they stand for are void.",
+      remedy: "Delete the nodes. The locks and registrations that they represent are no longer valid.",
     },
   ];
 }

@@ -1,4 +1,3 @@
-/** All nodes of a live tree, many at a time, as far as somebody may read them. */
 import { childPath, NoAuthError, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
 
 export interface WalkedNode {
@@ -8,35 +7,37 @@ export interface WalkedNode {
 }
 
 export interface WalkOptions {
-  /** It stops after so many. */
-  readonly most: number;
+  /** The walk stops after about this many nodes. */
+  readonly limit: number;
 }
 
-/** Requests that are under way at once. */
-const AT_ONCE = 100;
+/** The number of requests in flight. */
+const MAX_IN_FLIGHT = 100;
 
-/** Returns whether these were all. Parents come first. */
+/**
+ * Yields the readable nodes of a live tree in batches, breadth first. Returns false if it stopped at the node limit.
+ */
 export async function* walkTree(
   zk: ZooKeeper,
-  { most }: WalkOptions,
+  { limit }: WalkOptions,
 ): AsyncGenerator<WalkedNode[], boolean, undefined> {
   const waiting = ["/"];
   let count = 0;
   while (waiting.length > 0) {
-    if (count >= most) return false;
-    const paths = waiting.splice(0, AT_ONCE);
-    const found = await Promise.all(paths.map((path) => look(zk, path)));
+    if (count >= limit) return false;
+    const paths = waiting.splice(0, MAX_IN_FLIGHT);
+    const found = await Promise.all(paths.map((path) => scan(zk, path)));
     const nodes = found.flatMap((each) => each ?? []);
     count += nodes.length;
-    // Not by push: a node can have more children than a call takes arguments.
+    // Avoid push(...children): a node can have more children than a call accepts arguments.
     for (const { path, children } of nodes) for (const name of children) waiting.push(childPath(path, name));
     yield nodes;
   }
   return true;
 }
 
-/** Undefined when it has gone meanwhile, or is not for this reader. */
-async function look(zk: ZooKeeper, path: string): Promise<WalkedNode | undefined> {
+/** Returns undefined if the node has been deleted or its ACL denies access. */
+async function scan(zk: ZooKeeper, path: string): Promise<WalkedNode | undefined> {
   try {
     return { path, ...(await zk.getChildren(path)) };
   } catch (error) {

@@ -72,7 +72,7 @@ export function evaluateEnvironmentFiles(
     throw refusal(
       key,
       `was denied access to a file, so settings may be missing (${printed})`,
-      "Let the script's owner and the server's user read that file, or remove the line.",
+      "Give the script's owner and the server's user read access to that file, or remove the line.",
     );
   }
   const variables = entries.map((entry) => [entry.slice(0, entry.indexOf("=")), entry.slice(entry.indexOf("=") + 1)]);
@@ -110,17 +110,20 @@ function filesIn(directory: string): FoundFile[] {
   });
 }
 
-/** The files are code. They must come from a user who controls the server anyway, and must not gain root's rights. */
+/**
+ * The files are executable code. They must belong to a user who already controls the server, and must not gain root
+ * privileges.
+ */
 function userToRunAs(files: readonly FoundFile[], configFile: string): { uid?: number; gid?: number } {
   const self = process.getuid?.();
   const trusted = [ROOT, self, statSync(configFile, { throwIfNoEntry: false })?.uid];
   for (const { path, stats } of files) {
     if ((stats.mode & 0o002) !== 0) {
-      throw refusal(path, "is a script that every user may change", `Check its contents, and run: chmod o-w ${path}`);
+      throw refusal(path, "is a world-writable script", `Check its contents, and run: chmod o-w ${path}`);
     }
     if (!trusted.includes(stats.uid)) {
-      const message = `is a script of user ${stats.uid}, who neither runs this server nor owns ${configFile}`;
-      throw refusal(path, message, "Check its contents, and give it to root or to the server's user.");
+      const message = `is a script owned by user ${stats.uid}, who neither runs this server nor owns ${configFile}`;
+      throw refusal(path, message, "Check its contents, and change its owner to root or to the server's user.");
     }
   }
   const owner = files.find(({ stats }) => stats.uid !== ROOT)?.stats;

@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { examineConfig } from "../doctor/examine-config.ts";
-import { doubtsAboutCommand } from "../migration/lost-properties.ts";
+import { blockersFromCommand } from "../migration/lost-properties.ts";
 import { evaluateEnvironmentFiles } from "./environment-files.ts";
 import { type Environment, systemPropertiesIn } from "./jvm-flags.ts";
 import { loadServerConfig } from "./load-server-config.ts";
@@ -64,7 +64,7 @@ test("the environment files are Bash scripts, which build on each other", posix,
   assert.equal(evaluateEnvironmentFiles("/elsewhere/zoo.cfg", { PATH, ZOOCFGDIR: dirname(file) }).files.length, 2);
 });
 
-test("an environment file that fails, or that every user may change, is reported", posix, (t) => {
+test("an environment file that fails or is world-writable is reported", posix, (t) => {
   const evaluate = (script: string, { mode = 0o644, path = PATH } = {}) => {
     const file = configWith(t, { "java.env": script });
     chmodSync(join(dirname(file), "java.env"), mode);
@@ -73,7 +73,7 @@ test("an environment file that fails, or that every user may change, is reported
   assert.throws(() => evaluate('A="unclosed'), /cannot be evaluated/);
   assert.throws(() => evaluate("exit 0"), /cannot be evaluated/);
   assert.throws(() => evaluate("A=1", { path: "/nowhere" }), /cannot be evaluated with Bash/);
-  assert.throws(() => evaluate("A=1", { mode: 0o666 }), /every user may change/);
+  assert.throws(() => evaluate("A=1", { mode: 0o666 }), /world-writable/);
   assert.match(evaluate(". /no/such/file").warnings[0]?.message ?? "", /printed an error/);
 });
 
@@ -83,7 +83,7 @@ test("root evaluates an environment file as its owner, who must own zoo.cfg", {
   const file = configWith(t, { "java.env": "RUNS_AS=$EUID" });
   chmodSync(dirname(file), 0o755);
   chownSync(join(dirname(file), "java.env"), 1234, 1234);
-  assert.throws(() => evaluateEnvironmentFiles(file, { PATH }), /is a script of user 1234/);
+  assert.throws(() => evaluateEnvironmentFiles(file, { PATH }), /is a script owned by user 1234/);
   chownSync(file, 1234, 1234);
   assert.equal(evaluateEnvironmentFiles(file, { PATH }).environment["RUNS_AS"], "1234");
 });
@@ -107,12 +107,12 @@ test("the environment files get the directories of Apache's installation", posix
   assert.equal(run("sh", [zkServer, "--config", conf, "start"], { PATH: `${home}:${PATH}` }).output, "-Dab\n");
 });
 
-test("doctor says that it has not read the environment files", async (t) => {
+test("doctor reports that it has not read the environment files", async (t) => {
   const { notes } = await examineConfig(configWith(t, { "java.env": "exit 1" }), false);
   assert.match(notes.join(), /does not run .*java\.env.*--config-check/);
 });
 
-test("vivarium server does not ignore a demand for authentication, wherever it is written", posix, (t) => {
+test("vivarium server honours a setting that requires authentication, from any source", posix, (t) => {
   const cases: [files: Record<string, string>, environment: Environment, error: RegExp][] = [
     [{}, { SERVER_JVMFLAGS: REQUIRE_SASL }, /sessionRequireClientSASLAuth in SERVER_JVMFLAGS: .*no JAAS file/],
     [{ "java.env": `JVMFLAGS=${REQUIRE_SASL}` }, {}, /sessionRequireClientSASLAuth in JVMFLAGS: .*no JAAS file/],
@@ -155,8 +155,8 @@ test("migrate refuses, also with --yes, to lose a security property of the runni
   });
   t.after(() => apache.kill());
   await once(apache.stdout, "data");
-  const words = ["migrate", file, "--apache", "false", "--yes", "--set", "ensembleAuthName=e"];
-  const { status, output } = run(process.execPath, [bin, ...words]);
+  const migrateArgs = ["migrate", file, "--apache", "false", "--yes", "--set", "ensembleAuthName=e"];
+  const { status, output } = run(process.execPath, [bin, ...migrateArgs]);
   assert.deepEqual(
     [...output.matchAll(/has -Dzookeeper\.(\S+)/g)].map(([, name]) => name),
     ["superUser", "skipACL", "letAnySaslUserDoX", "snapCount"],
@@ -168,8 +168,8 @@ test("migrate refuses, also with --yes, to lose a security property of the runni
 test("migrate names the settings that a service manager would not pass on", () => {
   const overrides = [{ name: "audit.enable", value: "true" }];
   const named = (command: string) =>
-    doubtsAboutCommand(command, overrides, { JVMFLAGS: `-Dfile.encoding=UTF-8 ${REQUIRE_SASL}` }).map(
-      (doubt) => doubt.split(" ")[0],
+    blockersFromCommand(command, overrides, { JVMFLAGS: `-Dfile.encoding=UTF-8 ${REQUIRE_SASL}` }).map(
+      (blocker) => blocker.split(" ")[0],
     );
   assert.deepEqual(named("systemctl {} vivarium"), ["zookeeper.sessionRequireClientSASLAuth", "audit.enable"]);
   assert.deepEqual(named("vivarium {} zoo.cfg --set audit.enable=true"), ["zookeeper.sessionRequireClientSASLAuth"]);

@@ -5,19 +5,19 @@ import { ConfigError, type SystemProperty } from "@vivarium/server/internal/conf
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** zkServer.sh expands its variables unquoted: they are split at white space, and quotes in them are ordinary characters. */
-const shellWords = (text: string): string[] => text.match(/[^ \t\n]+/g) ?? [];
+const splitLikeShell = (text: string): string[] => text.match(/[^ \t\n]+/g) ?? [];
 
 /** In its own variables, the JVM removes quotes and keeps the white space between them. */
-const jvmWords = (text: string): string[] =>
+const splitLikeJvm = (text: string): string[] =>
   (text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((word) => word.replace(/"([^"]*)"|'([^']*)'/g, "$1$2"));
 
 /** In rising precedence. */
 const VARIABLES = {
-  JAVA_TOOL_OPTIONS: jvmWords,
-  JDK_JAVA_OPTIONS: jvmWords,
-  SERVER_JVMFLAGS: shellWords,
-  JVMFLAGS: shellWords,
-  _JAVA_OPTIONS: jvmWords,
+  JAVA_TOOL_OPTIONS: splitLikeJvm,
+  JDK_JAVA_OPTIONS: splitLikeJvm,
+  SERVER_JVMFLAGS: splitLikeShell,
+  JVMFLAGS: splitLikeShell,
+  _JAVA_OPTIONS: splitLikeJvm,
 } as const;
 
 /**
@@ -31,12 +31,12 @@ export function systemPropertiesIn(environment: Environment): SystemProperty[] {
     const optionsFile = flags.find((flag) => /^(?:@|-XX:VMOptionsFile=)/.test(flag));
     if (optionsFile === undefined) return systemPropertiesOf(flags, variable);
     const message = `${optionsFile} names a file with Java options, which this server does not read`;
-    const hint = `Put the -D options of that file into ${variable} in its place.`;
+    const hint = `Replace it with the -D options from that file in ${variable}.`;
     throw new ConfigError([{ file: undefined, line: undefined, key: variable, message, hint }]);
   });
 }
 
-/** Returns the `-D` options among the arguments of a JVM. `source` says where they were found. */
+/** Returns the `-D` options among the arguments of a JVM. `source` describes where they were found. */
 export function systemPropertiesOf(flags: readonly string[], source: string): SystemProperty[] {
   return flags.flatMap((flag) => {
     const [, name, value = ""] = /^-D([^=]+)(?:=(.*))?$/s.exec(flag) ?? [];

@@ -1,4 +1,3 @@
-// Loads a configuration from everything that Apache's server would get its settings from.
 
 import {
   ConfigError,

@@ -1,4 +1,4 @@
-/** How two trees differ, as lines with +, - and ~, and as fields for programs. */
+/** Formats the differences between two trees, as text lines (+, - and ~) or as JSON fields. */
 
 import { escapeControls } from "@vivarium/core/base";
 import {
@@ -13,7 +13,7 @@ import {
   zxidText,
 } from "@vivarium/server/internal/data-files";
 
-/** By path. Versions and times alone are no difference. */
+/** Returns the differences, sorted by path. Nodes that differ only in versions and times count as equal. */
 export function differencesBetween(
   before: ReadonlyMap<string, NodeEntry>,
   after: ReadonlyMap<string, NodeEntry>,
@@ -27,7 +27,7 @@ export function differencesBetween(
 const contentOf = ({ data, acl, kind, ttlMs }: NodeEntry): string =>
   JSON.stringify([dataFields(data), acl.map(aclText).sort(), kind, ttlMs]);
 
-/** @param withStat also versions, zxids and times */
+/** @param withStat whether to include versions, zxids and times */
 export function differenceText({ path, left, right }: Difference, withStat = false): string {
   if (left === null) return `+ ${pathText(path)} ${dataText(right?.data ?? null)}\n`;
   if (right === null) return `- ${pathText(path)} ${dataText(left.data)}\n`;
@@ -72,7 +72,7 @@ export const differenceFields = ({ path, left, right }: Difference): object => (
   right: right === null ? null : nodeFields(right),
 });
 
-/** A node with all that is known of it. */
+/** Returns all fields of a node for JSON output. */
 export function nodeFields({ data, acl, kind, ttlMs, stat }: NodeEntry): object {
   return {
     ...dataFields(data),

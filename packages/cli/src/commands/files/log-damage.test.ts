@@ -1,4 +1,4 @@
-/** What the log tools make of gaps and damage in a directory that has a watermark. */
+/** Tests how the log commands handle gaps and damage in a directory that has a watermark. */
 import assert from "node:assert/strict";
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -9,8 +9,10 @@ import { digestFromBigInt, makeZxid, OpCode, readTxn, writeTxn, type Zxid } from
 import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/core/runtime";
 import { Storage } from "@vivarium/server/internal/storage";
 import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { logCommand } from "./log-command.ts";
+
+const logCommand = cliCommand("log");
 
 const TREE = { extendedTypes: false, emulate353Ttl: false, digest: true };
 const ignore = (): void => {};
@@ -74,10 +76,10 @@ async function member(t: TestContext, logDir?: string): Promise<string> {
   return dataDir;
 }
 
-async function log(...words: string[]): Promise<string> {
+async function log(...args: string[]): Promise<string> {
   const terminal = new FakeTerminal();
-  const code = await logCommand({ words, terminal });
-  return `${code} ${terminal.printed}${terminal.complaints}`;
+  const code = await logCommand({ args, terminal });
+  return `${code} ${terminal.printed}${terminal.errors}`;
 }
 
 type Change = (directory: string) => Promise<unknown>;
@@ -100,7 +102,7 @@ const logNextTransaction: Change = (dataDir) =>
   withStorage({ dataDir }, async (storage) => storage.append(createEntry(makeZxid(1, 21), null), makeZxid(1, 21)));
 const unreadableLog: Change = (directory) => mkdir(join(directory, "version-2", "log.200000001"));
 
-for (const [name, change, words, expected] of [
+for (const [name, change, args, expected] of [
   ["a gap that a snapshot covers is healthy", remove(), "verify", /^0 .*note: .*snapshot\.a has them/s],
   ["the covering snapshot is damaged", zero("snapshot.a", 20, 60), "verify", /^1 .*no intact snapshot has them/s],
   ["the covering snapshot is deleted", remove("snapshot.a"), "verify", /^1 .*after 0x5 up to 0xa are missing/s],
@@ -135,16 +137,16 @@ for (const [name, change, words, expected] of [
   ],
   ["a file cannot be read", unreadableLog, "verify", /^5 .*could not check: .*EISDIR/s],
   ["damage and an unreadable file", both(remove("snapshot.a"), unreadableLog), "verify", /^1 /],
-  ["intact records after a tear are reported", zeroedSector, "dump", /^1 .*intact transactions follow/s],
+  ["intact records after a torn write are reported", zeroedSector, "dump", /^1 .*intact transactions follow/s],
   ["a gap is reported", remove(), "history /n7", /^1 .*after 0x5 up to 0xa are missing.*not listed/s],
   ["a gap is bridged by its snapshot", remove(), "diff / --from 0x5 --to 0x100000001", /^0 .*\/n6.*\/na/s],
   ["a gap is not replayed", zero("snapshot.a", 20, 60), "undo / --to 0x100000001", /^1 .*are missing/s],
   ["a point in a gap is refused", remove(), "undo / --to 0x7", /^1 .*only a snapshot at 0xa or later/s],
 ] as [string, Change, string, RegExp][]) {
-  test(`log ${words}: ${name}`, async (t) => {
+  test(`log ${args}: ${name}`, async (t) => {
     const directory = await member(t);
     await change(directory);
-    assert.match(await log(...words.split(" "), directory), expected);
+    assert.match(await log(...args.split(" "), directory), expected);
   });
 }
 
@@ -154,7 +156,7 @@ test("log verify needs the snapshots to check a gap in a separate dataLogDir", a
   assert.match(await log("verify", join(dataDir, "logs"), "--data-dir", dataDir), /^0 /);
 });
 
-test("the loss of a whole dataLogDir is detected by the copy of the watermark in dataDir", async (t) => {
+test("the loss of an entire dataLogDir is detected by the copy of the watermark in dataDir", async (t) => {
   const dataDir = await member(t, "logs");
   const dataLogDir = join(dataDir, "logs");
   await rm(dataLogDir, { recursive: true });

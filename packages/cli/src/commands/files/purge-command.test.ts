@@ -7,12 +7,14 @@ import { connect } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/ensemble";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { purgeCommand } from "./purge-command.ts";
 
-async function purge(...words: string[]) {
+const purgeCommand = cliCommand("purge");
+
+async function purge(...args: string[]) {
   const terminal = new FakeTerminal();
-  return { code: await purgeCommand({ words, terminal }), out: terminal.printed, err: terminal.complaints };
+  return { code: await purgeCommand({ args, terminal }), out: terminal.printed, err: terminal.errors };
 }
 
 /** A running server with the snapshots 0 and 2 to 6, and one more transaction in its log. */

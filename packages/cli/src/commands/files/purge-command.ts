@@ -1,4 +1,3 @@
-/** `vivarium purge`: deletes the old snapshots and logs of a stopped server, like Apache's zkCleanup.sh. */
 
 import { ProtocolError } from "@vivarium/core/jute";
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
@@ -14,54 +13,24 @@ import {
   type SnapshotFile,
 } from "@vivarium/server/internal/storage";
 import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../../command-line.ts";
+import type { CommandLine, Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
-import type { Terminal } from "../../terminal.ts";
-import { explain } from "../backup/backup-command.ts";
-import { readPlace } from "../backup/places.ts";
-
-const options: readonly OptionSpec[] = [
-  {
-    name: "keep",
-    short: "n",
-    value: "N",
-    doc: `Intact snapshots to keep, at least ${MIN_SNAP_RETAIN_COUNT} (default: autopurge.snapRetainCount)`,
-  },
-  { name: "dry-run", doc: "Only list the files" },
-  { name: "help", short: "h", doc: "This text" },
-];
-
-const help = `Deletes the old snapshots and transaction logs of a stopped server.
-
-  vivarium purge zoo.cfg|DIR
-
-${optionsHelp(options)}
-
-It first loads the data as the server would, which takes as much memory, and deletes nothing if that fails.
-A running server purges by itself with autopurge.purgeInterval. To delete old backups, use vivarium backup purge.
-`;
+import { reportError } from "../backup/backup-command.ts";
+import { readDataLocation } from "../backup/places.ts";
 
 function readPlan(line: CommandLine) {
-  const [place, ...others] = line.operands;
-  if (place === undefined || others.length > 0) throw new UsageError("name one zoo.cfg or data directory.");
-  const range = { name: "keep", from: MIN_SNAP_RETAIN_COUNT, to: 2 ** 31 - 1, otherwise: MIN_SNAP_RETAIN_COUNT };
-  return { place, keep: line.has("keep") ? wholeNumber(line, range) : undefined, isDryRun: line.has("dry-run") };
+  const [place = ""] = line.operands;
+  return { place, keep: line.has("keep") ? line.number("keep") : undefined, isDryRun: line.has("dry-run") };
 }
 
-export async function purgeCommand({
-  words,
-  terminal,
-}: {
-  words: readonly string[];
-  terminal: Terminal;
-}): Promise<ExitCode> {
-  const plan = await planOf({ name: "purge", words, options, help, readPlan }, terminal);
-  if (typeof plan === "number") return plan;
+/** `vivarium purge`: deletes the old snapshots and logs of a stopped server, like Apache's zkCleanup.sh. */
+export async function purgeCommand({ line, terminal }: Invocation): Promise<ExitCode> {
+  const plan = readPlan(line);
   const progress = new ProgressLine(terminal);
   try {
     const disk = new NodeDisk();
-    const { dataDir, dataLogDir, snapRetainCount = MIN_SNAP_RETAIN_COUNT } = await readPlace(plan.place);
+    const { dataDir, dataLogDir, snapRetainCount = MIN_SNAP_RETAIN_COUNT } = await readDataLocation(plan.place);
     const directories = await DataDirectories.open({
       disk,
       dataDir,
@@ -81,7 +50,7 @@ export async function purgeCommand({
       await directories.release();
     }
   } catch (error) {
-    return explain("purge", error, progress);
+    return reportError("purge", error, progress);
   }
 }
 

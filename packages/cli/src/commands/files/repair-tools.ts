@@ -1,4 +1,4 @@
-/** `vivarium log repair` and `chop`: a log with less in it. What was there before is always kept, and it is said where. */
+/** `vivarium log repair` and `chop`: truncate a transaction log. The original file is always kept. */
 import { chmod, chown, constants, copyFile, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { type DiskLock, NodeDisk } from "@vivarium/core/runtime";
@@ -13,79 +13,49 @@ import {
   tailOf,
   WATERMARK_FILE,
 } from "@vivarium/server/internal/storage";
-import { type CommandLine, UsageError } from "../../command-line.ts";
+import { type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
-import type { Terminal } from "../../terminal.ts";
 import { readPoint } from "./points.ts";
-import { operandsOf, type Tool } from "./tool.ts";
 
-const out = { name: "out", value: "FILE" } as const;
+export async function chopLog({ line, terminal }: Invocation): Promise<ExitCode> {
+  const [from = "", zxid = ""] = line.operands;
+  const point = readPoint(zxid);
+  if (!("zxid" in point)) throw new UsageError("expected a zxid such as 0x1a0000002f, not a time.");
+  const to = line.value("out") ?? `${from}.chopped-${point.zxid.toString(16)}`;
+  const disk = new NodeDisk();
+  const { hasThrough, records } = await rewriteLog({ disk, from, to: undefined, through: point.zxid });
+  if (!hasThrough) {
+    terminal.complain(`vivarium log chop: ${from} has no transaction ${zxidText(point.zxid)}. Nothing was written.\n`);
+    return ExitCode.unexpected;
+  }
+  await rewriteLog({ disk, from, to, through: point.zxid });
+  terminal.print(`Wrote ${records} transactions up to ${zxidText(point.zxid)} to ${to}. ${from} is unchanged.\n`);
+  return ExitCode.ok;
+}
 
-const repair: Tool = {
-  name: "repair",
-  operands: "FILE",
-  does: "Cuts a damaged log off where the damage begins",
-  options: [
-    { name: "yes", doc: "Do it; without this, it only says what would be done and what would be lost" },
-    { ...out, doc: "Write the repaired log here, and leave FILE as it is" },
-    {
-      name: "fix-checksums",
-      doc: "Believe transactions whose checksum alone is wrong, as zkTxnLogToolkit -r does: they may be spoiled",
-    },
-  ],
-  run: repairFile,
-};
-
-const chop: Tool = {
-  name: "chop",
-  operands: "FILE ZXID",
-  does: "Copies a log up to and with a transaction",
-  options: [{ ...out, doc: "The copy (default FILE.chopped-ZXID)" }],
-  async run(line, terminal) {
-    const [from = "", zxid = ""] = operandsOf(line, "FILE", "ZXID");
-    const point = readPoint(zxid);
-    if (!("zxid" in point)) throw new UsageError("chop wants a zxid, such as 0x1a0000002f.");
-    const to = line.value("out") ?? `${from}.chopped-${point.zxid.toString(16)}`;
-    const disk = new NodeDisk();
-    const { hasThrough, records } = await rewriteLog({ disk, from, to: undefined, through: point.zxid });
-    if (!hasThrough) {
-      terminal.complain(
-        `vivarium log chop: ${from} has no transaction ${zxidText(point.zxid)}. Nothing was written.\n`,
-      );
-      return ExitCode.unexpected;
-    }
-    await rewriteLog({ disk, from, to, through: point.zxid });
-    terminal.print(`${to} has the ${records} transactions up to ${zxidText(point.zxid)}; ${from} is as it was.\n`);
-    return ExitCode.ok;
-  },
-};
-
-export const repairTools: readonly Tool[] = [repair, chop];
-
-async function repairFile(line: CommandLine, terminal: Terminal): Promise<ExitCode> {
-  const [from = "", more] = operandsOf(line, "FILE");
-  if (more !== undefined) throw new UsageError(`one file at a time: what is ${more}?`);
+export async function repairLog({ line, terminal }: Invocation): Promise<ExitCode> {
+  const [from = ""] = line.operands;
   const disk = new NodeDisk();
   const [file] = await logFilesAt(disk, [from]);
   if (file !== from)
-    throw new UsageError(`${from} is a directory. vivarium log verify ${from} tells which file is damaged.`);
+    throw new UsageError(`${from} is a directory. Run vivarium log verify ${from} to find the damaged file.`);
   const believesContent = line.has("fix-checksums");
   const planned = await rewriteLog({ disk, from, to: undefined, believesContent });
   const loss = await durableLoss(disk, from, planned);
   if (planned.end.kind === "complete" && planned.believed.length === 0 && loss === null) {
-    terminal.print(`${from} is whole: there is nothing to repair.\n`);
+    terminal.print(`${from} is intact: there is nothing to repair.\n`);
     return ExitCode.ok;
   }
-  terminal.print(outlook(from, planned, await tailOf(disk, from, planned.end), loss));
+  terminal.print(describeOutcome(from, planned, await tailOf(disk, from, planned.end), loss));
   const to = line.value("out");
   if (to !== undefined) {
     await rewriteLog({ disk, from, to, believesContent });
-    terminal.print(`\n${to} has them; ${from} is as it was.\n`);
+    terminal.print(`\nWrote the repaired log to ${to}. ${from} is unchanged.\n`);
     return ExitCode.ok;
   }
   if (!line.has("yes")) {
     terminal.print(
-      `\nNothing was changed. If that is what you want: add --yes, or --out FILE to write another file.\n`,
+      `\nNothing was changed. To proceed, add --yes, or use --out FILE to write the result to another file.\n`,
     );
     return ExitCode.unexpected;
   }
@@ -93,14 +63,14 @@ async function repairFile(line: CommandLine, terminal: Terminal): Promise<ExitCo
   try {
     const kept = await replace(disk, from, believesContent);
     if (loss !== null) await acceptLoss(disk, dirname(from), loss);
-    terminal.print(`\nDone. The file as it was is ${kept}.\n`);
+    terminal.print(`\nDone. The original file was saved as ${kept}.\n`);
     return ExitCode.ok;
   } finally {
     await lock?.release();
   }
 }
 
-/** Transactions that the watermark calls durable, and that the repaired log will not have. */
+/** Transactions that the watermark records as durable, but that the repaired log will not contain. */
 interface Loss {
   /** The last zxid that remains; -1 if the file keeps no transaction. */
   readonly kept: number;
@@ -119,7 +89,7 @@ async function durableLoss(disk: NodeDisk, file: string, { last }: Rewritten): P
   return !hasSnapshots && continuity.replacedAt.includes(durable) ? null : { kept, durable };
 }
 
-/** Lowers the watermark, without which the server would go on refusing the shorter log. */
+/** Lowers the watermark. Otherwise the server would still refuse the shorter log. */
 async function acceptLoss(disk: NodeDisk, directory: string, { kept }: Loss): Promise<void> {
   const path = join(directory, WATERMARK_FILE);
   const { uid, gid } = await stat(path);
@@ -127,43 +97,43 @@ async function acceptLoss(disk: NodeDisk, directory: string, { kept }: Loss): Pr
   if (process.getuid?.() === 0) await chown(path, uid, gid);
 }
 
-function outlook(
+function describeOutcome(
   file: string,
   { records, last, believed, end }: Rewritten,
   tail: TornTail | null,
   loss: Loss | null,
 ): string {
-  const upTo = last === null ? "" : `, the last ${zxidText(last)}`;
-  const believing =
-    believed.length === 0 ? "" : `- Believed though their checksums are wrong: ${believed.map(zxidText).join(", ")}.\n`;
-  const losing = end.kind === "complete" ? "" : `- Left out is all that follows: ${endText(end)}.\n`;
-  const intact = tail?.intact ? `- Also left out: ${intactText(tail.intact)}.\n` : "";
+  const upTo = last === null ? "" : `, up to ${zxidText(last)}`;
+  const keptText =
+    believed.length === 0 ? "" : `- Kept despite a wrong checksum: ${believed.map(zxidText).join(", ")}.\n`;
+  const discardedText = end.kind === "complete" ? "" : `- Everything after that is discarded: ${endText(end)}.\n`;
+  const intact = tail?.intact ? `- Also discarded: ${intactText(tail.intact)}.\n` : "";
   const lost =
     loss === null
       ? ""
       : `- Transactions up to ${zxidText(loss.durable)} were durable. The server will start without the missing ones.\n`;
   return `${file}
-- Kept are ${records} transactions${upTo}.
-${believing}${losing}${intact}${lost}- In an ensemble do not repair a member's log: run vivarium repair, which keeps the files and syncs from the leader.
+- ${records} transactions are kept${upTo}.
+${keptText}${discardedText}${intact}${lost}- Do not repair the log of an ensemble member. Run vivarium repair instead, which keeps the files and syncs from the leader.
 `;
 }
 
-/** So that no server writes to it meanwhile. @throws DirectoryLockedError */
+/** Locks the data directory, so that no server writes to the log during the repair. @throws DirectoryLockedError */
 async function lockOf(disk: NodeDisk, file: string): Promise<DiskLock | undefined> {
   const directory = dirname(resolve(file));
   return basename(directory) === "version-2" ? disk.lock(dirname(directory), "vivarium log repair") : undefined;
 }
 
-/** The file has its old content or its new one, whenever this is interrupted. Returns where the old one is kept. */
+/** Atomically replaces the file with its repaired version. Returns the path of the backup copy. */
 async function replace(disk: NodeDisk, file: string, believesContent: boolean): Promise<string> {
   let kept = `${file}.before-repair`;
   for (let number = 2; (await disk.stat(kept)) !== null; number++) kept = `${file}.before-repair.${number}`;
   await copyFile(file, kept, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
   const repaired = `${file}.repaired.tmp`;
-  // Of a repair that was interrupted.
+  // Remove the temporary file of an interrupted repair.
   if ((await disk.stat(repaired)) !== null) await disk.unlink(repaired);
   await rewriteLog({ disk, from: file, to: repaired, believesContent });
-  // Root repairs what the server's user has to go on with.
+  // Preserve the mode and owner, so that the server's user can still use the file after a repair by root.
   const { uid, gid, mode } = await stat(file);
   await chmod(repaired, mode);
   if (process.getuid?.() === 0) await chown(repaired, uid, gid);

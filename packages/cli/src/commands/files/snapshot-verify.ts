@@ -1,33 +1,25 @@
-/** `vivarium snapshot verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
 import { dirname, resolve } from "node:path";
 import { NodeDisk } from "@vivarium/core/runtime";
 import { type Verification, verifySnapshot, versionDirectory } from "@vivarium/server/internal/data-files";
 import { listSnapshots, StorageError } from "@vivarium/server/internal/storage";
+import type { Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { jsonLine, operandsOf, type Tool } from "./tool.ts";
+import { jsonLine } from "./tool.ts";
 
 type FileVerification = Verification & { readonly file: string };
 
-export const verifySnapshots: Tool = {
-  name: "verify",
-  operands: "FILE|DIR ...",
-  does: "Checks the checksums and digests of snapshots. Exit codes: 0 healthy, 1 damaged, 5 could not check",
-  options: [
-    { name: "log-dir", value: "DIR", doc: "Where the logs are, if dataLogDir says another place" },
-    { name: "json", doc: "One JSON value a line" },
-  ],
-  async run(line, terminal) {
-    const outcomes = new Set<Verification["outcome"]>();
-    for (const place of operandsOf(line, "FILE|DIR")) {
-      for (const result of await verifyPlace(place, line.value("log-dir"))) {
-        outcomes.add(result.outcome);
-        terminal.print(line.has("json") ? jsonLine(result) : `${result.file}: ${result.outcome}: ${result.detail}\n`);
-      }
+/** `vivarium snapshot verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
+export async function verifySnapshotCommand({ line, terminal }: Invocation): Promise<ExitCode> {
+  const outcomes = new Set<Verification["outcome"]>();
+  for (const place of line.operands) {
+    for (const result of await verifyPlace(place, line.value("log-dir"))) {
+      outcomes.add(result.outcome);
+      terminal.print(line.has("json") ? jsonLine(result) : `${result.file}: ${result.outcome}: ${result.detail}\n`);
     }
-    if (outcomes.has("damaged")) return ExitCode.unexpected;
-    return outcomes.has("could not check") ? ExitCode.couldNotCheck : ExitCode.ok;
-  },
-};
+  }
+  if (outcomes.has("damaged")) return ExitCode.unexpected;
+  return outcomes.has("could not check") ? ExitCode.couldNotCheck : ExitCode.ok;
+}
 
 /** Verifies one snapshot, or all in a data directory, oldest first. */
 async function verifyPlace(place: string, logDir: string | undefined): Promise<FileVerification[]> {
@@ -40,7 +32,7 @@ async function verifyPlace(place: string, logDir: string | undefined): Promise<F
     const all = (await listSnapshots(disk, snapshots)).toReversed();
     const chosen = directory === undefined ? all.filter(({ path }) => resolve(path) === resolve(place)) : all;
     if (chosen.length === 0)
-      return unchecked("there is no file named snapshot.ZXID; the name says where the log resumes");
+      return unchecked("no file is named snapshot.ZXID; the zxid in the name is needed to find where the log resumes");
     const results: FileVerification[] = [];
     for (const snapshot of chosen) {
       results.push({ file: snapshot.path, ...(await verifySnapshot({ disk, snapshots, logs }, snapshot)) });

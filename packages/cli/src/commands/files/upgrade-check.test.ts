@@ -5,16 +5,18 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { NodeDisk } from "@vivarium/core/runtime";
 import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { upgradeCheckCommand } from "./upgrade-check.ts";
+
+const upgradeCheckCommand = cliCommand("upgrade-check");
 
 const sample = new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url);
 
-const plants: readonly [about: string, plant: (directory: string) => Promise<void>, code: number, said: RegExp][] = [
-  ["whole data, and what it needs", async () => {}, 0, /"canUpgrade":true,"znodes":30,.*extendedTypesEnabled/],
-  ["the last log, which is gone", (directory) => rm(join(directory, "log.21")), 0, /"zxid":"0x20"/],
-  ["a log that no snapshot needs", (directory) => rm(join(directory, "log.1")), 0, /"zxid":"0x27"/],
-  ["a hole in the log", (directory) => rm(join(directory, "log.11")), 1, /"canUpgrade":false.* are missing/],
+const injections: readonly [about: string, inject: (directory: string) => Promise<void>, code: number, expected: RegExp][] = [
+  ["intact data and its required settings", async () => {}, 0, /"canUpgrade":true,"znodes":30,.*extendedTypesEnabled/],
+  ["a missing last log", (directory) => rm(join(directory, "log.21")), 0, /"zxid":"0x20"/],
+  ["a missing log that no snapshot needs", (directory) => rm(join(directory, "log.1")), 0, /"zxid":"0x27"/],
+  ["a gap in the log", (directory) => rm(join(directory, "log.11")), 1, /"canUpgrade":false.* are missing/],
   ["an unfinished repair", (directory) => writeFile(join(directory, "repair"), ""), 1, /"canUpgrade":false.*repair/],
   [
     "a quarantine",
@@ -43,14 +45,14 @@ const plants: readonly [about: string, plant: (directory: string) => Promise<voi
   ],
 ];
 
-for (const [about, plant, code, said] of plants) {
-  test(`before an upgrade it tells of ${about}`, async (t) => {
+for (const [about, inject, code, expected] of injections) {
+  test(`upgrade-check handles ${about}`, async (t) => {
     const folder = await mkdtemp(join(tmpdir(), "vivarium-upgrade-"));
     t.after(() => rm(folder, { recursive: true }));
     await cp(sample, folder, { recursive: true });
-    await plant(join(folder, "version-2"));
+    await inject(join(folder, "version-2"));
     const terminal = new FakeTerminal();
-    assert.equal(await upgradeCheckCommand({ words: [folder, "--json"], terminal }), code, terminal.complaints);
-    assert.match(terminal.printed, said);
+    assert.equal(await upgradeCheckCommand({ args: [folder, "--json"], terminal }), code, terminal.errors);
+    assert.match(terminal.printed, expected);
   });
 }

@@ -1,4 +1,3 @@
-/** `vivarium log verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
 
 import { isFault } from "@vivarium/core/base";
 import { NodeDisk } from "@vivarium/core/runtime";
@@ -15,38 +14,30 @@ import {
   zxidText,
 } from "@vivarium/server/internal/data-files";
 import { listLogs, listSnapshots, readWatermark, StorageError } from "@vivarium/server/internal/storage";
-import { type CommandLine, UsageError } from "../../command-line.ts";
+import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
-import { jsonLine, operandsOf, type Tool } from "./tool.ts";
+import { jsonLine } from "./tool.ts";
 
-export const verifyTool: Tool = {
-  name: "verify",
-  operands: "FILE|DIR ...",
-  does: "Checks logs for damage, gaps and digest mismatches (exit code 0 healthy, 1 damaged, 5 could not check)",
-  options: [
-    { name: "data-dir", value: "DIR", doc: "Where the snapshots are, if dataLogDir is not dataDir" },
-    { name: "json", doc: "One JSON value a line" },
-  ],
-  async run(line, terminal) {
-    const places = operandsOf(line, "FILE|DIR");
-    let isDamaged = false;
-    let isChecked = true;
-    try {
-      for await (const { problems, unchecked } of verify(places, line, terminal)) {
-        isDamaged ||= problems.length > 0;
-        isChecked &&= unchecked.length === 0;
-      }
-    } catch (error) {
-      const isUnreadable = error instanceof StorageError || (error instanceof Error && "syscall" in error);
-      if (!isUnreadable || isFault(error)) throw error;
-      terminal.complain(`vivarium log verify: could not check: ${error.message}\n`);
-      isChecked = false;
+/** `vivarium log verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
+export async function verifyLogCommand({ line, terminal }: Invocation): Promise<ExitCode> {
+  const places = line.operands;
+  let isDamaged = false;
+  let isChecked = true;
+  try {
+    for await (const { problems, unchecked } of verify(places, line, terminal)) {
+      isDamaged ||= problems.length > 0;
+      isChecked &&= unchecked.length === 0;
     }
-    if (isDamaged) return ExitCode.unexpected;
-    return isChecked ? ExitCode.ok : ExitCode.couldNotCheck;
-  },
-};
+  } catch (error) {
+    const isUnreadable = error instanceof StorageError || (error instanceof Error && "syscall" in error);
+    if (!isUnreadable || isFault(error)) throw error;
+    terminal.complain(`vivarium log verify: could not check: ${error.message}\n`);
+    isChecked = false;
+  }
+  if (isDamaged) return ExitCode.unexpected;
+  return isChecked ? ExitCode.ok : ExitCode.couldNotCheck;
+}
 
 /** Prints each report and yields its findings. */
 async function* verify(places: readonly string[], line: CommandLine, terminal: Terminal): AsyncGenerator<LogFindings> {
@@ -80,7 +71,7 @@ async function* verify(places: readonly string[], line: CommandLine, terminal: T
     terminal.print(line.has("json") ? jsonLine(reportFields(report)) : reportText(report));
     yield report;
   }
-  // A replay would only stumble over the damage that has been reported.
+  // Skip the replay if damage was found, because it would only fail at the same place.
   for (const logs of isIntact ? directories : []) {
     const findings = await digestFindings({ disk, logs, snapshots: snapshots ?? logs });
     if (findings === null) continue;
@@ -126,7 +117,7 @@ function findingsText({ problems, unchecked, notes }: LogFindings): string {
 }
 
 function reportFields({ first, last, end, ...report }: LogReport): object {
-  const landmark = (it: LogReport["first"]) =>
+  const position = (it: LogReport["first"]) =>
     it === null ? null : { zxid: zxidText(it.zxid), ...(it.wallMs === undefined ? {} : { time: timeText(it.wallMs) }) };
-  return { ...report, first: landmark(first), last: landmark(last), end: { ...end, text: endText(end) } };
+  return { ...report, first: position(first), last: position(last), end: { ...end, text: endText(end) } };
 }

@@ -1,4 +1,4 @@
-// `vivarium ensemble` while servers are added and removed from another process, and its next start.
+// Tests `vivarium ensemble`: adding and removing servers from another process, and restarting afterwards.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -7,31 +7,33 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { ensembleCommand } from "./ensemble-command.ts";
+
+const ensembleCommand = cliCommand("ensemble");
 
 const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 
-/** In this process: what changes an ensemble that runs, or is refused. */
-async function ask(...words: string[]): Promise<{ code: number; out: string; err: string }> {
+/** Runs the command in this process. Use it for `add`, `remove` and invalid arguments. */
+async function ask(...args: string[]): Promise<{ code: number; out: string; err: string }> {
   const terminal = new FakeTerminal();
-  const code = await ensembleCommand({ words, terminal, version: "", program: bin });
-  return { code, out: terminal.printed, err: terminal.complaints };
+  const code = await ensembleCommand({ args, terminal });
+  return { code, out: terminal.printed, err: terminal.errors };
 }
 
-/** Resolves when all servers serve. */
-async function run(t: TestContext, ...words: string[]): Promise<{ ready: string; stop(): Promise<void> }> {
-  const child = spawn(process.execPath, [bin, "ensemble", ...words], { stdio: ["ignore", "pipe", "pipe"] });
+/** Starts an ensemble in a child process, and resolves when all servers are serving. */
+async function run(t: TestContext, ...args: string[]): Promise<{ ready: string; stop(): Promise<void> }> {
+  const child = spawn(process.execPath, [bin, "ensemble", ...args], { stdio: ["ignore", "pipe", "pipe"] });
   t.after(() => child.kill("SIGKILL"));
-  let said = "";
-  child.stderr.setEncoding("utf8").on("data", (text: string) => (said += text));
+  let output = "";
+  child.stderr.setEncoding("utf8").on("data", (text: string) => (output += text));
   const ready = await new Promise<string>((resolve, reject) => {
     child.stdout.setEncoding("utf8").on("data", (text: string) => {
-      said += text;
-      const line = /^ready: (.*)$/m.exec(said)?.[1];
+      output += text;
+      const line = /^ready: (.*)$/m.exec(output)?.[1];
       if (line !== undefined) resolve(line);
     });
-    child.once("close", () => reject(new Error(said)));
+    child.once("close", () => reject(new Error(output)));
   });
   return {
     ready,
@@ -42,23 +44,23 @@ async function run(t: TestContext, ...words: string[]): Promise<{ ready: string;
   };
 }
 
-test("servers come and go while the ensemble runs, and its next start has those that are left", {
+test("servers can be added and removed while the ensemble runs, and a restart keeps the membership", {
   timeout: 300_000,
 }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-ensemble-"));
   t.after(() => rm(directory, { recursive: true, force: true }));
   const here = ["--data-dir", directory];
-  // Below what the system gives to those that ask for any port.
+  // Below the ephemeral port range.
   const port = 20_000 + Math.floor(Math.random() * 9_000);
   const silent = await ask("add", ...here);
-  assert.match(silent.err, /no ensemble runs with the data in .* Start it first: vivarium ensemble --data-dir/);
+  assert.match(silent.err, /no ensemble is running with the data in .* Start it first: vivarium ensemble --data-dir/);
 
   const first = await run(t, ...here, "--servers", "1", "--port", `${port}`);
   assert.equal(first.ready, "1 leader");
   const added = await ask("add", ...here);
   assert.match(added.out, /^Done\. Voters: 1, 2;/, added.err);
   const risky = await ask("remove", "7", ...here);
-  assert.match(risky.err, /There is no server 7\. The members are 1, 2\./);
+  assert.match(risky.err, /Server 7 is not a member\. The members are 1, 2\./);
   assert.match((await ask("remove", "1", "--yes", ...here)).out, /^Done\. Voters: 2;/);
   await first.stop();
 
@@ -70,17 +72,17 @@ test("servers come and go while the ensemble runs, and its next start has those 
   await second.stop();
 });
 
-test("words that make no sense are answered with what to write", async () => {
+test("invalid arguments exit with code 2 and an explanation", async () => {
   const cases: readonly [string[], RegExp][] = [
-    [["3"], /what is 3\? Write --servers N/],
-    [["remove"], /which server\? Write its id: vivarium ensemble remove 3/],
-    [["add", "4"], /what is 4\?/],
-    [["--servers", "0"], /--servers 0 is not a whole number from 1 to 9/],
-    [["--set", "x"], /--set x: write --set name=value/],
+    [["3"], /too many arguments/],
+    [["remove"], /missing required argument 'id'/],
+    [["add", "4"], /too many arguments/],
+    [["--servers", "0"], /'--servers <n>' argument '0' is invalid\. Expected an integer from 1 to 9/],
+    [["--set", "x"], /--set x: expected --set name=value/],
   ];
-  for (const [words, expected] of cases) {
-    const { code, err } = await ask(...words);
-    assert.equal(code, 2, words.join(" "));
+  for (const [args, expected] of cases) {
+    const { code, err } = await ask(...args);
+    assert.equal(code, 2, args.join(" "));
     assert.match(err, expected);
   }
 });

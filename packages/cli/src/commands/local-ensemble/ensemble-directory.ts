@@ -1,10 +1,3 @@
-/**
- * What `vivarium ensemble` keeps on disk. A server runs as long as it has a directory there, so that another process can add
- * one and take one away:
- *
- *   server-1/zoo.cfg, myid, ...    one of them each
- *   super-user                     who may change members: "super:PASSWORD"
- */
 import { randomBytes } from "node:crypto";
 import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,14 +7,21 @@ import { FileMode } from "@vivarium/core/runtime";
 import { loadConfig } from "@vivarium/server/internal/ensemble";
 
 const HOST = "127.0.0.1";
-/** From a server's client port to the ports on which it speaks with the others. */
+/** Offsets from a server's client port to its quorum and election ports. */
 const QUORUM_OFFSET = 1000;
 const ELECTION_OFFSET = 2000;
 const USER = "super";
 
+/**
+ * The files of `vivarium ensemble`. A server runs as long as its directory exists, so another process can add or remove
+ * a server by creating or renaming a directory.
+ *
+ *   server-1/zoo.cfg, myid, ...    one directory per server
+ *   super-user                     the credentials for membership changes: "super:PASSWORD"
+ */
 export class EnsembleDirectory {
   readonly path: string;
-  /** As `vivarium member --auth-file` takes it. */
+  /** In the format of `vivarium member --auth-file`. */
   readonly superUserFile: string;
 
   constructor(path: string) {
@@ -36,7 +36,7 @@ export class EnsembleDirectory {
     return new Map(ids.sort((a, b) => a - b).map((id) => [id, join(this.#directoryOf(id), "zoo.cfg")]));
   }
 
-  /** Who the members are, as far as the files of one of them know; none before the first start. */
+  /** Returns the membership in the first server's configuration. Empty before the first start. */
   async members(): Promise<readonly EnsembleMember[]> {
     const [file] = (await this.files()).values();
     const hasBegun = await readFile(this.superUserFile).catch(() => null);
@@ -44,9 +44,9 @@ export class EnsembleDirectory {
     return (await loadConfig({ file })).config.membership.members;
   }
 
-  /** For the first start: servers 1 to `voters`, and the observers behind them. */
-  async begin(wish: { voters: number; observers: number; port: number }): Promise<readonly EnsembleMember[]> {
-    const { voters, observers, port } = wish;
+  /** Creates the files for the first start. Voters get the IDs 1 to `voters`, and observers the following ones. */
+  async create(request: { voters: number; observers: number; port: number }): Promise<readonly EnsembleMember[]> {
+    const { voters, observers, port } = request;
     const ids = Array.from({ length: voters + observers }, (_, index) => index + 1);
     const members = ids.map((id) => memberAt(id, port, id > voters ? Role.observer : Role.participant));
     await mkdir(this.path, { recursive: true, mode: FileMode.directory });
@@ -56,19 +56,19 @@ export class EnsembleDirectory {
     return members;
   }
 
-  /** Makes the directory of one more server, which starts as an observer. */
+  /** Creates the directory of a new server, which starts as an observer. */
   async join(members: readonly EnsembleMember[]): Promise<EnsembleMember> {
     const id = Math.max(...members.map((member) => member.id), ...(await this.files()).keys()) + 1;
     const [user = "", password = ""] = (await readFile(this.superUserFile, "utf8")).trim().split(":");
-    const joiner = memberAt(id, firstPortOf(members), Role.observer);
-    // It is started when its directory has its name: then all is in it.
+    const newMember = memberAt(id, firstPortOf(members), Role.observer);
+    // The server starts as soon as its directory appears, so write the files elsewhere and rename.
     const staged = join(this.path, `new-${id}`);
-    await this.#write(staged, id, [...members, joiner], digestId(user, password));
+    await this.#write(staged, id, [...members, newMember], digestId(user, password));
     await rename(staged, this.#directoryOf(id));
-    return joiner;
+    return newMember;
   }
 
-  /** The server ends. @returns what deletes its files when it has */
+  /** Renames a server's directory, which stops it. Returns a function that deletes the files once it has exited. */
   async leave(id: number): Promise<() => Promise<void>> {
     const left = join(this.path, `left-${id}`);
     await rename(this.#directoryOf(id), left);
@@ -97,7 +97,7 @@ export class EnsembleDirectory {
   }
 }
 
-/** The client port of server 1, whether it is still there or not. */
+/** The client port of server 1, even if that server has been removed. */
 export function firstPortOf([first]: readonly EnsembleMember[]): number {
   return first?.client === undefined ? 0 : first.client.port - first.id + 1;
 }

@@ -1,29 +1,30 @@
-/**
- * When a server has caught up. Writes go on while the servers are asked, one after the other, so that it is never seen to
- * have exactly what the leader has. It is in step when it serves, and has all that the leader had when it was asked before.
- */
 import { setTimeout as wait } from "node:timers/promises";
 import type { ServerView } from "@vivarium/client";
 
-export interface CatchingUp {
+export interface CatchUpOptions {
   readonly id: number;
-  /** All members as they are now. */
-  look(): Promise<readonly ServerView[]>;
+  /** Queries the current state of all members. */
+  poll(): Promise<readonly ServerView[]>;
   readonly withinMs: number;
-  /** How far it is, as a sentence; now and then. */
-  tell(progress: string): void;
+  /** Called periodically with a progress message. */
+  onProgress(progress: string): void;
 }
 
-const LOOK_AGAIN_MS = 250;
-const TELL_AGAIN_MS = 5000;
+const POLL_INTERVAL_MS = 250;
+const PROGRESS_INTERVAL_MS = 5000;
 
-/** @returns false when it did not in time */
-export async function hasCaughtUp({ id, look, withinMs, tell }: CatchingUp): Promise<boolean> {
+/**
+ * Waits until a server has caught up with the leader, and returns false on timeout.
+ *
+ * Writes continue while the servers are queried, so their zxids may never be equal. A server counts as caught up when
+ * it is serving and has reached the zxid that the leader had in the previous poll.
+ */
+export async function hasCaughtUp({ id, poll, withinMs, onProgress }: CatchUpOptions): Promise<boolean> {
   const startedMs = performance.now();
-  let toldMs = startedMs;
+  let reportedMs = startedMs;
   let leadersZxid = Number.POSITIVE_INFINITY;
   for (;;) {
-    const servers = await look();
+    const servers = await poll();
     const server = servers.find((one) => one.id === id);
     const leader = servers.find(({ state }) => state === "leader" || state === "standalone");
     const isServing = server?.isServing === true;
@@ -31,15 +32,15 @@ export async function hasCaughtUp({ id, look, withinMs, tell }: CatchingUp): Pro
     leadersZxid = leader?.zxid ?? leadersZxid;
     const nowMs = performance.now();
     if (nowMs - startedMs > withinMs) return false;
-    if (nowMs - toldMs > TELL_AGAIN_MS) {
-      toldMs = nowMs;
+    if (nowMs - reportedMs > PROGRESS_INTERVAL_MS) {
+      reportedMs = nowMs;
       const lag = server?.lag;
-      tell(
+      onProgress(
         isServing && lag !== null && lag !== undefined
           ? `Server ${id} is ${lag} transactions behind.`
-          : `Server ${id} does not serve yet: ${server?.problem ?? server?.state ?? "it is no member"}.`,
+          : `Server ${id} is not serving yet: ${server?.problem ?? server?.state ?? "it is not a member"}.`,
       );
     }
-    await wait(LOOK_AGAIN_MS);
+    await wait(POLL_INTERVAL_MS);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * One change of an ensemble's members: from what the user wishes to what `reconfig` takes, with a look ahead at who could
- * still decide after it. The servers judge it too, but only by whether a majority is there at this moment.
+ * Translates a membership change into a `reconfig` request, and checks whether the ensemble could still tolerate a
+ * failure afterwards. The servers themselves check only that a quorum is currently available.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import {
@@ -15,7 +15,7 @@ import {
 } from "@vivarium/client";
 import { formatServerLine, Role } from "@vivarium/core/protocol";
 
-export type Wish =
+export type ChangeRequest =
   | { readonly action: "add"; readonly member: EnsembleMember }
   | { readonly action: "remove" | "promote" | "demote"; readonly id: number };
 
@@ -24,61 +24,65 @@ export interface Change {
   readonly leaving: readonly number[];
 }
 
-/** An ensemble as it was when its servers were asked, and how they were asked. */
-export interface AskedEnsemble extends EnsembleView {
-  readonly asking: ViewOptions & { readonly timeoutMs: number };
+/** A view of an ensemble, with the options that were used to query its servers. */
+export interface QueriedEnsemble extends EnsembleView {
+  readonly queryOptions: ViewOptions & { readonly timeoutMs: number };
 }
 
-/** It cannot be done as things are. The message says what to do. */
-export class ChangeRefused extends Error {
+/** The change is not possible in the ensemble's current state. The message gives advice. */
+export class ChangeRefusedError extends Error {
   override readonly name = "ChangeRefused";
 }
 
 export const RETRY_MS = 200;
 
-/** As far as anybody can tell: not one whose address is unknown. */
+/** Whether a server is known to be down. A server whose address is unknown does not count. */
 const isDown = ({ state }: Pick<ServerView, "state">): boolean => state === "no answer" || state === "not serving";
 
-/** @throws ChangeRefused for a member that there is not, or is already */
-export function changeFor(wish: Wish, { config, members }: EnsembleConfig): Change {
+/**
+ * @throws ChangeRefused if the change does not apply, for example because the server is not a member or already is one
+ */
+export function changeFor(request: ChangeRequest, { config, members }: EnsembleConfig): Change {
   if (members.length === 0) {
-    throw new ChangeRefused(
-      "This server runs alone. Write standaloneEnabled=false, reconfigEnabled=true and a server line into its zoo.cfg, and it is an ensemble that can grow.",
+    throw new ChangeRefusedError(
+      "This server is standalone. To add members, first set standaloneEnabled=false, reconfigEnabled=true and a server line in its zoo.cfg.",
     );
   }
   if (/^group\./m.test(config)) {
-    throw new ChangeRefused(
-      "Here groups of servers vote, and they are changed as a whole: vivarium shell, reconfig --file.",
+    throw new ChangeRefusedError(
+      "This ensemble uses hierarchical quorums, so its configuration must be replaced as a whole. Use reconfig --file in vivarium shell.",
     );
   }
-  const id = wish.action === "add" ? wish.member.id : wish.id;
+  const id = request.action === "add" ? request.member.id : request.id;
   const member = members.find((one) => one.id === id);
-  if (wish.action === "add") {
-    if (member === undefined) return { joining: [wish.member], leaving: [] };
-    throw new ChangeRefused(`Server ${id} is a member already: ${formatServerLine(member)}.`);
+  if (request.action === "add") {
+    if (member === undefined) return { joining: [request.member], leaving: [] };
+    throw new ChangeRefusedError(`Server ${id} is already a member: ${formatServerLine(member)}.`);
   }
   if (member === undefined) {
-    throw new ChangeRefused(`There is no server ${id}. The members are ${members.map((one) => one.id).join(", ")}.`);
+    throw new ChangeRefusedError(`Server ${id} is not a member. The members are ${members.map((one) => one.id).join(", ")}.`);
   }
-  if (wish.action === "remove") return { joining: [], leaving: [id] };
-  const role = wish.action === "promote" ? Role.participant : Role.observer;
+  if (request.action === "remove") return { joining: [], leaving: [id] };
+  const role = request.action === "promote" ? Role.participant : Role.observer;
   if (member.role === role)
-    throw new ChangeRefused(`Server ${id} is ${role === "observer" ? "an" : "a"} ${role} already.`);
+    throw new ChangeRefusedError(`Server ${id} is already ${role === "observer" ? "an" : "a"} ${role}.`);
   if (member.client === undefined) {
     const line = formatServerLine({ ...member, role });
-    throw new ChangeRefused(
-      `The line of server ${id} does not say where its clients are served, and a change has to. Write it once, with the right port: vivarium shell, reconfig --add 'server.${id}=${line};2181'.`,
+    throw new ChangeRefusedError(
+      `The server.${id} line has no client port, which a membership change requires. Run this in vivarium shell with the correct port: reconfig --add 'server.${id}=${line};2181'.`,
     );
   }
   return { joining: [{ ...member, role }], leaving: [] };
 }
 
-/** The lines with which a new server copies the data and cannot start a cluster of its own. */
+/**
+ * Returns the zoo.cfg lines that make a new server sync from the ensemble and prevent it from forming its own cluster.
+ */
 export function joinInstructions(joining: EnsembleMember, { members }: Pick<EnsembleConfig, "members">): string {
   const lines = [...members, { ...joining, role: Role.observer }].map(
     (one) => `server.${one.id}=${formatServerLine(one)}`,
   );
-  // With a single voter, a server would otherwise take its configuration for a standalone one.
+  // With a single voter, the server would otherwise treat its configuration as standalone.
   const hasOneVoter = members.filter(({ role }) => role === Role.participant).length === 1;
   const settings = ["reconfigEnabled=true", ...(hasOneVoter ? ["standaloneEnabled=false"] : [])];
   return `Server ${joining.id} does not serve this ensemble yet. It needs a new data directory with its myid, and these lines in its zoo.cfg:
@@ -87,20 +91,20 @@ ${[...settings, "joinExistingCluster=true", ...lines].map((line) => `  ${line}\n
 `;
 }
 
-/** What is risky about it, as a sentence; undefined when no fewer servers may fail after it than before. */
-export async function riskOf(change: Change, view: AskedEnsemble): Promise<string | undefined> {
+/** Returns a warning if the change reduces fault tolerance and leaves no failure to spare; otherwise undefined. */
+export async function riskOf(change: Change, view: QueriedEnsemble): Promise<string | undefined> {
   const members = view.config?.members ?? [];
   const changed = new Set([...change.leaving, ...change.joining.map(({ id }) => id)]);
   const after = [...members.filter(({ id }) => !changed.has(id)), ...change.joining];
-  const strangers = change.joining.filter(({ id }) => members.every((member) => member.id !== id));
-  const servers = [...view.servers, ...(await viewMembers(strangers, view.asking))];
+  const newMembers = change.joining.filter(({ id }) => members.every((member) => member.id !== id));
+  const servers = [...view.servers, ...(await viewMembers(newMembers, view.queryOptions))];
   const down = new Set(servers.filter(isDown).map(({ id }) => id));
   const now = votesOf(members, down);
   const then = votesOf(after, down);
   if (then.spare >= now.spare || then.spare > 0) return undefined;
-  const outlook =
-    then.spare < 0 ? "nothing can be written until more of them do" : "if one more fails, nothing can be written";
-  return `After that, ${then.up} of ${then.all} servers with a vote serve, and it takes ${then.needed}: ${outlook}.`;
+  const consequence =
+    then.spare < 0 ? "writes would be unavailable until more are serving" : "one more failure would make writes unavailable";
+  return `After this change, ${then.up} of ${then.all} voters would be serving, and a quorum needs ${then.needed}: ${consequence}.`;
 }
 
 function votesOf(members: readonly EnsembleMember[], down: ReadonlySet<number | null>) {
@@ -110,14 +114,14 @@ function votesOf(members: readonly EnsembleMember[], down: ReadonlySet<number | 
   return { all: voters.length, up, needed, spare: up - needed };
 }
 
-/** Only if the members are still those of `before`. @throws RequestError */
+/** Applies the change only if the membership version is still that of `before`. @throws RequestError */
 export async function makeChange(zk: ZooKeeper, change: Change, before: EnsembleConfig): Promise<EnsembleConfig> {
   const joining = change.joining.map((member) => `server.${member.id}=${formatServerLine(member)}`).join();
   try {
     return await zk.reconfig({ joining, leaving: change.leaving.join(), fromConfig: before.version });
   } catch (error) {
     if (!(error instanceof RequestError && error.mayHaveHappened)) throw error;
-    // A leader that makes way lets its clients go, perhaps before they have their answer.
+    // A leader that steps down closes its client connections, possibly before it has responded.
     const now = await zk.getConfig();
     if (now.version > before.version && isMade(change, now)) return now;
     throw error;
@@ -128,12 +132,15 @@ const isMade = ({ joining, leaving }: Change, { members }: EnsembleConfig): bool
   leaving.every((id) => members.every((member) => member.id !== id)) &&
   joining.every(({ id, role }) => members.some((member) => member.id === id && member.role === role));
 
-/** Who gets another role or another leader serves nobody for a moment. Waits for all but those who were down before, and not for ever. */
-export async function untilTheyServe({ members }: EnsembleConfig, before: AskedEnsemble): Promise<void> {
+/**
+ * Waits, up to the timeout, until all members that were up before the change are serving again. A member stops serving
+ * briefly when its role or its leader changes.
+ */
+export async function waitUntilServing({ members }: EnsembleConfig, before: QueriedEnsemble): Promise<void> {
   const down = new Set(before.servers.filter(isDown).map(({ id }) => id));
   const awaited = members.filter(({ id }) => !down.has(id));
-  const deadlineMs = performance.now() + before.asking.timeoutMs;
-  while ((await viewMembers(awaited, before.asking)).some(isDown) && performance.now() < deadlineMs) {
+  const deadlineMs = performance.now() + before.queryOptions.timeoutMs;
+  while ((await viewMembers(awaited, before.queryOptions)).some(isDown) && performance.now() < deadlineMs) {
     await wait(RETRY_MS);
   }
 }

@@ -1,16 +1,18 @@
-// `vivarium member` against servers that are processes.
+// Tests `vivarium member` against server processes.
 
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { startLiveServer } from "../../testing/live-server.ts";
 import { MemberProcesses, vivarium } from "../../testing/member-processes.ts";
-import { doctorCommand } from "../doctor/doctor-command.ts";
 import type { Diagnosis } from "../doctor/finding.ts";
-import { memberCommand } from "./member-command.ts";
+
+const doctorCommand = cliCommand("doctor");
+const memberCommand = cliCommand("member");
 
 const voters = { 1: "participant", 2: "participant", 3: "participant" };
 
@@ -19,11 +21,11 @@ interface Listed {
   readonly problems: string[];
 }
 
-/** In this process, which is much faster than another one each time. */
-async function member(...words: string[]): Promise<{ code: number; out: string; err: string }> {
+/** Runs the command in this process, which is much faster than spawning one. */
+async function member(...args: string[]): Promise<{ code: number; out: string; err: string }> {
   const terminal = new FakeTerminal();
-  const code = await memberCommand({ words, terminal });
-  return { code, out: terminal.printed, err: terminal.complaints };
+  const code = await memberCommand({ args, terminal });
+  return { code, out: terminal.printed, err: terminal.errors };
 }
 
 async function list(hosts: string): Promise<Listed & { code: number }> {
@@ -31,7 +33,7 @@ async function list(hosts: string): Promise<Listed & { code: number }> {
   return { code, ...(JSON.parse(out) as Listed) };
 }
 
-test("list tells how each member is, also when one or most of them are gone", { timeout: 60_000 }, async (t) => {
+test("list shows each member's state, even if one or most members are down", { timeout: 60_000 }, async (t) => {
   const servers = await MemberProcesses.prepare(t, [1, 2, 3]);
   for (const id of [1, 2, 3]) await servers.configure(id, voters);
   await Promise.all([1, 2, 3].map((id) => servers.start(id)));
@@ -45,7 +47,7 @@ test("list tells how each member is, also when one or most of them are gone", { 
     [1, 2, 3].map((id) => ({ id, role: "participant", lag: 0, client: servers.hosts(id) })),
   );
   const { out } = await vivarium("member", "list", "-s", servers.hosts(1));
-  assert.match(out, /^id +role +state +lag +answer +zxid +clients\n *1 +participant +(leader|follower) +0 +\d+ ms +0x/);
+  assert.match(out, /^id +role +state +lag +latency +zxid +address\n *1 +participant +(leader|follower) +0 +\d+ ms +0x/);
 
   await servers.kill(1);
   const two = await list(servers.hosts(2, 3));
@@ -66,7 +68,7 @@ test("list tells how each member is, also when one or most of them are gone", { 
   );
 });
 
-test("members come, go, vote and lead as they are told, and a risk is taken only with --yes", {
+test("members are added, removed, promoted, demoted and made leader, and a risky change requires --yes", {
   timeout: 120_000,
 }, async (t) => {
   const superDigest = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
@@ -76,20 +78,20 @@ test("members come, go, vote and lead as they are told, and a risk is taken only
   await Promise.all([1, 2, 3].map((id) => servers.start(id)));
   const authFile = join(servers.directory, "auth");
   await writeFile(authFile, "super:secret\n");
-  const change = (...words: string[]) =>
-    member(...words, "--server", servers.hosts(1, 2, 3), "--timeout", "20000", "--auth-file", authFile);
-  const done = async (...words: string[]): Promise<string> => {
-    const { code, out, err } = await change(...words);
+  const change = (...args: string[]) =>
+    member(...args, "--server", servers.hosts(1, 2, 3), "--timeout", "20000", "--auth-file", authFile);
+  const done = async (...args: string[]): Promise<string> => {
+    const { code, out, err } = await change(...args);
     assert.equal(code, 0, err);
     return out;
   };
 
-  const stranger = await member("demote", "3", "--yes", "--server", servers.hosts(1));
-  assert.equal(stranger.code, 1);
-  assert.match(stranger.err, /Put super:PASSWORD into VIVARIUM_AUTH/);
+  const unauthenticated = await member("demote", "3", "--yes", "--server", servers.hosts(1));
+  assert.equal(unauthenticated.code, 1);
+  assert.match(unauthenticated.err, /Put super:PASSWORD into VIVARIUM_AUTH/);
   const early = await change("add", `4=${servers.line(4)}`);
   assert.equal(early.code, 1);
-  assert.match(early.err, /After that, 3 of 4 servers with a vote serve, and it takes 3: .* add --yes/);
+  assert.match(early.err, /After this change, 3 of 4 voters would be serving, and a quorum needs 3: .* add --yes/);
 
   const late = await change("add", `4=${servers.line(4)}`, "--when-ready", "--within", "1");
   assert.match(late.err, /Server 4 has not caught up within 1 s\. Nothing was changed/);
@@ -103,20 +105,20 @@ test("members come, go, vote and lead as they are told, and a risk is taken only
   const leader = async () =>
     (await list(servers.hosts(1, 2, 3, 4))).members.find(({ state }) => state === "leader")?.id;
   const before = await leader();
-  assert.match(await done("move-leader"), /Server \d leads\. Voters: 1, 2, 3, 4;/);
+  assert.match(await done("move-leader"), /Server \d is the leader\. Voters: 1, 2, 3, 4;/);
   assert.notEqual(await leader(), before);
-  assert.match(await done("move-leader", String(before)), new RegExp(`Server ${before} leads\\.`));
+  assert.match(await done("move-leader", String(before)), new RegExp(`Server ${before} is the leader\\.`));
   assert.equal(await leader(), before);
-  assert.match((await change("move-leader", String(before))).err, new RegExp(`Server ${before} leads already`));
-  assert.match((await change("move-leader", "7")).err, /There is no server 7/);
+  assert.match((await change("move-leader", String(before))).err, new RegExp(`Server ${before} is already the leader`));
+  assert.match((await change("move-leader", "7")).err, /Server 7 is not a member/);
 
   assert.match(await done("demote", "1"), /Voters: 2, 3, 4; observers: 1;/);
-  assert.match((await change("remove", "2")).err, /After that, 2 of 2 servers with a vote serve/);
+  assert.match((await change("remove", "2")).err, /After this change, 2 of 2 voters would be serving/);
   assert.match(await done("remove", "2", "--yes"), /Voters: 3, 4; observers: 1;/);
-  assert.match((await change("remove", "2")).err, /There is no server 2\. The members are 1, 3, 4\./);
+  assert.match((await change("remove", "2")).err, /Server 2 is not a member\. The members are 1, 3, 4\./);
 });
 
-test("members of one machine whose lines have no client port are told apart", { timeout: 60_000 }, async (t) => {
+test("members on one machine are distinguished even if their server lines have no client port", { timeout: 60_000 }, async (t) => {
   const servers = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true"]);
   const all = { 1: "participant", 2: "participant", 3: "participant" };
   for (const id of [1, 2, 3]) await servers.configure(id, all, false);
@@ -128,19 +130,19 @@ test("members of one machine whose lines have no client port are told apart", { 
     [1, 2, 3].map((id) => servers.hosts(id)),
   );
   const terminal = new FakeTerminal();
-  await doctorCommand({ words: [servers.hosts(1), "--json"], terminal });
+  await doctorCommand({ args: [servers.hosts(1), "--json"], terminal });
   const { findings, unchecked = [] } = JSON.parse(terminal.printed) as Diagnosis;
   assert.deepEqual(
     findings.filter(({ kind }) => kind === "not-serving"),
     [],
-    "doctor does not report a member that it could not ask as down",
+    "doctor does not report a member as down if it could not query it",
   );
   assert.equal(unchecked.filter((reason) => reason.includes("line has no client port")).length, 2);
   const demoted = await member("demote", "2", "--server", servers.hosts(1, 2, 3));
-  assert.match(demoted.err, /The line of server 2 does not say where its clients are served, .* 'server\.2=.*;2181'/);
+  assert.match(demoted.err, /The server\.2 line has no client port, .* 'server\.2=.*;2181'/);
 });
 
-test("servers whose port speaks TLS are asked by it", { timeout: 60_000 }, async (t) => {
+test("servers on a TLS port are queried over TLS", { timeout: 60_000 }, async (t) => {
   const file = (name: string) => fileURLToPath(new URL(`../../../../server/src/tls/testdata/${name}`, import.meta.url));
   const server = await startLiveServer({
     secureClientPort: 0,
@@ -158,24 +160,24 @@ test("servers whose port speaks TLS are asked by it", { timeout: 60_000 }, async
   assert.match(out, /standalone/);
 });
 
-test("words that make no sense are answered with what to write", async () => {
+test("invalid arguments exit with code 2 and an explanation", async () => {
   const cases: readonly [string[], RegExp][] = [
-    [[], /^vivarium member: what about the members\? Write list, add,/],
-    [["lst"], /what is lst\?/],
-    [["list", "host:2181"], /what is host:2181\? Servers to ask are named by --server HOSTS/],
-    [["remove"], /which server\? Write its id: vivarium member remove 3\./],
-    [["add", "4=zk4:2888:3888"], /has no port for clients\. Write it in quotes/],
+    [[], /^Usage: vivarium member .*\n {2}list .*\n {2}add /s],
+    [["lst"], /unknown command 'lst' \(Did you mean list\?\)/],
+    [["list", "host:2181"], /too many arguments for 'list'/],
+    [["remove"], /missing required argument 'id'/],
+    [["add", "4=zk4:2888:3888"], /has no client port\. Quote the server line/],
     [["add", "4=zk4"], /is not host:quorumPort:electionPort/],
     [["remove", "3", "--auth-file", "/no/such"], /--auth-file: ENOENT/],
-    [["move-leader", "zk2"], /which server\? Write its id: vivarium member move-leader 3\./],
+    [["move-leader", "zk2"], /expected a numeric server ID, but got "zk2"/],
     [["list", "--cert", "own.pem"], /--cert and --key go together/],
     [["list", "--user", "bob"], /The password of bob is missing: VIVARIUM_PASSWORD or --password-file/],
-    [["list", "--timeout", "soon"], /--timeout soon is not a whole number/],
+    [["list", "--timeout", "soon"], /'--timeout <ms>' argument 'soon' is invalid\. Expected an integer/],
     [["list", "--server", "host:x"], /host:x/],
   ];
-  for (const [words, text] of cases) {
-    const { code, err } = await member(...words);
-    assert.equal(code, 2, words.join(" "));
+  for (const [args, text] of cases) {
+    const { code, err } = await member(...args);
+    assert.equal(code, 2, args.join(" "));
     assert.match(err, text);
   }
 });

@@ -1,8 +1,3 @@
-/**
- * Another server leads from now on. A leader of ours is asked for that by a `reconfig` that names the next one and changes
- * nothing else: all members keep their votes, and nobody needs an election. Apache's know no such request. There the leader
- * gives its vote away for a moment, and names whom it likes.
- */
 import { setTimeout as wait } from "node:timers/promises";
 import {
   BadArgumentsError,
@@ -17,82 +12,88 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { Role } from "@vivarium/core/protocol";
-import { type AskedEnsemble, ChangeRefused, changeFor, makeChange, RETRY_MS } from "./member-changes.ts";
+import { type QueriedEnsemble, ChangeRefusedError, changeFor, makeChange, RETRY_MS } from "./member-changes.ts";
 
 /**
- * @param to who is to lead; undefined for whoever lags least and answers fastest
- * @returns the id of the new leader
- * @throws ChangeRefused when nobody leads, or another one does in the end; RequestError
+ * Transfers leadership to another server.
+ *
+ * A Vivarium leader accepts a `reconfig` that only names its successor: all members keep their votes, and no election
+ * is needed. Apache ZooKeeper has no such request. Its leader is briefly demoted instead, and picks the successor
+ * itself.
+ *
+ * @param to the new leader; undefined picks the follower with the lowest lag, then the lowest latency
+ * @returns the ID of the new leader
+ * @throws ChangeRefused if there is no leader, or a different server ends up as leader; RequestError
  */
-export async function moveLeader(zk: ZooKeeper, view: AskedEnsemble, to: number | undefined): Promise<number> {
+export async function moveLeader(zk: ZooKeeper, view: QueriedEnsemble, to: number | undefined): Promise<number> {
   const { config } = view;
   const leader = view.servers.find(({ state }) => state === "leader")?.id;
   if (config === undefined || leader === undefined || leader === null) {
-    throw new ChangeRefused("No server says that it leads. vivarium member list shows how they are.");
+    throw new ChangeRefusedError("No server reports being the leader. Run vivarium member list to check the servers.");
   }
   const next = successorIn(view.servers, to);
-  const isNative = await handOver(zk, next, config);
-  if (!isNative) await withoutItsVote(zk, view, config, leader);
+  const isNative = await requestTransfer(zk, next, config);
+  if (!isNative) await demoteAndPromote(zk, view, config, leader);
   let now = await nextLeader(config, view, isNative ? leader : undefined);
-  // One of ours may lead now, and can be asked.
-  if (!isNative && to !== undefined && now !== to && (await handOver(zk, to, await zk.getConfig()))) {
+  // The new leader may be a Vivarium server, which supports a direct transfer.
+  if (!isNative && to !== undefined && now !== to && (await requestTransfer(zk, to, await zk.getConfig()))) {
     now = await nextLeader(config, view, now);
   }
   if (now === leader)
-    throw new ChangeRefused(`Server ${leader} still leads: it lost ${next} at that moment. Try again.`);
+    throw new ChangeRefusedError(`Server ${leader} is still the leader, because it lost contact with server ${next} during the transfer. Try again.`);
   if (to === undefined || now === to) return now;
-  throw new ChangeRefused(
-    `Server ${now} leads now, and not ${to}: Apache ZooKeeper's leaders choose their successors themselves.`,
+  throw new ChangeRefusedError(
+    `Server ${now} became the leader instead of server ${to}, because an Apache ZooKeeper leader picks its own successor.`,
   );
 }
 
-/** @throws ChangeRefused when it cannot lead, or nobody else can */
+/** Picks the next leader. @throws ChangeRefused if `to` cannot lead, or there is no candidate */
 function successorIn(servers: readonly ServerView[], to: number | undefined): number {
   const [best] = servers
     .filter(({ id, state, role }) => state === "follower" && role === Role.participant && (to ?? id) === id)
     .sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0) || (a.answerMs ?? 0) - (b.answerMs ?? 0));
   if (best !== undefined && best.id !== null) return best.id;
-  if (to === undefined) throw new ChangeRefused("No other server with a vote serves, so none can take over.");
+  if (to === undefined) throw new ChangeRefusedError("No other voting member is serving, so leadership cannot be transferred.");
   const named = servers.find(({ id }) => id === to);
-  if (named === undefined) throw new ChangeRefused(`There is no server ${to}.`);
-  if (named.state === "leader") throw new ChangeRefused(`Server ${to} leads already.`);
-  throw new ChangeRefused(
+  if (named === undefined) throw new ChangeRefusedError(`Server ${to} is not a member.`);
+  if (named.state === "leader") throw new ChangeRefusedError(`Server ${to} is already the leader.`);
+  throw new ChangeRefusedError(
     named.role === Role.participant
       ? `Server ${to} cannot take over: ${named.problem ?? named.state}.`
-      : `Server ${to} has no vote. Give it one first: vivarium member promote ${to}.`,
+      : `Server ${to} is an observer. Promote it first: vivarium member promote ${to}.`,
   );
 }
 
-/** @returns false when the leader does not know such a request. */
-async function handOver(zk: ZooKeeper, leader: number, { version }: EnsembleConfig): Promise<boolean> {
+/** Requests a direct transfer. Returns false if the leader does not support it. */
+async function requestTransfer(zk: ZooKeeper, leader: number, { version }: EnsembleConfig): Promise<boolean> {
   try {
     await zk.reconfig({ leader, fromConfig: version });
     return true;
   } catch (error) {
     if (error instanceof BadArgumentsError || error instanceof MarshallingError) return false;
-    // A leader that makes way lets its clients go, perhaps before they have their answer.
+    // A leader that steps down closes its client connections, possibly before it has responded.
     if (error instanceof RequestError && error.mayHaveHappened && (await zk.getConfig()).version > version) return true;
     throw error;
   }
 }
 
-async function withoutItsVote(
+async function demoteAndPromote(
   zk: ZooKeeper,
-  { asking }: AskedEnsemble,
+  { queryOptions }: QueriedEnsemble,
   config: EnsembleConfig,
   id: number,
 ): Promise<void> {
   const without = await makeChange(zk, changeFor({ action: "demote", id }, config), config);
-  const deadlineMs = performance.now() + asking.timeoutMs;
+  const deadlineMs = performance.now() + queryOptions.timeoutMs;
   for (;;) {
     try {
       await makeChange(zk, changeFor({ action: "promote", id }, without), without);
       return;
     } catch (error) {
-      if (!passes(error) || performance.now() > deadlineMs) {
+      if (!isTransient(error) || performance.now() > deadlineMs) {
         const reason = (error as Error).message;
-        throw new ChangeRefused(
-          `Another server leads, but ${id} did not get its vote back: ${reason}. Write: vivarium member promote ${id}.`,
+        throw new ChangeRefusedError(
+          `Leadership has moved, but server ${id} is still an observer: ${reason}. Run: vivarium member promote ${id}.`,
         );
       }
       await wait(RETRY_MS);
@@ -100,18 +101,18 @@ async function withoutItsVote(
   }
 }
 
-const passes = (error: unknown): boolean =>
+const isTransient = (error: unknown): boolean =>
   [NewConfigNoQuorumError, ReconfigInProgressError, ConnectionLossError].some((kind) => error instanceof kind);
 
-/** Waits for somebody who leads, for a moment for another than `before`, and not for ever. */
-async function nextLeader({ members }: EnsembleConfig, { asking }: AskedEnsemble, before?: number): Promise<number> {
-  const deadlineMs = performance.now() + asking.timeoutMs;
+/** Waits for a leader other than `before`. On timeout it returns the current leader, or throws if there is none. */
+async function nextLeader({ members }: EnsembleConfig, { queryOptions }: QueriedEnsemble, before?: number): Promise<number> {
+  const deadlineMs = performance.now() + queryOptions.timeoutMs;
   for (;;) {
-    const leader = (await viewMembers(members, asking)).find(({ state }) => state === "leader")?.id ?? undefined;
+    const leader = (await viewMembers(members, queryOptions)).find(({ state }) => state === "leader")?.id ?? undefined;
     if (leader !== undefined && leader !== before) return leader;
     if (performance.now() > deadlineMs) {
       if (leader !== undefined) return leader;
-      throw new ChangeRefused("Nobody leads yet. vivarium member list shows how they are.");
+      throw new ChangeRefusedError("No leader has been elected yet. Run vivarium member list to check the servers.");
     }
     await wait(RETRY_MS);
   }

@@ -1,4 +1,4 @@
-// `vivarium recover` on what servers that were killed have left.
+// Tests `vivarium recover` on the files of killed servers.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -6,18 +6,20 @@ import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import { loadConfig } from "@vivarium/server/internal/ensemble";
 import { DataDirectories } from "@vivarium/server/internal/storage";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { MemberProcesses } from "../../testing/member-processes.ts";
 import { hasSessionSecret } from "../doctor/session-passwords.ts";
-import { recoverCommand } from "./recover-command.ts";
 
-async function recover(...words: string[]): Promise<{ code: number; out: string; err: string }> {
+const recoverCommand = cliCommand("recover");
+
+async function recover(...args: string[]): Promise<{ code: number; out: string; err: string }> {
   const terminal = new FakeTerminal();
-  const code = await recoverCommand({ words, terminal });
-  return { code, out: terminal.printed, err: terminal.complaints };
+  const code = await recoverCommand({ args, terminal });
+  return { code, out: terminal.printed, err: terminal.errors };
 }
 
-test("the one server that is left of three begins a new ensemble with its data", { timeout: 240_000 }, async (t) => {
+test("the only survivor of three servers starts a new ensemble with its data", { timeout: 240_000 }, async (t) => {
   const servers = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true", "session.generateSecret=true"]);
   const members = { 1: "participant", 2: "participant", 3: "participant" };
   for (const id of [1, 2, 3]) await servers.configure(id, members);
@@ -28,17 +30,17 @@ test("the one server that is left of three begins a new ensemble with its data",
   const file = servers.configFile(3);
 
   const used = await recover(file, "--yes");
-  assert.equal(used.code, 3, "its own server runs");
+  assert.equal(used.code, 3, "the server is still running");
   await servers.kill(3);
   const needless = await recover(file, "--yes");
   assert.equal(needless.code, 1);
-  assert.match(needless.err, /there is server 1 at .*, server 2 at .*Nothing was changed/);
+  assert.match(needless.err, /still running: server 1 at .*, server 2 at .*Nothing was changed/);
   await Promise.all([servers.kill(1), servers.kill(2)]);
 
   const text = await readFile(file, "utf8");
   const asked = await recover(file);
   assert.equal(asked.code, 1);
-  assert.match(asked.out, /The last transaction there is 0x\d+, made at 20.*Nothing was changed\./s);
+  assert.match(asked.out, /The last transaction is 0x\d+, written at 20.*Nothing was changed\./s);
   assert.equal(await readFile(file, "utf8"), text);
 
   const { snapshots } = new DataDirectories((await loadConfig({ file })).config);

@@ -1,7 +1,3 @@
-/**
- * `vivarium recover zoo.cfg`: forces a new single-server cluster after permanent quorum loss. This file checks and explains;
- * `recoverMember` changes the files.
- */
 import { viewMembers } from "@vivarium/client";
 import { type Member, readTxn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import { collectLogs, type Disk, type DiskLock, NodeDisk } from "@vivarium/core/runtime";
@@ -16,46 +12,28 @@ import {
   readEpochs,
   readTxnLog,
 } from "@vivarium/server/internal/storage";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../../command-line.ts";
+import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
-import { describeNewHistory, newHistoryOptions, readNewHistorySettings } from "../new-history-options.ts";
+import { describeNewHistory, readNewHistorySettings } from "../new-history-options.ts";
 import { describeFailure } from "../start-failure.ts";
 
-const options: readonly OptionSpec[] = [
-  { name: "yes", doc: "Do it; without this, it only says what would be done and what may be lost" },
-  ...newHistoryOptions,
-  { name: "help", short: "h", doc: "This text" },
-];
-
-const help = `For an ensemble that has lost its quorum for good: makes a server that is left a new ensemble of one, with its data.
-
-  vivarium recover zoo.cfg [options]   with the configuration of that server, which must not run
-
-${optionsHelp(options)}
-
-It raises the epoch, renews the cluster ID and expires the old sessions. Existing logs and snapshots are kept, and so is
-a copy of each configuration file. See docs/membership.md.
-`;
-
-/** How long another member may take to show that it runs. */
-const ANSWER_MS = 3000;
-
-export interface RecoverCommandOptions {
-  readonly words: readonly string[];
-  readonly terminal: Terminal;
-}
+/** The timeout for checking whether another member is running. */
+const PROBE_TIMEOUT_MS = 3000;
 
 interface Plan {
   readonly file: string;
-  readonly isMeant: boolean;
+  readonly isConfirmed: boolean;
   readonly history: NewHistorySettings;
 }
 
-export async function recoverCommand({ words, terminal }: RecoverCommandOptions): Promise<ExitCode> {
-  const plan = await planOf({ name: "recover", words, options, help, readPlan }, terminal);
-  if (typeof plan === "number") return plan;
+/**
+ * `vivarium recover`: forces a new single-server cluster after permanent quorum loss. This file checks the
+ * preconditions and explains the consequences; `recoverMember` changes the files.
+ */
+export async function recoverCommand({ line, terminal }: Invocation): Promise<ExitCode> {
+  const plan = readPlan(line);
   try {
     return await recover(plan, terminal);
   } catch (error) {
@@ -67,31 +45,29 @@ export async function recoverCommand({ words, terminal }: RecoverCommandOptions)
 }
 
 function readPlan(line: CommandLine): Plan {
-  const [file, ...others] = line.operands;
-  if (file === undefined) throw new UsageError("which server? Write the name of its zoo.cfg.");
-  if (others.length > 0) throw new UsageError(`one configuration file is enough: what is ${others.join(" ")}?`);
-  return { file, isMeant: line.has("yes"), history: readNewHistorySettings(line) };
+  const [file = ""] = line.operands;
+  return { file, isConfirmed: line.has("yes"), history: readNewHistorySettings(line) };
 }
 
-async function recover({ file, isMeant, history }: Plan, terminal: Terminal): Promise<ExitCode> {
+async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal): Promise<ExitCode> {
   const { config } = await loadServerConfig({ file });
   const { members } = config.membership;
   const self = members.find(({ id }) => id === config.id);
   const others = members.filter((member) => member !== self);
   if (self === undefined || others.length === 0) {
-    throw new UsageError(`${file} lists no other server, so none is missing. Start it: vivarium server ${file}.`);
+    throw new UsageError(`${file} lists no other servers, so there is no quorum to recover. Start it: vivarium server ${file}.`);
   }
   const disk = new NodeDisk();
   const directories = new DataDirectories(config);
   const locks = await lockAll(disk, directories);
   try {
     const running = (
-      await viewMembers(others, { hosts: `localhost:${config.clientPort}`, timeoutMs: ANSWER_MS })
+      await viewMembers(others, { hosts: `localhost:${config.clientPort}`, timeoutMs: PROBE_TIMEOUT_MS })
     ).filter(({ answerMs }) => answerMs !== null);
     if (running.length > 0) {
       const names = running.map(({ id, client, state }) => `server ${id} at ${client} (${state})`).join(", ");
       terminal.complain(
-        `vivarium recover: there is ${names}. If a majority can run again, start it, and nothing is lost. Otherwise stop them first: they belong to the old ensemble. Nothing was changed.\n`,
+        `vivarium recover: other members are still running: ${names}. If you can start a majority, do that instead, and no data is lost. Otherwise stop these members first, because they belong to the old ensemble. Nothing was changed.\n`,
       );
       return ExitCode.unexpected;
     }
@@ -99,11 +75,11 @@ async function recover({ file, isMeant, history }: Plan, terminal: Terminal): Pr
     const { acceptedEpoch } = await readEpochs(disk, directories.snapshots);
     const lastEpoch = Math.max(acceptedEpoch, zxidEpoch(last.zxid));
     const epoch = newHistoryEpoch(config.dataDir, lastEpoch, history.epochIncrement);
-    terminal.print(outlook(config, self, others, last));
+    terminal.print(describeOutcome(config, self, others, last));
     const sessions = history.keepSessions ? "kept" : "expired, and their ephemeral nodes deleted (see --keep-sessions)";
     terminal.print(`- The epoch goes from ${lastEpoch} to ${epoch}. The old sessions are ${sessions}.\n`);
-    if (!isMeant) {
-      terminal.print(`\nNothing was changed. If that is what you want: vivarium recover ${file} --yes\n`);
+    if (!isConfirmed) {
+      terminal.print(`\nNothing was changed. To proceed: vivarium recover ${file} --yes\n`);
       return ExitCode.unexpected;
     }
   } finally {
@@ -116,12 +92,12 @@ async function recover({ file, isMeant, history }: Plan, terminal: Terminal): Pr
   }
   terminal.print(`\n${describeNewHistory(recovered)}\n`);
   terminal.print(
-    `Done; what was before is in ${recovered.keptFiles.join(" and ")}. Start it: vivarium server ${file}\n`,
+    `Done. The old configuration was saved as ${recovered.keptFiles.join(" and ")}. Start the server: vivarium server ${file}\n`,
   );
   return ExitCode.ok;
 }
 
-/** So that no server uses them meanwhile. @throws DirectoryLockedError */
+/** Locks the data directories, so that no server starts on them. @throws DirectoryLockedError */
 async function lockAll(disk: Disk, { dataDir, dataLogDir }: DataDirectories): Promise<DiskLock[]> {
   const locks: DiskLock[] = [];
   for (const directory of new Set([dataDir, dataLogDir])) locks.push(await disk.lock(directory, "vivarium recover"));
@@ -130,7 +106,7 @@ async function lockAll(disk: Disk, { dataDir, dataLogDir }: DataDirectories): Pr
 
 interface LastTransaction {
   readonly zxid: Zxid;
-  /** By the leader's clock; undefined when only a snapshot has it. */
+  /** According to the leader's clock. Undefined if the transaction is only in a snapshot. */
   readonly wallMs: number | undefined;
 }
 
@@ -151,19 +127,19 @@ async function lastTransaction(disk: Disk, { logs, snapshots }: DataDirectories)
   return { zxid: Math.max(zxid, ofSnapshots), wallMs };
 }
 
-function outlook(
+function describeOutcome(
   { dataDir }: ServerConfig,
   { id }: Member,
   others: readonly Member[],
   { zxid, wallMs }: LastTransaction,
 ): string {
-  const when = wallMs === undefined ? "" : `, made at ${new Date(wallMs).toISOString()}`;
+  const when = wallMs === undefined ? "" : `, written at ${new Date(wallMs).toISOString()}`;
   const names = others.map((other) => other.id).join(", ");
-  return `Server ${id} becomes an ensemble of its own, with the data in ${dataDir}.
+  return `Server ${id} will become a single-server ensemble with the data in ${dataDir}.
 
-- The last transaction there is 0x${zxidHex(zxid)}${when}. Whatever the others acknowledged after it is lost.
-  Run this without --yes on every server whose disk is left, and choose the one with the highest.
-- The old members (${names}) must never start again with their old data: a majority of them would go on as the old
-  ensemble. The new cluster refuses them. Move their data directories aside, and let them join as new servers.
+- The last transaction is 0x${zxidHex(zxid)}${when}. Any later writes that the other members acknowledged are lost.
+  Run this command without --yes on every server whose disk survived, and choose the server with the highest zxid.
+- The old members (${names}) must never start again with their old data: a majority of them would continue as the old
+  ensemble. The new cluster refuses them. Move their data directories aside, and add them as new servers.
 `;
 }

@@ -6,20 +6,22 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, recoverMember, startServer } from "@vivarium/server/internal/ensemble";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { MemberProcesses } from "../../testing/member-processes.ts";
-import { proveData } from "../migration/proven-data.ts";
-import { repairCommand } from "./repair-command.ts";
+import { verifyData } from "../migration/proven-data.ts";
+
+const repairCommand = cliCommand("repair");
 
 const DATA = new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled/version-2", import.meta.url);
 
-async function repair(...words: string[]): Promise<{ code: number; said: string }> {
+async function repair(...args: string[]): Promise<{ code: number; output: string }> {
   const terminal = new FakeTerminal();
-  const code = await repairCommand({ words, terminal });
-  return { code, said: terminal.printed + terminal.complaints };
+  const code = await repairCommand({ args, terminal });
+  return { code, output: terminal.printed + terminal.errors };
 }
 
-/** Server 1 of an ensemble of that many voters, with data. No server runs. */
+/** Prepares the files of server 1 in an ensemble with `voters` voters. No server is started. */
 async function stoppedMember(t: TestContext, voters: number) {
   const ids = Array.from({ length: voters }, (_, index) => index + 1);
   const servers = await MemberProcesses.prepare(t, ids);
@@ -50,7 +52,7 @@ test("the commands of docs/repair.md start a repair and undo it", async (t) => {
 
   assert.equal((await repair(...confirmed)).code, 0);
   await assert.rejects(recoverMember({ config, logger: silentLogger }), /the data is incomplete/);
-  await assert.rejects(proveData(config, Number.POSITIVE_INFINITY), /the data is incomplete/);
+  await assert.rejects(verifyData(config, Number.POSITIVE_INFINITY), /the data is incomplete/);
   const standalone = { ...config, isDistributed: false };
   await assert.rejects(startServer({ config: standalone, logger: silentLogger }), /the data is incomplete/);
   const server = await startServer({ config, logger: silentLogger });
@@ -65,18 +67,18 @@ test("the commands of docs/repair.md start a repair and undo it", async (t) => {
 });
 
 const refusals = [
-  { name: "a standalone server", voters: 1, options: [], says: /no quorum exists without it/ },
-  { name: "one of two voters", voters: 2, options: [], says: /no quorum exists without it/ },
-  { name: "--undo without a repair", voters: 3, options: ["--undo"], says: /has no unfinished repair/ },
+  { name: "a standalone server", voters: 1, options: [], expected: /no quorum exists without it/ },
+  { name: "one of two voters", voters: 2, options: [], expected: /no quorum exists without it/ },
+  { name: "--undo without a repair", voters: 3, options: ["--undo"], expected: /has no unfinished repair/ },
 ];
 
-for (const { name, voters, options, says } of refusals) {
+for (const { name, voters, options, expected } of refusals) {
   test(`it refuses ${name} and changes nothing`, async (t) => {
     const { file, files } = await stoppedMember(t, voters);
     const before = await files();
-    const { code, said } = await repair(file, "--yes", ...options);
+    const { code, output } = await repair(file, "--yes", ...options);
     assert.equal(code, 1);
-    assert.match(said, says);
+    assert.match(output, expected);
     assert.deepEqual(await files(), before);
   });
 }

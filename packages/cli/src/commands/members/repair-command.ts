@@ -1,9 +1,3 @@
-/**
- * `vivarium repair zoo.cfg`: tells a stopped member to set its files aside and copy the data from the leader.
- *
- * The command only writes the repair marker. The server moves the files at its next start, so the quarantine belongs to
- * the server's user even if root runs the command.
- */
 import { join } from "node:path";
 import { type Disk, NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
@@ -16,32 +10,11 @@ import {
   requestRepair,
   undoRepair,
 } from "@vivarium/server/internal/storage";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError } from "../../command-line.ts";
+import type { CommandLine, Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
 import { describeFailure } from "../start-failure.ts";
-
-const options: readonly OptionSpec[] = [
-  { name: "yes", doc: "Make the change; without this, only describe it" },
-  { name: "undo", doc: "Cancel an unfinished repair and move the member's files back from quarantine" },
-  { name: "help", short: "h", doc: "This text" },
-];
-
-const help = `Replace the data of one ensemble member with a copy from the leader, and keep its old files.
-
-  vivarium repair zoo.cfg [options]   with the configuration of that member, which must be stopped
-
-${optionsHelp(options)}
-
-Use it after a digest mismatch, for a member that the ensemble refuses, or when automatic repair is off or has reached its
-limit. Exit codes: 0 done, 1 nothing changed, 2 invalid arguments, 3 data directory missing or in use. See docs/repair.md.
-`;
-
-export interface RepairCommandOptions {
-  readonly words: readonly string[];
-  readonly terminal: Terminal;
-}
 
 interface Plan {
   readonly file: string;
@@ -49,16 +22,21 @@ interface Plan {
   readonly isUndo: boolean;
 }
 
-interface Work extends Plan {
+interface RepairContext extends Plan {
   readonly config: ServerConfig;
   readonly disk: Disk;
   readonly directories: DataDirectories;
   readonly terminal: Terminal;
 }
 
-export async function repairCommand({ words, terminal }: RepairCommandOptions): Promise<ExitCode> {
-  const plan = await planOf({ name: "repair", words, options, help, readPlan }, terminal);
-  if (typeof plan === "number") return plan;
+/**
+ * `vivarium repair`: marks a stopped member to quarantine its files and copy the data from the leader.
+ *
+ * The command only writes the repair marker. The server moves the files at its next start, so the quarantine belongs to
+ * the server's user even if root runs the command.
+ */
+export async function repairCommand({ line, terminal }: Invocation): Promise<ExitCode> {
+  const plan = readPlan(line);
   try {
     const { config } = await loadServerConfig({ file: plan.file });
     const disk = new NodeDisk();
@@ -78,13 +56,11 @@ export async function repairCommand({ words, terminal }: RepairCommandOptions): 
 }
 
 function readPlan(line: CommandLine): Plan {
-  const [file, ...others] = line.operands;
-  if (file === undefined) throw new UsageError("expected the zoo.cfg of the member to repair.");
-  if (others.length > 0) throw new UsageError(`expected one configuration file, but also got ${others.join(" ")}.`);
+  const [file = ""] = line.operands;
   return { file, isConfirmed: line.has("yes"), isUndo: line.has("undo") };
 }
 
-async function request(work: Work): Promise<ExitCode> {
+async function request(work: RepairContext): Promise<ExitCode> {
   const { config, disk, directories, file, terminal } = work;
   if (!config.isDistributed || !(await loadMembership()).hasPeersToRepairFrom(config)) {
     return refuse(
@@ -113,7 +89,7 @@ async function request(work: Work): Promise<ExitCode> {
   return ExitCode.ok;
 }
 
-async function undo(work: Work): Promise<ExitCode> {
+async function undo(work: RepairContext): Promise<ExitCode> {
   const { config, disk, directories, terminal } = work;
   const marker = await readRepairMarker(disk, directories);
   if (marker === null) return refuse(work, `server ${config.id} has no unfinished repair.`);
@@ -131,12 +107,12 @@ async function undo(work: Work): Promise<ExitCode> {
   return ExitCode.ok;
 }
 
-function askForConfirmation({ file, isUndo, terminal }: Work): ExitCode {
+function askForConfirmation({ file, isUndo, terminal }: RepairContext): ExitCode {
   terminal.print(`\nNothing was changed. To go ahead: vivarium repair ${file}${isUndo ? " --undo" : ""} --yes\n`);
   return ExitCode.unexpected;
 }
 
-function refuse({ terminal }: Work, reason: string): ExitCode {
+function refuse({ terminal }: RepairContext, reason: string): ExitCode {
   terminal.complain(`vivarium repair: ${reason} Nothing was changed.\n`);
   return ExitCode.unexpected;
 }

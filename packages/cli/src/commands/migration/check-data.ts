@@ -4,9 +4,9 @@ import type { Zxid } from "@vivarium/core/protocol";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { zxidText } from "@vivarium/server/internal/data-files";
 import { DataDirectories } from "@vivarium/server/internal/storage";
-import { cannotStart, storedVerdicts } from "../doctor/examine-files.ts";
+import { cannotStart, storedIntegrityFindings } from "../doctor/examine-files.ts";
 import { type Finding, REPAIR_ADVICE } from "../doctor/finding.ts";
-import { type ProvenConfig, type ProvenData, proveData } from "./proven-data.ts";
+import { type VerifyConfig, type VerifiedData, verifyData } from "./proven-data.ts";
 
 /** A setting without which some nodes would not behave as they do now. */
 export interface Requirement {
@@ -17,7 +17,7 @@ export interface Requirement {
 
 export interface CheckedData {
   /** Null if the files cannot be loaded. */
-  readonly data: ProvenData | null;
+  readonly data: VerifiedData | null;
   /** Why no server should start from these files; empty if one can. */
   readonly findings: readonly Finding[];
   readonly requirements: readonly Requirement[];
@@ -30,36 +30,36 @@ const DEFAULT_SCHEMES = new Set(["world", "auth", "digest", "ip", "x509", "super
  * Loads the data as a starting server would, and changes nothing.
  * @param through the last zxid to read: a running server may be writing the ones after it
  */
-export async function checkData(config: ProvenConfig, through: Zxid): Promise<CheckedData> {
-  const data = await proveData(config, through).catch(cannotStart);
+export async function checkData(config: VerifyConfig, through: Zxid): Promise<CheckedData> {
+  const data = await verifyData(config, through).catch(cannotStart);
   if (Array.isArray(data)) return { data: null, findings: data, requirements: [] };
   const findings = data.differsAt === null ? [] : [digestMismatch(config.dataDir, data.differsAt)];
   // Apache ZooKeeper ignores a quarantine and a refusal, and would serve and vote with that data.
-  findings.push(...(await storedVerdicts(new DataDirectories(config).snapshots, data.zxid)));
+  findings.push(...(await storedIntegrityFindings(new DataDirectories(config).snapshots, data.zxid)));
   return { data, findings, requirements: requirementsOf(data) };
 }
 
 function digestMismatch(where: string, zxid: Zxid): Finding {
   return {
-    kind: "unequal-data",
+    kind: "data-mismatch",
     severity: "error",
     where,
-    cause: "These files do not hold what the server's leader had.",
+    cause: "The data in these files differs from the leader's.",
     evidence: [`The digest differs after transaction ${zxidText(zxid)}.`],
     remedy: REPAIR_ADVICE,
   };
 }
 
-function requirementsOf({ hasTtlNodes, aclSchemes }: ProvenData): Requirement[] {
+function requirementsOf({ hasTtlNodes, aclSchemes }: VerifiedData): Requirement[] {
   const requirements = aclSchemes
     .filter((scheme) => !DEFAULT_SCHEMES.has(scheme))
     .map((scheme) => ({
-      text: `the authentication scheme ${scheme}, for ACLs name it: docs/security.md.`,
+      text: `the authentication scheme ${scheme}, because ACLs use it. See docs/security.md.`,
       isMetBy: (config: ServerConfig) => providesScheme(config, scheme),
     }));
   if (hasTtlNodes) {
     requirements.push({
-      text: "zookeeper.extendedTypesEnabled=true, for there are nodes with a time to live.",
+      text: "zookeeper.extendedTypesEnabled=true, because the data contains TTL nodes.",
       isMetBy: (config) => config.extendedTypesEnabled,
     });
   }

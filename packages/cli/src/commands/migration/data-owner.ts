@@ -15,8 +15,9 @@ export interface Owner {
 const ROOT = 0;
 
 /**
- * The user that a server must run as: the owner of the newest transaction log, which the present server writes.
- * @returns undefined if there is no user to switch to, because this process is not root or the server is
+ * Returns the user that a server must run as: the owner of the newest transaction log, which the current server writes.
+ *
+ * @returns undefined if no switch is needed or possible: the server runs as root, or this process does not
  */
 export async function ownerToRunAs(config: Directories): Promise<Owner | undefined> {
   if (process.getuid?.() !== ROOT) return undefined;

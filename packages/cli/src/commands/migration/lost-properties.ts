@@ -26,11 +26,11 @@ const MAIN_CLASS = /^org\.apache\.zookeeper\.server\.(?:quorum\.QuorumPeerMain|Z
  */
 export async function propertiesOfRunningServer(configFile: string): Promise<SystemProperty[] | undefined> {
   const wanted = await stat(configFile);
-  // Processes end during the scan, and those of other users are partly unreadable.
-  const words = async (path: string) => (await readFile(path, "utf8").catch(() => "")).split("\0");
+  // Processes may exit during the scan, and those of other users are partly unreadable.
+  const readEntries = async (path: string) => (await readFile(path, "utf8").catch(() => "")).split("\0");
   let properties: SystemProperty[] | undefined;
   for (const pid of (await readdir("/proc").catch(() => [])).filter((name) => /^\d+$/.test(name))) {
-    const args = await words(`/proc/${pid}/cmdline`);
+    const args = await readEntries(`/proc/${pid}/cmdline`);
     const main = args.findIndex((word) => MAIN_CLASS.test(word));
     const named = args[main + 1];
     if (main < 0 || named === undefined) continue;
@@ -38,7 +38,7 @@ export async function propertiesOfRunningServer(configFile: string): Promise<Sys
     const file = await stat(join(directory, named)).catch(() => undefined);
     if (file?.ino !== wanted.ino || file.dev !== wanted.dev) continue;
     const { JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, _JAVA_OPTIONS } = Object.fromEntries(
-      (await words(`/proc/${pid}/environ`)).map((entry) => entry.split(/=(.*)/s)),
+      (await readEntries(`/proc/${pid}/environ`)).map((entry) => entry.split(/=(.*)/s)),
     );
     properties = [
       ...(properties ?? []),
@@ -86,7 +86,7 @@ function hasEffect(name: string): boolean {
 }
 
 /** The start `command` of --vivarium gets no --set options, and a service manager does not pass on `environment`. */
-export function doubtsAboutCommand(
+export function blockersFromCommand(
   command: string,
   overrides: readonly Override[],
   environment: Environment = process.env,

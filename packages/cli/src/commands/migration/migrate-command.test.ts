@@ -1,22 +1,24 @@
-// `vivarium migrate` with an ensemble of processes. A script that starts one of ours stands for Apache's; `npm run interop`
-// has the real one.
+// Tests `vivarium migrate` with an ensemble of processes. A script that starts Vivarium stands in for Apache ZooKeeper;
+// `npm run interop` tests with the real one.
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { LOCK_FILE } from "@vivarium/core/runtime";
+import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { MemberProcesses, vivarium } from "../../testing/member-processes.ts";
-import { migrateCommand } from "./migrate-command.ts";
+
+const migrateCommand = cliCommand("migrate");
 
 const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 
-test("a server changes over when all is well, and runs as before when something is not", {
+test("a server is migrated if all checks pass, and rolled back on failure", {
   timeout: 180_000,
   skip: process.platform === "win32",
 }, async (t) => {
-  // Whoever runs in the end was started by the command, and outlives it.
+  // The last server was started by the command and outlives it, so kill it here.
   let lock = "";
   t.after(async () => {
     const pid = /\d+/.exec(await readFile(lock, "utf8").catch(() => ""))?.[0];
@@ -27,18 +29,18 @@ test("a server changes over when all is well, and runs as before when something 
   const all = { 1: "participant", 2: "participant", 3: "participant" };
   for (const id of [1, 2, 3]) await servers.configure(id, all);
   await Promise.all([1, 2, 3].map((id) => servers.start(id)));
-  const migrate = (...words: string[]) => vivarium("migrate", servers.configFile(1), ...words);
+  const migrate = (...args: string[]) => vivarium("migrate", servers.configFile(1), ...args);
 
   const checked = await migrate("--back", "--check");
   assert.deepEqual([checked.code, checked.err], [0, ""]);
   assert.match(checked.out, /Server 1 at 127\.0\.0\.1:\d+ runs Vivarium 3\.9\.5-vivarium-\S+ \((leader|follower)\)\./);
-  assert.match(checked.out, /Its data: \d+ znodes up to 0x1\w+, all with the leader's digests/);
-  assert.match(checked.out, /2 of 2 other members serve\.\nIt can go on as Apache ZooKeeper\. Nothing was changed/);
-  assert.match((await migrate("--check")).err, /Server 1 runs Vivarium already\. --back takes it/);
+  assert.match(checked.out, /Data: \d+ znodes up to 0x1\w+, all matching the leader's digests/);
+  assert.match(checked.out, /2 of 2 other members are serving\.\nThe server can be migrated to Apache ZooKeeper\. Nothing was changed/);
+  assert.match((await migrate("--check")).err, /Server 1 already runs Vivarium\. Use --back/);
 
-  const wentBack = await migrate("--back", "--apache", "false");
-  assert.equal(wentBack.code, 1);
-  assert.match(wentBack.err, /Going back: "false start" ended with 1\.\n.*The server runs as before\./s);
+  const rolledBack = await migrate("--back", "--apache", "false");
+  assert.equal(rolledBack.code, 1);
+  assert.match(rolledBack.err, /Rolling back: "false start" exited with 1\.\n.*The old server is running\./s);
 
   const script = join(servers.directory, "apache.sh");
   const pidFile = join(servers.dataDirectory(1), "zookeeper_server.pid");
@@ -46,17 +48,17 @@ test("a server changes over when all is well, and runs as before when something 
   await writeFile(script, `case $1 in start) ${start} echo $! >"${pidFile}";; stop) kill $(cat "${pidFile}");; esac\n`);
   const done = await migrate("--back", "--apache", `sh ${script} {}`);
   assert.equal(done.code, 0, done.err);
-  assert.match(done.err, /^Stopping the old server\.\nStarting the new one\.\n/);
-  assert.match(done.out, /Server 1 runs Apache ZooKeeper now\. It is in step, and has what the leader has\./);
-  assert.match(done.out, /From now on start it by: sh \S+ start\n/);
-  assert.match(done.out, /Next, with the same command there: server [23] at /);
+  assert.match(done.err, /^Stopping the old server\.\nStarting the new server\.\n/);
+  assert.match(done.out, /Server 1 now runs Apache ZooKeeper\. It has caught up, and its data matches the leader's\./);
+  assert.match(done.out, /From now on, start it with: sh \S+ start\n/);
+  assert.match(done.out, /Next, run the same command on server [23] at /);
 
   await servers.kill(3);
   const alone = await migrate("--back", "--apache", "false");
   assert.equal(alone.code, 1);
   assert.match(
     alone.err,
-    /Server 3 does not serve: .*\n.*Without this server 1 of 3 voters are left, .*\n.*add --yes/s,
+    /Server 3 is not serving: .*\n.*Without this server, only 1 of 3 voters are left, .*\n.*add --yes/s,
   );
 
   const keyStore = fileURLToPath(new URL("../../../../server/src/tls/testdata/elsewhere.pem", import.meta.url));
@@ -66,17 +68,17 @@ test("a server changes over when all is well, and runs as before when something 
   assert.match(otherHost.err, /The certificate of server 3 .* is not for 127\.0\.0\.1/);
 });
 
-test("words that make no sense are answered with what to write", async () => {
+test("invalid arguments exit with code 2 and an explanation", async () => {
   const cases: readonly [string[], RegExp][] = [
-    [[], /which server\? Write the name of its zoo\.cfg/],
+    [[], /missing required argument 'zoo\.cfg'/],
     [["zoo.cfg"], /Write --apache 'bin\/zkServer\.sh \{\}'/],
-    [["a", "b", "--check"], /what is b\?/],
-    [["zoo.cfg", "--check", "--set", "x"], /--set x: write --set name=value/],
+    [["a", "b", "--check"], /too many arguments/],
+    [["zoo.cfg", "--check", "--set", "x"], /--set x: expected --set name=value/],
     [["/no/such/zoo.cfg", "--check"], /there is no such file/],
   ];
-  for (const [words, expected] of cases) {
+  for (const [args, expected] of cases) {
     const terminal = new FakeTerminal();
-    assert.equal(await migrateCommand({ words, terminal, program: bin }), 2, words.join(" "));
-    assert.match(terminal.complaints, expected);
+    assert.equal(await migrateCommand({ args, terminal }), 2, args.join(" "));
+    assert.match(terminal.errors, expected);
   }
 });

@@ -1,94 +1,52 @@
-/** `vivarium migrate`: a member of an ensemble of Apache's goes on as one of ours, on the same directory, or the other way. */
 import { resolve } from "node:path";
 import type { ClientOptions, ServerView } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { isServerProperty, type ServerConfig } from "@vivarium/server/internal/config";
 import { DataDirectories } from "@vivarium/server/internal/storage";
-import { type CommandLine, type OptionSpec, optionsHelp, planOf, UsageError, wholeNumber } from "../../command-line.ts";
+import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
+import { readIdentity } from "../client-options.ts";
 import { hasSessionSecret } from "../doctor/session-passwords.ts";
 import { systemPropertiesIn } from "../environment/jvm-flags.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
-import { identityOptions, readIdentity } from "../identity-options.ts";
 import { readSettings } from "../server-command.ts";
 import { describeFailure } from "../start-failure.ts";
 import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
-import { doubtsAboutCommand, lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
-import type { ProvenData } from "./proven-data.ts";
+import { blockersFromCommand, lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
+import type { VerifiedData } from "./proven-data.ts";
 import { runCommand } from "./run-command.ts";
-import { commandService, ownService, type Service, ServiceError } from "./service.ts";
+import { commandService, spawnedService, type Service, ServiceError } from "./service.ts";
 import { type Survey, survey } from "./survey.ts";
-import { takeOver, WentBack } from "./take-over.ts";
-
-const options: readonly OptionSpec[] = [
-  { name: "apache", value: "COMMAND", doc: "What stops and starts Apache's server; {} is the place of stop and start" },
-  { name: "vivarium", value: "COMMAND", doc: "The same for ours (default: it is started as a process of its own)" },
-  { name: "back", doc: "From Vivarium to Apache ZooKeeper" },
-  { name: "check", doc: "Only tells whether it can be done" },
-  { name: "yes", doc: "Also when something speaks against it" },
-  {
-    name: "set",
-    value: "name=value",
-    multiple: true,
-    doc: "A setting that Apache's server has from its start command",
-  },
-  { name: "within", value: "S", doc: "How long the new server may take until it is in step (default 600)" },
-  ...identityOptions,
-  { name: "timeout", value: "MS", doc: "How long to wait for an answer (default 5000)" },
-  { name: "help", short: "h", doc: "This text" },
-];
-
-const help = `Takes over a server of Apache ZooKeeper's on this machine, while its ensemble serves.
-
-  vivarium migrate zoo.cfg --check
-  vivarium migrate zoo.cfg --apache 'bin/zkServer.sh {}'
-  vivarium migrate zoo.cfg --apache 'systemctl {} zookeeper' --vivarium 'systemctl {} vivarium'
-
-${optionsHelp(options)}
-
-First it looks at the configuration, the data and the other members, and changes nothing when something is amiss. Then it
-stops the old server and starts the new one on the same files. If that is not in step in time, or its data is not what the
-leader has, the old one is started again. Ctrl-C and SIGTERM go back to the old server too; after a hangup it carries on.
-
-It ends with 0 when the new server serves, or --check found nothing; with 1 when all is as before, with 2 for words that
-make no sense. docs/migrate.md tells the rest.
-`;
-
-export interface MigrateCommandOptions {
-  readonly words: readonly string[];
-  readonly terminal: Terminal;
-  /** The file that Node.js runs for `vivarium`. */
-  readonly program: string;
-}
+import { switchServer, RolledBackError } from "./take-over.ts";
 
 interface Plan {
   readonly file: string;
-  /** Undefined where it is only checked. */
+  /** May be undefined with `--check`. */
   readonly apache: string | undefined;
   readonly vivarium: string | undefined;
   readonly isBack: boolean;
   readonly isCheck: boolean;
-  readonly mayRisk: boolean;
+  readonly isForced: boolean;
   readonly settings: readonly string[];
   readonly identity: ClientOptions;
   readonly withinMs: number;
   readonly timeoutMs: number;
 }
 
-export async function migrateCommand({ words, terminal, program }: MigrateCommandOptions): Promise<ExitCode> {
-  const plan = await planOf({ name: "migrate", words, options, help, readPlan }, terminal);
-  if (typeof plan === "number") return plan;
+/** `vivarium migrate`: switches one member from Apache ZooKeeper to Vivarium, or back, on the same data directory. */
+export async function migrateCommand({ line, terminal, program }: Invocation): Promise<ExitCode> {
+  const plan = await readPlan(line);
   const complain = (line: string) => terminal.complain(`vivarium migrate: ${line}\n`);
   try {
     return await migrate(plan, program, terminal, complain);
   } catch (error) {
-    if (error instanceof WentBack) {
-      complain(`${error.message}. The server runs as before.`);
+    if (error instanceof RolledBackError) {
+      complain(`${error.message}. The old server is running.`);
       return ExitCode.unexpected;
     }
     if (error instanceof ServiceError) {
-      complain(`${error.message.replace(/\.$/, "")}. Check whether a server runs here, and start one by hand.`);
+      complain(`${error.message.replace(/\.$/, "")}. Check whether a server is running on this machine, and start one manually if not.`);
       return ExitCode.unexpected;
     }
     const { exitCode, lines, expected } = describeFailure(error);
@@ -99,13 +57,11 @@ export async function migrateCommand({ words, terminal, program }: MigrateComman
 }
 
 async function readPlan(line: CommandLine): Promise<Plan> {
-  const [file, ...others] = line.operands;
-  if (file === undefined) throw new UsageError("which server? Write the name of its zoo.cfg.");
-  if (others.length > 0) throw new UsageError(`one configuration file is enough: what is ${others.join(" ")}?`);
+  const [file = ""] = line.operands;
   const apache = line.value("apache");
   if (apache === undefined && !line.has("check")) {
     throw new UsageError(
-      "how does Apache's server stop and start? Write --apache 'bin/zkServer.sh {}', or --apache 'systemctl {} zookeeper'. With --check nothing is stopped.",
+      "a command to stop and start Apache ZooKeeper is required. Pass --apache 'bin/zkServer.sh {}' or --apache 'systemctl {} zookeeper', or use --check to only run the checks.",
     );
   }
   readSettings(line.values("set"));
@@ -115,11 +71,11 @@ async function readPlan(line: CommandLine): Promise<Plan> {
     vivarium: line.value("vivarium"),
     isBack: line.has("back"),
     isCheck: line.has("check"),
-    mayRisk: line.has("yes"),
+    isForced: line.has("yes"),
     settings: line.values("set"),
     identity: await readIdentity(line),
-    withinMs: wholeNumber(line, { name: "within", from: 1, to: 1_000_000, otherwise: 600 }) * 1000,
-    timeoutMs: wholeNumber(line, { name: "timeout", from: 1, to: 600_000, otherwise: 5000 }),
+    withinMs: line.number("within") * 1000,
+    timeoutMs: line.number("timeout"),
   };
 }
 
@@ -144,7 +100,7 @@ async function migrate(
   const before = await survey({ config, warnings, ...plan });
   const { data } = before.files;
   if (data === null) {
-    for (const doubt of before.doubts) complain(doubt);
+    for (const blocker of before.blockers) complain(blocker);
     complain("The data cannot be loaded. Nothing was changed.");
     return ExitCode.unexpected;
   }
@@ -154,7 +110,7 @@ async function migrate(
     : (["Apache ZooKeeper", "Vivarium"] as const);
   const { self } = before;
   if (self.version !== null && kindOf(self) === next) {
-    complain(`Server ${self.id} runs ${next} already.${isBack ? "" : " --back takes it to Apache ZooKeeper."}`);
+    complain(`Server ${self.id} already runs ${next}.${isBack ? "" : " Use --back to migrate it to Apache ZooKeeper."}`);
     return ExitCode.unexpected;
   }
   const owner = await ownerToRunAs(config);
@@ -164,19 +120,19 @@ async function migrate(
       `No Apache process with ${file} is visible, so its -D options were not compared. Check them yourself.\n`,
     );
   }
-  const doubts = [
+  const blockers = [
     ...lost.map(({ message }) => message),
-    ...(plan.vivarium === undefined ? [] : doubtsAboutCommand(plan.vivarium, overrides)),
-    ...before.doubts,
-    ...(startsOwnProcess ? await doubtsAboutOwner(program, owner) : []),
+    ...(plan.vivarium === undefined ? [] : blockersFromCommand(plan.vivarium, overrides)),
+    ...before.blockers,
+    ...(startsOwnProcess ? await blockersFromOwner(program, owner) : []),
   ];
-  if (isBack) doubts.push(...(await doubtsAboutSessions(config)));
-  else doubts.push(...(await doubtsAboutCertificates(config, plan.timeoutMs)));
-  for (const doubt of doubts) complain(doubt);
-  if (doubts.length > 0 && !plan.mayRisk) complain("Nothing was changed; add --yes if it is to be done all the same.");
-  if (doubts.length > 0 && !plan.mayRisk) return ExitCode.unexpected;
+  if (isBack) blockers.push(...(await blockersFromSessions(config)));
+  else blockers.push(...(await blockersFromCertificates(config, plan.timeoutMs)));
+  for (const blocker of blockers) complain(blocker);
+  if (blockers.length > 0 && !plan.isForced) complain("Nothing was changed; add --yes to proceed anyway.");
+  if (blockers.length > 0 && !plan.isForced) return ExitCode.unexpected;
   if (plan.apache === undefined || plan.isCheck) {
-    terminal.print(`It can go on as ${next}. Nothing was changed.\n`);
+    terminal.print(`The server can be migrated to ${next}. Nothing was changed.\n`);
     return ExitCode.ok;
   }
 
@@ -185,13 +141,13 @@ async function migrate(
     commandService({ template, pidFile, owner, show: (output) => terminal.complain(output) });
   const apache = byCommand(plan.apache, `${dataDir}/zookeeper_server.pid`);
   const own = { program, configFile: file, settings, dataDir, owner };
-  const vivarium = plan.vivarium === undefined ? ownService(own) : byCommand(plan.vivarium, "");
+  const vivarium = plan.vivarium === undefined ? spawnedService(own) : byCommand(plan.vivarium, "");
   const services = isBack ? { from: vivarium, to: apache } : { from: apache, to: vivarium };
   const rootOwnedBefore = owner === undefined ? [] : await rootOwnedFiles(config);
   try {
-    const tell = (progress: string) => terminal.complain(`${progress}\n`);
+    const onProgress = (progress: string) => terminal.complain(`${progress}\n`);
     await survivingSignals(terminal, (isInterrupted) =>
-      takeOver({ config, survey: before, ...services, withinMs: plan.withinMs, tell, isInterrupted }),
+      switchServer({ config, survey: before, ...services, withinMs: plan.withinMs, onProgress, isInterrupted }),
     );
   } finally {
     if (owner !== undefined) await warnOfRootOwnedFiles({ config, owner, known: rootOwnedBefore }, complain);
@@ -201,7 +157,7 @@ async function migrate(
   );
   if (variables.size > 0)
     terminal.print(`Every later start needs ${[...variables].join(" and ")} as set in this shell.\n`);
-  terminal.print(`${whatComesNext(before, old, next, services)}\n`);
+  terminal.print(`${nextSteps(before, old, next, services)}\n`);
   return ExitCode.ok;
 }
 
@@ -211,8 +167,9 @@ interface Services {
 }
 
 /**
- * If this process ended between stopping one server and starting the other, none would be running. SIGINT, SIGTERM and
- * SIGQUIT therefore only ask `work` to go back. SIGHUP is ignored: losing the terminal is no request to stop.
+ * If this process exited between stopping one server and starting the other, none would be running. SIGINT, SIGTERM and
+ * SIGQUIT therefore only make `work` roll back. SIGHUP is ignored, because losing the terminal is not a request to
+ * stop.
  */
 async function survivingSignals<T>(terminal: Terminal, work: (isInterrupted: () => boolean) => Promise<T>): Promise<T> {
   let isInterrupted = false;
@@ -220,25 +177,25 @@ async function survivingSignals<T>(terminal: Terminal, work: (isInterrupted: () 
     isInterrupted = true;
   };
   const ignore = (): void => {};
-  const forget = terminal.onStopSignal(interrupt);
+  const unsubscribe = terminal.onStopSignal(interrupt);
   process.on("SIGQUIT", interrupt).on("SIGHUP", ignore);
   try {
     return await work(() => isInterrupted);
   } finally {
-    forget();
+    unsubscribe();
     process.off("SIGQUIT", interrupt).off("SIGHUP", ignore);
   }
 }
 
 /** Apache ZooKeeper 3.9.5 does not verify host names by default, so its ensembles may run with certificates that fail here. */
-async function doubtsAboutCertificates(config: ServerConfig, timeoutMs: number): Promise<string[]> {
+async function blockersFromCertificates(config: ServerConfig, timeoutMs: number): Promise<string[]> {
   if (!config.sslQuorum) return [];
   const { checkMemberCertificates } = await import("@vivarium/server/internal/tls");
   return checkMemberCertificates({ config, timeoutMs });
 }
 
-/** An installation in root's home directory is out of reach of other users. That must show before a server is stopped. */
-async function doubtsAboutOwner(program: string, owner: Owner | undefined): Promise<string[]> {
+/** Other users cannot read an installation in root's home directory. Detect that before a server is stopped. */
+async function blockersFromOwner(program: string, owner: Owner | undefined): Promise<string[]> {
   if (owner === undefined) return [];
   const { failure } = await runCommand(process.execPath, [program, "--version"], owner);
   if (failure === null) return [];
@@ -247,7 +204,7 @@ async function doubtsAboutOwner(program: string, owner: Owner | undefined): Prom
   ];
 }
 
-/** A command of the operator's may start the server as root, which only shows afterwards. */
+/** The operator's start command may run the server as root, which can only be detected afterwards. */
 async function warnOfRootOwnedFiles(
   { config, owner, known }: { config: ServerConfig; owner: Owner; known: readonly string[] },
   complain: (line: string) => void,
@@ -274,35 +231,35 @@ function bootAdvice(old: string, { from, to }: Services): string[] {
 
 const kindOf = ({ version }: ServerView) => (/vivarium/.test(version ?? "") ? "Vivarium" : "Apache ZooKeeper");
 
-function describe({ self, others }: Survey, data: ProvenData): string {
+function describe({ self, others }: Survey, data: VerifiedData): string {
   const { id, client, state, version } = self;
-  const what = version === null ? `does not serve (${state})` : `runs ${kindOf(self)} ${version} (${state})`;
+  const what = version === null ? `is not serving (${state})` : `runs ${kindOf(self)} ${version} (${state})`;
   const serving = others.filter(({ isServing }) => isServing).length;
   return [
     `Server ${id} at ${client} ${what}.`,
-    `Its data: ${data.znodes} znodes up to 0x${zxidHex(data.zxid)}${data.differsAt === null ? ", all with the leader's digests" : ""}.`,
-    ...(others.length === 0 ? [] : [`${serving} of ${others.length} other members serve.`]),
+    `Data: ${data.znodes} znodes up to 0x${zxidHex(data.zxid)}${data.differsAt === null ? ", all matching the leader's digests" : ""}.`,
+    ...(others.length === 0 ? [] : [`${serving} of ${others.length} other members are serving.`]),
   ].join("\n");
 }
 
-function whatComesNext({ self, others }: Survey, old: string, next: string, { from, to }: Services): string {
-  // Whoever leads comes last, so that leadership moves once.
+function nextSteps({ self, others }: Survey, old: string, next: string, { from, to }: Services): string {
+  // The leader is migrated last, so that leadership changes only once.
   const left = others
     .filter((server) => server.version !== null && kindOf(server) === old)
     .sort((a, b) => Number(a.state === "leader") - Number(b.state === "leader"))
-    .map(({ id, client, state }) => `${id} at ${client}${state === "leader" ? ", which leads" : ""}`);
+    .map(({ id, client, state }) => `${id} at ${client}${state === "leader" ? " (the leader)" : ""}`);
   return [
-    `Server ${self.id} runs ${next} now. It is in step, and has what the leader has.`,
-    `From now on start it by: ${to.command}`,
+    `Server ${self.id} now runs ${next}. It has caught up, and its data matches the leader's.`,
+    `From now on, start it with: ${to.command}`,
     ...bootAdvice(old, { from, to }),
     left.length === 0
       ? `No other member runs ${old}.`
-      : `Next, with the same command there: server ${left.join("; then server ")}.`,
+      : `Next, run the same command on server ${left.join("; then server ")}.`,
   ].join("\n");
 }
 
 /** Apache ZooKeeper accepts only computed session passwords. */
-async function doubtsAboutSessions(config: ServerConfig): Promise<string[]> {
+async function blockersFromSessions(config: ServerConfig): Promise<string[]> {
   if (config.sessionPasswords === "computed") return [];
   if (!(await hasSessionSecret(new DataDirectories(config).snapshots, config))) return [];
   return [

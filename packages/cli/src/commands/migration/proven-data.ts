@@ -1,7 +1,3 @@
-/**
- * What a server has on disk, proven by making a tree of it, while the server runs: the seals of the snapshot, the checksums of the log,
- * transactions without a gap, and after each of them the digest that the leader had then.
- */
 
 import { nodeKind, readTxn, type Zxid } from "@vivarium/core/protocol";
 import { NodeDisk } from "@vivarium/core/runtime";
@@ -16,25 +12,27 @@ import {
 } from "@vivarium/server/internal/storage";
 import { type DataTree, NONE, SnapshotLoader } from "@vivarium/server/internal/tree";
 
-export type ProvenConfig = Pick<ServerConfig, "dataDir" | "dataLogDir" | "extendedTypesEnabled" | "emulate353TtlNodes">;
+export type VerifyConfig = Pick<ServerConfig, "dataDir" | "dataLogDir" | "extendedTypesEnabled" | "emulate353TtlNodes">;
 
-export interface ProvenData {
+export interface VerifiedData {
   readonly znodes: number;
-  /** Of the last transaction that was looked at. */
+  /** The last transaction that was read. */
   readonly zxid: Zxid;
-  /** The first transaction after which the tree is not what the leader had; null when there is none. */
+  /** The first transaction after which the tree's digest differs from the leader's, or null if all match. */
   readonly differsAt: Zxid | null;
   readonly hasTtlNodes: boolean;
-  /** The schemes that the nodes' ACLs name, sorted. */
+  /** The schemes used in the nodes' ACLs, sorted. */
   readonly aclSchemes: readonly string[];
 }
 
 /**
- * Changes nothing.
- * @param through the last transaction that the server says to have: what follows may be half written
- * @throws StorageError when something is missing or damaged
+ * Verifies a server's files by rebuilding the tree from them. It checks the snapshot and log checksums, that there are
+ * no gaps, and the leader's digest after each transaction. Nothing is changed, and the server may be running.
+ *
+ * @param through the last zxid that the server reports; later transactions may be partly written
+ * @throws StorageError if a file is missing or damaged
  */
-export async function proveData(config: ProvenConfig, through: Zxid): Promise<ProvenData> {
+export async function verifyData(config: VerifyConfig, through: Zxid): Promise<VerifiedData> {
   const disk = new NodeDisk();
   const { snapshots, logs } = new DataDirectories(config);
   // Apache ZooKeeper ignores the repair marker, and would vote with the incomplete data.
@@ -56,7 +54,7 @@ export async function proveData(config: ProvenConfig, through: Zxid): Promise<Pr
     createSink: (zxid) => new SnapshotLoader(treeOptions, zxid),
   });
   if (snapshot === null) {
-    throw new StorageError(snapshots, "there is no snapshot", "Correct dataDir: no server has kept its data there.");
+    throw new StorageError(snapshots, "there is no snapshot", "Check dataDir: no server has stored data in it.");
   }
   const tree = snapshot.state;
   const after = snapshot.file.zxid;
@@ -76,9 +74,9 @@ export async function proveData(config: ProvenConfig, through: Zxid): Promise<Pr
   return { znodes: tree.nodes.size, zxid: tree.lastProcessedZxid, differsAt, ...featuresOf(tree, config) };
 }
 
-function featuresOf(tree: DataTree, config: ProvenConfig): Pick<ProvenData, "hasTtlNodes" | "aclSchemes"> {
+function featuresOf(tree: DataTree, config: VerifyConfig): Pick<VerifiedData, "hasTtlNodes" | "aclSchemes"> {
   const { nodes, acls, sessions } = tree;
-  // TTL nodes must be found whatever the configuration says. The session ids of server 255 look like their mark.
+  // TTL nodes must be found regardless of the configuration. Session IDs of server 255 look like the TTL marker.
   const rules = { extendedTypes: true, emulate353Ttl: config.emulate353TtlNodes };
   const aclIds = new Set<number>();
   let hasTtlNodes = false;

@@ -6,16 +6,16 @@ import { join } from "node:path";
 import { FileMode } from "@vivarium/core/runtime";
 
 export interface CommandResult {
-  /** How it failed, such as "ended with 1"; null if it succeeded. */
+  /** How the command failed, such as "exited with 1". Null if it succeeded. */
   readonly failure: string | null;
   /** Its standard output and standard error. */
   readonly output: string;
 }
 
 /**
- * Runs a command to its end, out of reach of the operator's terminal. It gets a session of its own, so that Ctrl-C or a
- * hangup kills neither it nor a server that it starts. Its output goes to a file, because writing to a closed terminal
- * or pipe would kill it too.
+ * Runs a command to completion, detached from the operator's terminal. It gets its own session, so that Ctrl-C or a
+ * hangup kills neither the command nor a server that it starts. Its output goes to a file, because writing to a closed
+ * terminal or pipe would also kill it.
  */
 export async function runCommand(file: string, args: readonly string[], options: SpawnOptions): Promise<CommandResult> {
   let directory: string | undefined;
@@ -26,7 +26,7 @@ export async function runCommand(file: string, args: readonly string[], options:
     try {
       const child = spawn(file, args, { ...options, detached: true, stdio: ["ignore", output.fd, output.fd] });
       const [code, signal] = await once(child, "exit");
-      return { failure: code === 0 ? null : `ended with ${code ?? signal}`, output: await readFile(path, "utf8") };
+      return { failure: code === 0 ? null : `exited with ${code ?? signal}`, output: await readFile(path, "utf8") };
     } finally {
       await output.close();
     }

@@ -1,4 +1,3 @@
-/** What is known of a server and its ensemble before it changes over, and what speaks against that. */
 import {
   type ClientOptions,
   type EnsembleMember,
@@ -13,16 +12,17 @@ import { isEveryAddress } from "@vivarium/core/runtime";
 import { formatProblem, type ParsedConfig, type ServerConfig } from "@vivarium/server/internal/config";
 import { type CheckedData, checkData } from "./check-data.ts";
 
+/** The state of a server and its ensemble before a migration, with any reasons not to proceed. */
 export interface Survey {
   readonly members: readonly EnsembleMember[];
-  /** How they are asked. */
-  readonly asking: ViewOptions;
+  /** The options for querying the members. */
+  readonly queryOptions: ViewOptions;
   readonly self: ServerView;
   /** All members but this one. */
   readonly others: readonly ServerView[];
   readonly files: CheckedData;
-  /** Sentences; none when all is well. */
-  readonly doubts: readonly string[];
+  /** Reasons not to migrate, as complete sentences. Empty if all checks passed. */
+  readonly blockers: readonly string[];
 }
 
 export interface SurveyOptions extends ParsedConfig {
@@ -30,7 +30,7 @@ export interface SurveyOptions extends ParsedConfig {
   readonly timeoutMs: number;
 }
 
-/** Where clients are served if neither the file nor a server line says so. */
+/** The client port to assume if neither the file nor a server line gives one. */
 const CLIENT_PORT = 2181;
 
 export async function survey({ config, warnings, identity, timeoutMs }: SurveyOptions): Promise<Survey> {
@@ -39,30 +39,32 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
     const guess = { host: member.addresses[0]?.host ?? "localhost", port: config.clientPort ?? CLIENT_PORT };
     return formatHostAndPort(memberHost(member) ?? guess);
   });
-  const asking = { hosts: hosts.join(), tls: identity.tls, timeoutMs };
-  const doubts = warnings.map(formatProblem);
-  const members = await membersOf(config, own, { ...identity, hosts: asking.hosts, timeoutMs }).catch(
+  const queryOptions = { hosts: hosts.join(), tls: identity.tls, timeoutMs };
+  const blockers = warnings.map(formatProblem);
+  const members = await membersOf(config, own, { ...identity, hosts: queryOptions.hosts, timeoutMs }).catch(
     (error: Error) => {
-      doubts.push(`No quorum says who the members are: ${error.message}.`);
+      blockers.push(`The membership could not be read from a quorum: ${error.message}.`);
       return [own, ...config.membership.members.filter(({ id }) => id !== own.id)];
     },
   );
-  const views = await viewMembers(members, asking);
+  const views = await viewMembers(members, queryOptions);
   const self = views.find(({ id }) => id === own.id) as ServerView;
   const others = views.filter((server) => server !== self);
-  doubts.push(...doubtsAboutQuorum(self, others));
+  blockers.push(...blockersFromQuorum(self, others));
   const files = await checkData(config, self.zxid ?? Number.POSITIVE_INFINITY);
   for (const { where, cause, evidence, remedy } of files.findings) {
-    doubts.push(`${where}: ${[cause, ...evidence, remedy].join(" ")}`);
+    blockers.push(`${where}: ${[cause, ...evidence, remedy].join(" ")}`);
   }
   for (const { text, isMetBy } of files.requirements) {
     if (!isMetBy(config))
-      doubts.push(`The data needs ${text} Add the setting to ${config.file}, or give it with --set.`);
+      blockers.push(`The data needs ${text} Add the setting to ${config.file}, or give it with --set.`);
   }
-  return { members, asking: { ...asking, before: views }, self, others, files, doubts };
+  return { members, queryOptions: { ...queryOptions, before: views }, self, others, files, blockers };
 }
 
-/** Its own configuration knows best where its clients reach it. */
+/**
+ * Returns the local member. Its client address comes from the local configuration, which is the most reliable source.
+ */
 function ownMember({ id = 0, membership, clientPort, clientPortAddress }: ServerConfig): EnsembleMember {
   const listed = membership.members.find((member) => member.id === id);
   const host = clientPortAddress === undefined || isEveryAddress(clientPortAddress) ? "127.0.0.1" : clientPortAddress;
@@ -70,7 +72,7 @@ function ownMember({ id = 0, membership, clientPort, clientPortAddress }: Server
   return { id, role: Role.participant, addresses: [], ...listed, client };
 }
 
-/** As the ensemble goes by them now, not as the file has them. */
+/** Returns the ensemble's active membership, which may differ from the configuration file. */
 async function membersOf(
   config: ServerConfig,
   own: EnsembleMember,
@@ -86,15 +88,15 @@ async function membersOf(
   }
 }
 
-function doubtsAboutQuorum(self: ServerView, others: readonly ServerView[]): string[] {
-  const doubts = others
+function blockersFromQuorum(self: ServerView, others: readonly ServerView[]): string[] {
+  const blockers = others
     .filter(({ isServing }) => !isServing)
-    .map(({ id, problem, state }) => `Server ${id} does not serve: ${problem ?? state}.`);
+    .map(({ id, problem, state }) => `Server ${id} is not serving: ${problem ?? state}.`);
   const voters = [self, ...others].filter(({ role }) => role === Role.participant);
   const left = others.filter(({ role, isServing }) => role === Role.participant && isServing).length;
   if (self.role === Role.participant && left <= voters.length / 2) {
-    const without = `Without this server ${left} of ${voters.length} voters are left`;
-    doubts.push(`${without}, and nothing can be read or written until it is back.`);
+    const without = `Without this server, only ${left} of ${voters.length} voters are left`;
+    blockers.push(`${without}, so the ensemble is unavailable until it is back.`);
   }
-  return doubts;
+  return blockers;
 }

@@ -1,4 +1,4 @@
-// `vivarium migrate --back` on one real server, with a script in the place of both service managers.
+// Tests `vivarium migrate --back` on one real server, with a script standing in for both service managers.
 import assert from "node:assert/strict";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -8,17 +8,17 @@ import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { CreateMode, fourLetterWord, ZooKeeper } from "@vivarium/client";
 import { MemberProcesses, vivarium } from "../../testing/member-processes.ts";
-import { serverIn } from "../service/server-process.ts";
+import { serverPidFor } from "../service/server-process.ts";
 
 const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 const OPTIONS = { timeout: 120_000, skip: process.platform === "win32" };
-const NOBODY = { uid: 65534, gid: 65534 };
+const UNPRIVILEGED_USER = { uid: 65534, gid: 65534 };
 
-/** A standalone server. Whichever process serves its directory in the end is killed with the test. */
+/** Prepares a standalone server. Any process that is using its directory is killed when the test ends. */
 async function oneServer(t: TestContext, settings: readonly string[] = []) {
   let dataDir = "";
   t.after(async () => {
-    const pid = await serverIn(dataDir);
+    const pid = await serverPidFor(dataDir);
     if (pid !== undefined) process.kill(pid, "SIGKILL");
   });
   const servers = await MemberProcesses.prepare(t, [1], settings);
@@ -58,8 +58,8 @@ test("a signal to the process group or a closed terminal leaves a server running
   ];
   for (const { signal, during, code } of cases) {
     const command = await script("service", { [during]: `kill -${signal} -$(cat "${groupFile}"); echo done` });
-    const words = ["migrate", config, "--back", "--yes", "--apache", command, "--vivarium", command];
-    const child = spawn(process.execPath, [bin, ...words], { detached: true, stdio: ["ignore", "pipe", "pipe"] });
+    const args = ["migrate", config, "--back", "--yes", "--apache", command, "--vivarium", command];
+    const child = spawn(process.execPath, [bin, ...args], { detached: true, stdio: ["ignore", "pipe", "pipe"] });
     child.stdout.destroy();
     child.stderr.destroy();
     const exit = once(child, "exit");
@@ -84,22 +84,22 @@ test("a stop command that fails after it has stopped the server is followed by a
     failing,
   );
   assert.equal(code, 1);
-  assert.match(err, /stop" ended with 3\. The server runs as before/);
+  assert.match(err, /stop" exited with 3\. The old server is running/);
   assert.ok(await serves());
 });
 
-test("the old server is not started on a directory whose repair the new one has begun", OPTIONS, async (t) => {
+test("the old server is not restarted if the new server has begun repairing the directory", OPTIONS, async (t) => {
   const { directory, dataDir, config, script, launch } = await oneServer(t);
   await launch();
   const old = await script("old", { start: `touch "${join(directory, "restarted")}"` });
   const repairing = `touch "${join(dataDir, "version-2", "repair")}"; false`;
   const { code, err } = await vivarium("migrate", config, "--back", "--yes", "--apache", repairing, "--vivarium", old);
   assert.equal(code, 1);
-  assert.match(err, /the old server did not come back: .*the data is incomplete/);
+  assert.match(err, /the old server failed to restart: .*the data is incomplete/);
   assert.ok(!(await readdir(directory)).includes("restarted"));
 });
 
-test("the operator is told to disable the old systemd unit and to enable the new one", OPTIONS, async (t) => {
+test("the output advises disabling the old systemd unit and enabling the new one", OPTIONS, async (t) => {
   const { config, script, launch } = await oneServer(t);
   await launch();
   const systemctl = await script("systemctl");
@@ -123,22 +123,22 @@ test("--check reports the settings that upgrade-check asks for, unless they are 
   assert.doesNotMatch((await vivarium("migrate", config, "--back", "--check", "--set", setting)).err, needed);
 });
 
-const canSwitchUser = process.getuid?.() === 0 && spawnSync(process.execPath, [bin, "--version"], NOBODY).status === 0;
+const canSwitchUser = process.getuid?.() === 0 && spawnSync(process.execPath, [bin, "--version"], UNPRIVILEGED_USER).status === 0;
 
 test("run as root, it starts servers as the owner of the data", { ...OPTIONS, skip: !canSwitchUser }, async (t) => {
   const { directory, dataDir, config, script, launch } = await oneServer(t);
   await chmod(directory, 0o755);
-  execFileSync("chown", ["-R", `${NOBODY.uid}:${NOBODY.gid}`, directory]);
-  await launch(NOBODY);
+  execFileSync("chown", ["-R", `${UNPRIVILEGED_USER.uid}:${UNPRIVILEGED_USER.gid}`, directory]);
+  await launch(UNPRIVILEGED_USER);
   const owners = async () => {
     const names = await readdir(dataDir, { recursive: true });
     return [...new Set(await Promise.all(names.map(async (name) => (await stat(join(dataDir, name))).uid)))];
   };
   const back = (apache: string) => vivarium("migrate", config, "--back", "--yes", "--apache", apache);
 
-  assert.match((await back("false")).err, /The server runs as before/);
-  assert.deepEqual(await owners(), [NOBODY.uid], "its own process");
+  assert.match((await back("false")).err, /The old server is running/);
+  assert.deepEqual(await owners(), [UNPRIVILEGED_USER.uid], "spawned directly");
   assert.equal((await back(await script("zkServer.sh"))).code, 0);
-  assert.deepEqual(await owners(), [NOBODY.uid], "zkServer.sh");
+  assert.deepEqual(await owners(), [UNPRIVILEGED_USER.uid], "zkServer.sh");
   assert.match((await back(await script("unknown"))).err, /has created files as root: .*chown -R 65534:65534/);
 });

@@ -1,7 +1,3 @@
-/**
- * One server changes over on its own data directory: the old one stops, the new one starts, and stays when it is in step and
- * has the leader's digests. Whatever goes wrong on the way, the old one is started again.
- */
 import { setTimeout as wait } from "node:timers/promises";
 import { fourLetterWord, viewMembers } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
@@ -9,60 +5,65 @@ import { NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { DataDirectories, refuseUnfinishedRepair } from "@vivarium/server/internal/storage";
 import { hasCaughtUp } from "../members/catching-up.ts";
-import { type ProvenData, proveData } from "./proven-data.ts";
+import { type VerifiedData, verifyData } from "./proven-data.ts";
 import { type Service, ServiceError, StillRunningError } from "./service.ts";
 import type { Survey } from "./survey.ts";
 
-export interface TakeOver {
+export interface SwitchOptions {
   readonly config: ServerConfig;
   readonly survey: Survey;
   readonly from: Service;
   readonly to: Service;
   readonly withinMs: number;
-  /** What is done, as a sentence. */
-  tell(progress: string): void;
-  /** Whether the operator wants it to end. */
+  /** Receives progress messages. */
+  onProgress(progress: string): void;
+  /** Whether the operator has requested an abort. */
   isInterrupted(): boolean;
 }
 
-/** The server runs as before. The message says why, without a full stop. */
-export class WentBack extends Error {
+/** The migration failed, and the old server is running. The message gives the reason, without a full stop. */
+export class RolledBackError extends Error {
   override readonly name = "WentBack";
 }
 
-/** How long a server may go on answering after its stop command has returned. */
-const SILENT_WITHIN_MS = 10_000;
-const LOOK_AGAIN_MS = 250;
-const INTERRUPTED = "it was interrupted";
+/** How long a server may keep responding after its stop command has returned. */
+const UNREACHABLE_TIMEOUT_MS = 10_000;
+const POLL_INTERVAL_MS = 250;
+const INTERRUPTED = "the migration was interrupted";
 
 /**
- * @returns what the new server has on disk
- * @throws WentBack; ServiceError when the old server could not be brought back
+ * Stops the old server and starts the new one on the same data directory. The new server must catch up and match the
+ * leader's digests. On any failure, the old server is restarted.
+ *
+ * @returns the result of verifying the new server's files
+ * @throws RolledBackError after a rollback; ServiceError if the old server could not be restarted
  */
-export async function takeOver(options: TakeOver): Promise<ProvenData> {
-  const { from, to, tell, isInterrupted } = options;
-  tell("Stopping the old server.");
+export async function switchServer(options: SwitchOptions): Promise<VerifiedData> {
+  const { from, to, onProgress, isInterrupted } = options;
+  onProgress("Stopping the old server.");
   const failure = await stop(from);
-  if (!(await fallsSilent(options))) throw new WentBack(failure?.message ?? "it still answers after it was stopped");
-  if (failure !== null) return goBack(options, failure);
-  if (isInterrupted()) return goBack(options, new Error(INTERRUPTED));
+  if (!(await waitUntilUnreachable(options))) throw new RolledBackError(failure?.message ?? "the old server still responds after it was stopped");
+  if (failure !== null) return rollBack(options, failure);
+  if (isInterrupted()) return rollBack(options, new Error(INTERRUPTED));
   try {
-    tell("Starting the new one.");
+    onProgress("Starting the new server.");
     await to.start();
-    return await untilInStep(options, to);
+    return await waitUntilSynced(options, to);
   } catch (error) {
-    // A server that did not start may refuse to be stopped. But two servers must never run on one directory.
+    // The stop command may fail for a server that never started. That is acceptable only if the server is really down,
+    // because two servers must never run on one directory.
     const refusal = await stop(to);
-    if (!(await fallsSilent(options))) {
-      const problem = refusal?.message ?? "it still answers";
+    if (!(await waitUntilUnreachable(options))) {
+      const problem = refusal?.message ?? "it still responds";
       throw new ServiceError(`${(error as Error).message}, and the new server could not be stopped: ${problem}`);
     }
-    return goBack(options, error as Error);
+    return rollBack(options, error as Error);
   }
 }
 
 /**
- * A stop command that fails may have stopped the server all the same, so its error is returned for the caller to judge.
+ * Returns the error of a failed stop command instead of throwing it, because the server may have stopped anyway.
+ *
  * @throws StillRunningError
  */
 async function stop(service: Service): Promise<Error | null> {
@@ -75,61 +76,61 @@ async function stop(service: Service): Promise<Error | null> {
   }
 }
 
-/** Starts the old server again. No server may be running. @throws WentBack; ServiceError if that fails */
-async function goBack(options: TakeOver, reason: Error): Promise<never> {
-  const { config, from, tell } = options;
-  tell(`Going back: ${reason.message}.`);
+/** Restarts the old server. No server may be running. @throws RolledBackError; ServiceError if the restart fails */
+async function rollBack(options: SwitchOptions, reason: Error): Promise<never> {
+  const { config, from, onProgress } = options;
+  onProgress(`Rolling back: ${reason.message}.`);
   try {
     // The new server may have begun a repair. Apache ZooKeeper ignores the marker, and would vote without its data.
     await refuseUnfinishedRepair(new NodeDisk(), new DataDirectories(config));
     await from.start();
-    await untilInStep({ ...options, isInterrupted: () => false }, from);
+    await waitUntilSynced({ ...options, isInterrupted: () => false }, from);
   } catch (error) {
-    throw new ServiceError(`the old server did not come back: ${(error as Error).message}`, { cause: error });
+    throw new ServiceError(`the old server failed to restart: ${(error as Error).message}`, { cause: error });
   }
-  throw new WentBack(reason.message, { cause: reason });
+  throw new RolledBackError(reason.message, { cause: reason });
 }
 
-/** Waits until the server's client port stops answering: a stop command may return before the server has ended. */
-async function fallsSilent(options: TakeOver): Promise<boolean> {
-  const untilMs = performance.now() + Math.min(SILENT_WITHIN_MS, options.withinMs);
-  while (await answers(options)) {
+/** Waits until the server's client port stops responding: a stop command may return before the server has exited. */
+async function waitUntilUnreachable(options: SwitchOptions): Promise<boolean> {
+  const untilMs = performance.now() + Math.min(UNREACHABLE_TIMEOUT_MS, options.withinMs);
+  while (await isResponding(options)) {
     if (performance.now() > untilMs) return false;
-    await wait(LOOK_AGAIN_MS);
+    await wait(POLL_INTERVAL_MS);
   }
   return true;
 }
 
-async function answers({ survey }: TakeOver): Promise<boolean> {
-  const { self, asking } = survey;
+async function isResponding({ survey }: SwitchOptions): Promise<boolean> {
+  const { self, queryOptions } = survey;
   const [now] = await viewMembers(
     survey.members.filter(({ id }) => id === self.id),
-    asking,
+    queryOptions,
   );
   return now?.answerMs !== null;
 }
 
-/** @throws Error when it ended, was too slow, or has other data than the leader */
-async function untilInStep(options: TakeOver, service: Service): Promise<ProvenData> {
-  const { config, survey, withinMs, tell, isInterrupted } = options;
-  const { members, asking, self } = survey;
+/** @throws Error if the server exits, does not catch up in time, or has different data from the leader */
+async function waitUntilSynced(options: SwitchOptions, service: Service): Promise<VerifiedData> {
+  const { config, survey, withinMs, onProgress, isInterrupted } = options;
+  const { members, queryOptions, self } = survey;
   const id = self.id as number;
-  const look = async () => {
+  const poll = async () => {
     if (isInterrupted()) throw new Error(INTERRUPTED);
     await service.check();
-    return viewMembers(members, asking);
+    return viewMembers(members, queryOptions);
   };
-  if (!(await hasCaughtUp({ id, look, withinMs, tell }))) {
-    throw new Error(`server ${id} was not in step within ${withinMs / 1000} s`);
+  if (!(await hasCaughtUp({ id, poll, withinMs, onProgress }))) {
+    throw new Error(`server ${id} did not catch up within ${withinMs / 1000} s`);
   }
-  const now = (await look()).find((server) => server.id === id);
-  const data = await proveData(config, now?.zxid ?? Number.POSITIVE_INFINITY);
+  const now = (await poll()).find((server) => server.id === id);
+  const data = await verifyData(config, now?.zxid ?? Number.POSITIVE_INFINITY);
   if (data.differsAt !== null) {
-    throw new Error(`after transaction 0x${zxidHex(data.differsAt)} its data is not what the leader has`);
+    throw new Error(`the server's data differs from the leader's after transaction 0x${zxidHex(data.differsAt)}`);
   }
-  // Ours compares what it has in memory, too, after each transaction; it tells where that word is allowed.
-  const figures = now?.client && /vivarium/.test(now.version ?? "") ? await fourLetterWord(now.client, "mntr") : "";
-  const mismatches = Number(/digest_mismatches_count\t(\d+)/.exec(figures)?.[1] ?? 0);
-  if (mismatches > 0) throw new Error(`its digest has differed from the leader's ${mismatches} times`);
+  // Vivarium also checks its in-memory digest after each transaction, and reports mismatches if `mntr` is allowed.
+  const metrics = now?.client && /vivarium/.test(now.version ?? "") ? await fourLetterWord(now.client, "mntr") : "";
+  const mismatches = Number(/digest_mismatches_count\t(\d+)/.exec(metrics)?.[1] ?? 0);
+  if (mismatches > 0) throw new Error(`the server has reported ${mismatches} digest mismatches`);
   return data;
 }

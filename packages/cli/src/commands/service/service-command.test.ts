@@ -1,4 +1,4 @@
-// A server in the background, as docs/deploy.md shows it, and asked as docs/operate.md does.
+// Runs a background server with the commands in docs/deploy.md, and queries it with those in docs/operate.md.
 import assert from "node:assert/strict";
 import { exec } from "node:child_process";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "@vivarium/client";
 import { freePorts } from "../../testing/member-processes.ts";
-import { serverIn } from "./server-process.ts";
+import { serverPidFor } from "./server-process.ts";
 
 const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 const pageOf = (name: string) => readFile(new URL(`../../../../../docs/${name}.md`, import.meta.url), "utf8");
@@ -18,40 +18,40 @@ async function place(t: TestContext, settings = "") {
   const [port, adminPort] = await freePorts(2);
   await writeFile(join(cwd, "zoo.cfg"), `dataDir=data\nclientPort=${port}\nadmin.serverPort=${adminPort}\n${settings}`);
   t.after(async () => {
-    const pid = await serverIn(join(cwd, "data"));
+    const pid = await serverPidFor(join(cwd, "data"));
     if (pid !== undefined) process.kill(pid, "SIGKILL");
     await rm(cwd, { recursive: true, maxRetries: 3 });
   });
-  /** What it prints, behind its exit code. */
+  /** Runs a shell command, and returns its exit code followed by its output. */
   const sh = (command: string) =>
     new Promise<string>((resolve) => {
       const line = command.replace(/^(\w+=\S+ )*vivarium/, `$1"${process.execPath}" "${bin}"`);
-      exec(`${line} 2>&1`, { cwd }, (error, said) => resolve(`${error?.code ?? 0} ${said}`));
+      exec(`${line} 2>&1`, { cwd }, (error, output) => resolve(`${error?.code ?? 0} ${output}`));
     });
   return { cwd, port, adminPort, sh };
 }
 
-test("what docs/deploy.md shows", async (t) => {
+test("the commands in docs/deploy.md work", async (t) => {
   const { sh } = await place(t);
   const steps = [...(await pageOf("deploy")).matchAll(/^\$ (.*)\n((?:[^$`].*\n)*)/gm)];
   const codes = [0, 2, 0, 0, 0, 0, 1];
   assert.equal(steps.length, codes.length);
-  for (const [at, [, command = "", said]] of steps.entries()) assert.equal(await sh(command), `${codes[at]} ${said}`);
+  for (const [at, [, command = "", output]] of steps.entries()) assert.equal(await sh(command), `${codes[at]} ${output}`);
   assert.match(await sh("tail -1 data/vivarium.log"), /stopped/);
 });
 
-test("a server is not started twice, not stopped for a start that cannot be, and no stranger is stopped", async (t) => {
+test("start refuses a second server, an invalid restart keeps the server running, and stop ignores a stale lock file", async (t) => {
   const { cwd, sh } = await place(t);
   assert.match(await sh("ZOOCFGDIR=. vivarium start"), /^0 .*STARTED/);
   const pid = await readFile(join(cwd, "data", "zookeeper_server.pid"), "utf8");
-  assert.match(await sh("vivarium restart zoo.cfg --set dataLogDir=zoo.cfg"), /^2 .*is no directory/);
+  assert.match(await sh("vivarium restart zoo.cfg --set dataLogDir=zoo.cfg"), /^2 .*is not a directory/);
   assert.equal(await sh("vivarium start zoo.cfg"), `1 Starting zookeeper ... already running as process ${pid}.\n`);
   assert.match(await sh("vivarium start zoo.cfg --data-dir other"), /^1 .*FAILED TO START\n.*is in use/);
   await writeFile(join(cwd, "other", "vivarium.lock"), `process ${pid}: vivarium server\n`);
   assert.match(await sh("vivarium stop zoo.cfg --data-dir other"), /^0 .*no zookeeper to stop/);
 });
 
-test("the rates, the questions and the top of docs/operate.md", async (t) => {
+test("the rate limits, health checks and top command in docs/operate.md work", async (t) => {
   const page = await pageOf("operate");
   const rules = page.match(/^rateLimit\..*\n/gm)?.join("");
   const superuser = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
@@ -66,7 +66,7 @@ test("the rates, the questions and the top of docs/operate.md", async (t) => {
   t.after(() => zk.close());
   await zk.create("/jobs", "");
   let top: string | undefined;
-  void sh(shown("vivarium top").join()).then((said) => (top = said));
+  void sh(shown("vivarium top").join()).then((output) => (top = output));
   while (top === undefined) await zk.getData("/jobs");
   await zk.close();
   assert.match(top, /^0 reads.s +writes.s +bytes.s +path\n +\d+ +0 +\d+ +\/jobs\n\n.*client\n.* ip:127\.0\.0\.1\n$/);

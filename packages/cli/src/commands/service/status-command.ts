@@ -1,42 +1,23 @@
-// `vivarium status`: whether the server of a configuration serves, in the words of zkServer.sh, which scripts look for.
 
 import { fourLetterWord } from "@vivarium/client";
-import { type CommandLine, optionsHelp, planOf } from "../../command-line.ts";
+import type { Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
-import type { Terminal } from "../../terminal.ts";
-import { identityOptions, readIdentity } from "../identity-options.ts";
+import { readIdentity } from "../client-options.ts";
 import { reachableAt } from "../reachable-at.ts";
-import { serverIn } from "./server-process.ts";
-import { configOf, refuse, serviceOptions } from "./service-command.ts";
+import { serverPidFor } from "./server-process.ts";
+import { configOf, refuse } from "./service-command.ts";
 
-const help = `Tells whether the server of this machine serves, and as what. It ends with 0 if it does.
-
-  vivarium status [zoo.cfg] [options of vivarium start]
-
-A server that has only a secureClientPort is asked by TLS, with the options of the shell:
-
-${optionsHelp(identityOptions)}
-`;
-
-export async function statusCommand({
-  words,
-  terminal,
-}: {
-  words: readonly string[];
-  terminal: Terminal;
-}): Promise<ExitCode> {
-  const readPlan = async (line: CommandLine) => ({ line, identity: await readIdentity(line) });
-  const plan = await planOf(
-    { name: "status", words, options: [...serviceOptions, ...identityOptions], help, readPlan },
-    terminal,
-  );
-  if (typeof plan === "number") return plan;
+/**
+ * `vivarium status`: reports whether the local server is serving. It uses zkServer.sh's wording, which scripts parse.
+ */
+export async function statusCommand({ line, terminal }: Invocation): Promise<ExitCode> {
+  const identity = await readIdentity(line);
   try {
-    const { config } = await configOf(plan.line);
+    const { config } = await configOf(line);
     const isSecure = config.clientPort === undefined;
     const host = (isSecure ? config.secureClientPortAddress : config.clientPortAddress) ?? "";
     const address = reachableAt({ host, port: config.clientPort ?? config.secureClientPort ?? 0 });
-    const tls = isSecure ? (plan.identity.tls ?? {}) : undefined;
+    const tls = isSecure ? (identity.tls ?? {}) : undefined;
     const answer = await fourLetterWord(address, "srvr", { tls }).catch((error: Error) => error.message);
     const mode = /^Mode: .*/m.exec(answer)?.[0];
     terminal.print(`${mode ?? (await whyNot(config.dataDir, answer.trim()))}\n`);
@@ -47,7 +28,7 @@ export async function statusCommand({
 }
 
 async function whyNot(dataDir: string, answer: string): Promise<string> {
-  const pid = await serverIn(dataDir);
+  const pid = await serverPidFor(dataDir);
   if (pid === undefined) return "Error contacting service. It is probably not running.";
-  return `Error contacting service. It runs as process ${pid}, and may be starting or have no leader: ${answer}`;
+  return `Error contacting service. It is running as process ${pid}, but may be starting or have no leader: ${answer}`;
 }

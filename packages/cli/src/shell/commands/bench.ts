@@ -61,7 +61,7 @@ async function measure({ what, call, inFlight, seconds }: Load, { progress }: Wo
       const tookMs = performance.now() - askedMs;
       sumMs += tookMs;
       longestMs = Math.max(longestMs, tookMs);
-      progress.tell(++count, what);
+      progress.count(++count, what);
     } while (performance.now() - startMs < seconds * 1000);
   };
   await Promise.all(Array.from({ length: inFlight }, again));

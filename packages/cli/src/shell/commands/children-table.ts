@@ -22,7 +22,7 @@ export async function* childrenTable(
   const rows: Cell[][] = [];
   let done = 0;
   for await (const { name, stat } of inOrder(names, read)) {
-    progress.tell(++done, "nodes read", names.length);
+    progress.count(++done, "nodes read", names.length);
     if (rows.length === PAGE) yield { kind: "table", columns, rows: rows.splice(0) };
     if (stat !== null) rows.push(row(name, stat));
   }

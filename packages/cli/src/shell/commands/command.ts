@@ -4,8 +4,8 @@
  */
 
 import type { Transaction, ZooKeeper } from "@vivarium/client";
+import type { ProgressLine } from "../../progress-line.ts";
 import type { Connection } from "../connection.ts";
-import type { Progress } from "../results/progress.ts";
 import type { Result } from "../results/result.ts";
 import type { Watches } from "../watches.ts";
 import type { Argument, Flag, Place } from "./parameters.ts";
@@ -19,7 +19,7 @@ export interface Shell extends Place {
   readonly watches: Watches;
   /** Aborted when the command under way is to end. */
   readonly signal: AbortSignal;
-  readonly progress: Progress;
+  readonly progress: ProgressLine;
   /** Those that `conf` has set. */
   readonly variables: Map<string, number>;
   /** An absolute path. */

@@ -38,7 +38,7 @@ const word = (name: string, does: string): Command =>
     does,
     args: { hosts: optional(text), match: optional(text) },
     flags: {},
-    example: `${name} localhost:2181`,
+    example: `${name} 127.0.0.1:2181`,
     async *run({ hosts, match = "" }, shell) {
       for (const server of serversOf(shell, hosts)) {
         const answer = await askWord(shell, server, name);

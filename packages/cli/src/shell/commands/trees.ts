@@ -22,7 +22,7 @@ const tree = command({
     yield value(".");
     let count = 0;
     for await (const { path, name, level } of branches(shell, { parent: top, children, level: 1, depth })) {
-      shell.progress.tell(++count, "nodes read");
+      shell.progress.count(++count, "nodes read");
       yield value(path, `${"│   ".repeat(level - 1)}├── ${name}`);
     }
   },

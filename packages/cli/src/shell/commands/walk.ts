@@ -5,12 +5,12 @@
  */
 
 import { childPath, type Data, NoNodeError, type ReadOptions, type Stat, type ZooKeeper } from "@vivarium/client";
-import type { Progress } from "../results/progress.ts";
+import type { ProgressLine } from "../../progress-line.ts";
 
 /** What long work needs of the shell: when to end, and whom to tell how far it is. */
 export interface Work {
   readonly signal: AbortSignal;
-  readonly progress: Progress;
+  readonly progress: ProgressLine;
 }
 
 export interface WalkOptions extends Work {
@@ -62,12 +62,12 @@ export async function* walk(
       levels.pop();
       continue;
     }
-    progress.tell(++opened, "nodes read");
+    progress.count(++opened, "nodes read");
     const { path, depth, names } = next.value;
     for (const name of names) {
       yield { path: childPath(path, name), depth: depth + 1 };
       if (++listed % NAMES_AT_ONCE !== 0) continue;
-      if (names.length > NAMES_AT_ONCE) progress.tell(listed, "nodes found");
+      if (names.length > NAMES_AT_ONCE) progress.count(listed, "nodes found");
       await new Promise(setImmediate);
       signal.throwIfAborted();
     }

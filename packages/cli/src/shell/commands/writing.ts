@@ -149,10 +149,10 @@ async function deleteWithProgress({ zk, signal, progress }: Shell, top: string):
   // What goes wrong with counting goes wrong with deleting, too, and is told there.
   const count = () =>
     zk.getAllChildrenNumber(top, { signal: over.signal }).then(
-      (left) => progress.tell(left, "nodes left"),
+      (left) => progress.count(left, "nodes left"),
       () => {},
     );
-  const timer = progress.isWatched ? setInterval(count, COUNT_EVERY_MS) : undefined;
+  const timer = progress.isVisible ? setInterval(count, COUNT_EVERY_MS) : undefined;
   try {
     await zk.deleteSubtree(top, { signal });
   } finally {

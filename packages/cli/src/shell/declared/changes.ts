@@ -168,7 +168,7 @@ export async function carryOut(
     for (const batch of batches(changes, TOGETHER)) {
       if (await changeTogether(zk, top, batch, signal)) done += batch.length;
       else for await (const _ of inOrder(batch, (change) => changeOne(zk, top, change, signal))) done++;
-      progress.tell(done, "changes made", total);
+      progress.count(done, "changes made", total);
     }
   };
   const problems: string[] = [];

@@ -71,6 +71,6 @@ export async function raiseSequence(zk: ZooKeeper, path: string, sequence: numbe
   const stepsPerMulti = Math.max(1, Math.min(MAX_STEPS_PER_MULTI, fitting));
   for (let next = reached; next < sequence; next += stepsPerMulti) {
     await step(Math.min(stepsPerMulti, sequence - next));
-    progress.tell(next, `sequence numbers skipped under ${path}`, sequence);
+    progress.count(next, `sequence numbers skipped under ${path}`, sequence);
   }
 }

@@ -4,7 +4,7 @@
  */
 import { styleText } from "node:util";
 import { permsText } from "@vivarium/core/protocol";
-import Table from "cli-table3";
+import { formatTable } from "../../table.ts";
 import { quoted, visible } from "../language/words.ts";
 import { hexDump } from "./hex-dump.ts";
 import { textDecoder, utf8Text } from "./json.ts";
@@ -116,21 +116,12 @@ function inColumns(words: readonly string[], width: number): string {
   return `${lines.join("\n")}\n`;
 }
 
-const BORDERS = ["top", "top-mid", "top-left", "top-right", "bottom", "bottom-mid", "bottom-left", "bottom-right"];
-const LINES = ["left", "left-mid", "mid", "mid-mid", "right", "right-mid", "middle"];
-const NO_LINES = Object.fromEntries([...BORDERS, ...LINES].map((name) => [name, name === "middle" ? "  " : ""]));
-
 function tableText(columns: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const colAligns = columns.map((_, at): "left" | "right" =>
     rows.every((row) => typeof row[at] === "number") ? "right" : "left",
   );
-  const table = new Table({
-    head: [...columns],
-    colAligns,
-    chars: NO_LINES,
-    style: { head: [], border: [], "padding-left": 0, "padding-right": 0 },
-  });
-  for (const row of rows)
-    table.push(row.map((cell) => (typeof cell === "number" ? cell.toLocaleString("en") : visible(cell))));
-  return `${table.toString().replace(/ +$/gm, "")}\n`;
+  const cells = rows.map((row) =>
+    row.map((cell) => (typeof cell === "number" ? cell.toLocaleString("en") : visible(cell))),
+  );
+  return formatTable([columns, ...cells], colAligns);
 }

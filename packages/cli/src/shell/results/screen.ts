@@ -1,10 +1,10 @@
 /** Where results go: through a printer to one of two streams, no faster than their readers read. */
 
 import type { Writable } from "node:stream";
+import { ProgressLine } from "../../progress-line.ts";
 import { visible, visibleJson } from "../language/words.ts";
 import { json } from "./json.ts";
 import { type Printer, print } from "./printer.ts";
-import { Progress } from "./progress.ts";
 import type { Result } from "./result.ts";
 
 type Stream = Writable & { readonly isTTY?: boolean };
@@ -18,12 +18,16 @@ export interface ScreenOptions {
 export class Screen {
   /** True: results are printed for programs, whatever the printer. */
   asJson = false;
-  readonly progress: Progress;
+  readonly progress: ProgressLine;
   readonly #options: ScreenOptions;
 
   constructor(options: ScreenOptions) {
     this.#options = options;
-    this.progress = new Progress(options.errors);
+    this.progress = new ProgressLine({
+      complain: (text) => void options.errors.write(text),
+      isInteractive: (options.errors as { isTTY?: boolean }).isTTY === true,
+      nowMs: () => performance.now(),
+    });
   }
 
   /** Resolves when there is room for more, or nobody reads any longer. */
@@ -32,7 +36,7 @@ export class Screen {
     const { content, to } = print(this.asJson ? json : printer, result);
     const stream = to === "out" ? output : errors;
     const isSeen = stream.isTTY === true;
-    if (isSeen) this.progress.wipe({ isLineOpen: result.kind === "piece" });
+    if (isSeen) this.progress.clear({ isLineOpen: result.kind === "piece" });
     // Printers for programs leave in what a terminal obeys, and their notices reach one even when the results go to a pipe.
     const isRaw = isSeen && (this.asJson || output.isTTY !== true);
     if (!stream.writable || stream.write(isRaw ? visibleJson(content.toString()) : content)) return;
@@ -52,7 +56,7 @@ export class Screen {
   }
 
   complain(text: string): void {
-    this.progress.wipe();
+    this.progress.clear();
     this.#options.errors.write(`${visible(text)}\n`);
   }
 }

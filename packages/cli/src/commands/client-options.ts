@@ -1,0 +1,55 @@
+// Reads the options of commands that connect to servers. They are declared in definitions/shared-options.ts.
+
+import { readFileSync } from "node:fs";
+import type { ClientOptions } from "@vivarium/client";
+import { type CommandLine, UsageError } from "../command-line.ts";
+import { clientIdentity, flagName, type IdentityOptions, identityFlags } from "../shell/index.ts";
+
+const flags = Object.entries(identityFlags);
+
+/** Returns the connection string of a command that accepts it as an argument or as `--server`. @throws UsageError */
+export function readConnectString(line: CommandLine): string {
+  const [hosts] = line.operands;
+  if (hosts !== undefined && line.has("server")) {
+    throw new UsageError("pass the servers either as an argument or with --server, not both.");
+  }
+  return hosts ?? line.value("server") ?? "";
+}
+
+/** Reads the TLS, SASL and token options in the same way as `vivarium shell`. @throws the shell's UsageError */
+export function readIdentity(line: CommandLine): Promise<ClientOptions> {
+  // None of these options is a znode path, so there is nothing to resolve.
+  const resolver = { resolve: (text: string): string => text };
+  const values = flags.map(([name, { kind }]) => {
+    const text = line.value(flagName(name));
+    return [name, kind === undefined ? line.has(flagName(name)) : text && kind.read(text, resolver)];
+  });
+  return clientIdentity(Object.fromEntries(values) as IdentityOptions);
+}
+
+/** Returns the TLS, SASL and token options as arguments for the shell. */
+export function identityArguments(line: CommandLine): string[] {
+  return flags.flatMap(([key, { kind }]) => {
+    const name = flagName(key);
+    return line.has(name) ? [`--${name}`, ...(kind === undefined ? [] : line.values(name))] : [];
+  });
+}
+
+/** Returns `--max-sequence-steps`, if it was passed, as arguments for the shell's `apply`. */
+export const sequenceArguments = (line: CommandLine): string[] =>
+  line.values("max-sequence-steps").flatMap((steps) => ["--max-sequence-steps", steps]);
+
+/**
+ * Reads digest credentials (`USER:PASSWORD`) from the first line of `file`, or else from VIVARIUM_AUTH. They are not
+ * accepted as an argument, because other users of the machine can read command lines.
+ *
+ * @throws UsageError if the file cannot be read
+ */
+export function readAuth(file: string | undefined): string | undefined {
+  try {
+    const text = file === undefined ? process.env["VIVARIUM_AUTH"] : readFileSync(file, "utf8");
+    return text?.split(/\r?\n/, 1)[0];
+  } catch (error) {
+    throw new UsageError(`--auth-file: ${(error as Error).message}.`);
+  }
+}

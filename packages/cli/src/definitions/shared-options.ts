@@ -1,0 +1,48 @@
+// Options that several commands accept. Commander changes Option objects, so each function returns new ones.
+
+import { MAX_EPOCH } from "@vivarium/core/protocol";
+import { Option } from "commander";
+import { integerOption } from "../command-line.ts";
+
+export const SERVER_FLAGS = "-s, --server <hosts>";
+
+export const serverOption = () =>
+  new Option(SERVER_FLAGS, "Servers to connect to: host:port,host:port").default("127.0.0.1:2181", "127.0.0.1:2181");
+
+export const jsonOption = () => new Option("--json", "Print the result as JSON");
+
+export const timeoutOption = (defaultMs: number, maxMs = 600_000) =>
+  integerOption("--timeout <ms>", "Request timeout in milliseconds", 1, maxMs).default(defaultMs);
+
+/** @param user who must authenticate, such as "the superuser" */
+export const authFileOption = (user: string) =>
+  new Option("--auth-file <file>", `File with USER:PASSWORD of ${user} (default: $VIVARIUM_AUTH)`);
+
+/** The TLS and authentication options of `vivarium shell`. They are repeated here to avoid loading the shell. */
+export const identityOptions = () =>
+  [
+    new Option("--tls", "Connect to the secureClientPort with TLS; implied by --ca and --cert"),
+    new Option("--ca <file>", "Trusted CA certificates in PEM format (default: those of Node.js)"),
+    new Option("--cert <file>", "Client certificate in PEM format"),
+    new Option("--key <file>", "Private key of the client certificate in PEM format"),
+    new Option("--user <name>", "Authenticate as this user with SASL"),
+    new Option("--password-file <file>", "File with the SASL password (default: $VIVARIUM_PASSWORD)"),
+    new Option("--mechanism <name>", "SASL mechanism: DIGEST-MD5 (default), SCRAM-SHA-256 or GSSAPI"),
+    new Option("--token-file <file>", "File with a bearer token; read again when the token expires"),
+    new Option("--client-configuration <file>", "zkCli client properties file with TLS settings and timeouts"),
+  ].map((option) => option.helpGroup("TLS and authentication options:"));
+
+/** For `recover` and `restore`, which both start a new transaction history. */
+export const newHistoryOptions = () => [
+  new Option("--keep-sessions", "Keep the old sessions and their ephemeral nodes instead of expiring them"),
+  integerOption("--epoch-increment <n>", "Amount to add to the epoch", 1, MAX_EPOCH).default(1000),
+];
+
+/** For commands that run the shell's `apply`. */
+export const sequenceOption = () =>
+  integerOption(
+    "--max-sequence-steps <n>",
+    "On Apache ZooKeeper, the maximum number of temporary nodes to create to advance one sequence counter",
+    0,
+    2 ** 31,
+  );
