@@ -1,4 +1,3 @@
-
 import { errorStack } from "@vivarium/core/base";
 import type { StartServer } from "./commands/server-command.ts";
 import { ExitCode } from "./exit-code.ts";

@@ -1,4 +1,3 @@
-
 import type { Logger } from "@vivarium/core/runtime";
 import { ExitCode } from "./exit-code.ts";
 import type { Terminal } from "./terminal.ts";

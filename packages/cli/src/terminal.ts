@@ -1,4 +1,3 @@
-
 import { escapeControlsInLines, redactUrlsIn } from "@vivarium/core/base";
 
 /** The process's streams, signals and clock, as seen by a command. Tests inject a fake. */

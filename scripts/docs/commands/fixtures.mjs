@@ -64,8 +64,8 @@ export const fixtures = {
     given: "for n in 1 2 3; do cp zoo.cfg member$n.cfg; done",
     // The exit code depends on this machine's disk, so check only the output.
     rules: [
-      { when: /zk1\.cfg.*/, as: "member?.cfg", until: /Nothing is wrong|\d trouble|could not check/ },
-      { when: /^vivarium doctor/, until: /Nothing is wrong|\d trouble|could not check/ },
+      { when: /zk1\.cfg.*/, as: "member?.cfg", until: /No problems found|\d problem|checks could not run/ },
+      { when: /^vivarium doctor/, until: /No problems found|\d problem|checks could not run/ },
     ],
   },
   "docs/files.md": { testedBy: shownCommands },

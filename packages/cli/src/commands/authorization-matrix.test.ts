@@ -454,7 +454,12 @@ async function deviationsOf(entry: Entry, situation: Situation, member: Member, 
 }
 
 async function gatewayEndpoints(): Promise<readonly string[]> {
-  const options = { connectString: "127.0.0.1:1", port: 0, logger: silentLogger, console: consoleOptionsFor("read", []) };
+  const options = {
+    connectString: "127.0.0.1:1",
+    port: 0,
+    logger: silentLogger,
+    console: consoleOptionsFor("read", []),
+  };
   const gateway = await openGateway(options);
   await gateway.close();
   return gateway.endpoints;

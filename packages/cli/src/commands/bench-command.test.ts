@@ -131,14 +131,8 @@ test("a server that stops or is unreachable is reported", async () => {
       FakeTerminal.prototype.complain.call(terminal, text);
       void server.stop();
     };
-    assert.equal(
-      await benchCommand({ args: [hostPort, "--only", "writes", ...small, "--seconds", "5"], terminal }),
-      1,
-    );
-    assert.match(
-      terminal.errors,
-      /\/vivarium-bench-\w+ could not be removed: delete it, and all below it, by hand/,
-    );
+    assert.equal(await benchCommand({ args: [hostPort, "--only", "writes", ...small, "--seconds", "5"], terminal }), 1);
+    assert.match(terminal.errors, /\/vivarium-bench-\w+ could not be removed: delete it, and all below it, by hand/);
     const late = new FakeTerminal();
     assert.equal(await benchCommand({ args: [hostPort, ...small], terminal: late }), 1);
     assert.match(late.errors, /no server gives a session \(127\.0\.0\.1:\d+: /);
@@ -153,7 +147,10 @@ test("invalid arguments exit with code 2 and a one-line message", async () => {
     [["dns-srv://a"], /dns-srv:\/\/ is not supported/],
     [["a:1", "--only", "raeds"], /unknown workload raeds\. The workloads are: reads, writes, /],
     [["a:1", "--seconds", "0"], /'--seconds <n>' argument '0' is invalid\. Expected a number from 0\.1 to 3600\./],
-    [["a:1", "--read-percent", "101"], /'--read-percent <n>' argument '101' is invalid\. Expected an integer from 0 to 100\./],
+    [
+      ["a:1", "--read-percent", "101"],
+      /'--read-percent <n>' argument '101' is invalid\. Expected an integer from 0 to 100\./,
+    ],
     [["a:1", "--size", "1048576"], /'--size <bytes>' argument '1048576' is invalid\. Expected an integer/],
   ];
   for (const [args, message] of cases) {

@@ -1,4 +1,3 @@
-
 import { parseConnectString } from "@vivarium/client";
 import { errorMessage } from "@vivarium/core/base";
 import { NodeNetwork } from "@vivarium/core/runtime";
@@ -101,7 +100,8 @@ function reportText(results: readonly Figure[], notes: readonly string[]): strin
 function targetOf(connectString: string): { hosts: readonly Address[]; chroot: string } {
   try {
     const { hosts, srvName, chroot } = parseConnectString(connectString);
-    if (srvName !== undefined) throw new UsageError("dns-srv:// is not supported by this command; use host:port,host:port.");
+    if (srvName !== undefined)
+      throw new UsageError("dns-srv:// is not supported by this command; use host:port,host:port.");
     return { hosts, chroot };
   } catch (error) {
     throw error instanceof UsageError ? error : new UsageError(errorMessage(error));

@@ -1,4 +1,3 @@
-
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { createLogger, MemoryBudget, NodeMemoryGauge, splitMemory, textFormat } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
@@ -23,7 +22,9 @@ export async function gatewayCommand({ line, terminal }: Invocation): Promise<Ex
     const { config, warnings } = parseConfig({ overrides });
     for (const problem of warnings) logger.warn(formatProblem(problem));
     if (config.gatewayPassesAddresses)
-      throw new UsageError("gateway.passAddresses requires the gateway to run in the server's process: vivarium server --http.");
+      throw new UsageError(
+        "gateway.passAddresses requires the gateway to run in the server's process: vivarium server --http.",
+      );
     const port = config.gatewayPort ?? DEFAULT_PORT;
     const budget = new MemoryBudget(splitMemory(config, new NodeMemoryGauge().totalBytes).bufferBytes);
     const gateway = await openGateway({ ...(await gatewayOptionsOf(config, logger)), ...servers, port, budget });

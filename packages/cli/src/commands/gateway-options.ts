@@ -1,4 +1,3 @@
-
 import { type Logger, NodeClock } from "@vivarium/core/runtime";
 import type { GatewayOptions, TlsLayer } from "@vivarium/gateway";
 import { type ServerConfig, serverNamesOf } from "@vivarium/server/internal/config";

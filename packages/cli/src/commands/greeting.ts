@@ -1,4 +1,3 @@
-
 import { resolve } from "node:path";
 import { isEveryAddress } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";

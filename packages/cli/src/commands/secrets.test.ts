@@ -154,7 +154,8 @@ test("a running server does not leak secrets in any response or log", { timeout:
     ["planted", "planted-scheme"],
     ["mine", "planted-guess"],
   ];
-  for (const [index, [scheme, auth]] of credentials.entries()) await attempt({ auth: [{ scheme, auth }] }, `/a${index}`);
+  for (const [index, [scheme, auth]] of credentials.entries())
+    await attempt({ auth: [{ scheme, auth }] }, `/a${index}`);
   await attempt({ sasl: { user: "bob", password: "planted-jaas" } }, "/bob");
   await attempt({ sasl: { user: "bob", password: "planted-guess" } }, "/no");
   for (const word of fourLetterWords) responses += await fourLetterWord(at, word, { timeoutMs: 10_000 }).catch(String);

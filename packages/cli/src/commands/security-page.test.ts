@@ -157,7 +157,9 @@ test("roles: the documented file loads, and acl check prints the documented outp
   assert.ok(terminal.printed.endsWith(table.join("\n")), terminal.printed);
 });
 
-test("quorum authentication: three servers authenticate each other and commit a write", { timeout: 60_000 }, async (t) => {
+test("quorum authentication: three servers authenticate each other and commit a write", {
+  timeout: 60_000,
+}, async (t) => {
   const { directory, write, serve } = await begin(t);
   const [jaas = "", settings = ""] = blocks("Between servers");
   await write("jaas.conf", jaas);

@@ -1,4 +1,3 @@
-
 import { createLogger, jsonFormat, type Logger, type LogLevel, openLogFile, textFormat } from "@vivarium/core/runtime";
 import { formatProblem, type Override, type ServerConfig, settingsHelp } from "@vivarium/server/internal/config";
 import type { RunningServer } from "@vivarium/server/internal/service";
@@ -145,8 +144,7 @@ type Report = (lines: readonly string[], error: unknown) => void;
 function plainReport(terminal: Terminal): Report {
   return (lines, error) => {
     for (const line of lines) terminal.complain(`vivarium server: ${line}\n`);
-    if (error instanceof Error)
-      terminal.complain(`This is a bug in Vivarium:\n${error.stack ?? error.message}\n`);
+    if (error instanceof Error) terminal.complain(`This is a bug in Vivarium:\n${error.stack ?? error.message}\n`);
   };
 }
 

@@ -133,7 +133,12 @@ const addresses: [title: string, settings: object, headers: Record<string, strin
   ["a caller at 127.0.0.1", {}, {}, true],
   ["a remote caller", { "gateway.trustedProxies": "127.0.0.1" }, { "x-forwarded-for": "192.0.2.7" }, false],
   ["a caller behind an unlisted proxy", {}, { "x-forwarded-for": "192.0.2.7" }, false],
-  ["a caller behind an unlisted proxy, with passAddresses", { "gateway.passAddresses": true }, { forwarded: "for=192.0.2.7" }, false],
+  [
+    "a caller behind an unlisted proxy, with passAddresses",
+    { "gateway.passAddresses": true },
+    { forwarded: "for=192.0.2.7" },
+    false,
+  ],
 ];
 for (const [title, settings, headers, isLocal] of addresses) {
   test(`ACLs for ip:127.0.0.1 ${isLocal ? "apply" : "do not apply"} to ${title}`, async (t) => {

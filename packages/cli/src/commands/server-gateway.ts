@@ -1,4 +1,3 @@
-
 import type { InsideNetwork, Logger, MemoryBudget } from "@vivarium/core/runtime";
 import type { Gateway } from "@vivarium/gateway";
 import type { CommandRunner } from "@vivarium/server/internal/admin";
@@ -37,7 +36,8 @@ export async function openServerGateway(
     });
   } catch (error) {
     const { message: problem, syscall } = error as NodeJS.ErrnoException;
-    const advice = syscall === undefined ? "check its settings" : "its port is unavailable; choose another gateway.port";
+    const advice =
+      syscall === undefined ? "check its settings" : "its port is unavailable; choose another gateway.port";
     logger.error(`the gateway did not start: ${advice}. ZooKeeper clients are not affected`, {
       host,
       port,

@@ -1,4 +1,3 @@
-
 import { basename } from "node:path";
 import { ConfigError, formatProblem } from "@vivarium/server/internal/config";
 import { UsageError } from "../command-line.ts";

@@ -1,4 +1,3 @@
-
 import { InsideNetwork, NodeClock } from "@vivarium/core/runtime";
 import type { Admin } from "@vivarium/server/internal/admin";
 import { type StartServerOptions, startServer } from "@vivarium/server/internal/ensemble";

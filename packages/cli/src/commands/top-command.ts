@@ -1,4 +1,3 @@
-
 import { AdminServer, BackupError } from "@vivarium/server/internal/backup";
 import { pathText } from "@vivarium/server/internal/data-files";
 import { type CommandLine, type Invocation, UsageError } from "../command-line.ts";
@@ -17,7 +16,10 @@ export async function topCommand({ line, terminal }: Invocation): Promise<ExitCo
   try {
     const top = await plan.server.json<{ seconds: number; paths: Rows; clients: Rows }>(`top?${plan.query}`);
     if (top === null)
-      throw new BackupError(`${plan.server.url} does not support the top command`, "Pass the URL of a Vivarium admin server.");
+      throw new BackupError(
+        `${plan.server.url} does not support the top command`,
+        "Pass the URL of a Vivarium admin server.",
+      );
     const { seconds, paths, clients } = top;
     terminal.print(
       plan.asJson

@@ -1,4 +1,3 @@
-
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -130,9 +129,7 @@ export class MemberProcesses {
 }
 
 /** Runs `vivarium` in a child process, and returns its exit code and output. */
-export async function vivarium(
-  ...args: readonly string[]
-): Promise<{ code: number | null; out: string; err: string }> {
+export async function vivarium(...args: readonly string[]): Promise<{ code: number | null; out: string; err: string }> {
   const child = spawn(process.execPath, [bin, ...args], { stdio: ["ignore", "pipe", "pipe"] });
   let out = "";
   let err = "";

@@ -15,7 +15,7 @@ import { ExitCode } from "../../exit-code.ts";
 import { tableText } from "../../table.ts";
 import type { Terminal } from "../../terminal.ts";
 import { readAuth, readIdentity } from "../client-options.ts";
-import { OPERATIONS, type Decision, decide } from "./explain-access.ts";
+import { type Decision, decide, OPERATIONS } from "./explain-access.ts";
 
 type ChangeRequest =
   | { readonly action: "check"; readonly ids: readonly Id[]; readonly path: string; readonly roles: Roles | undefined }
@@ -59,7 +59,8 @@ async function check(
   const parentAcl = path === "/" ? undefined : await aclOf(zk, parent);
   let decisions: Decision[] = [];
   if (acl !== undefined) {
-    for (const [operation, perm] of Object.entries(OPERATIONS)) decisions.push(decide(operation, perm, { path, acl, roles, ids }));
+    for (const [operation, perm] of Object.entries(OPERATIONS))
+      decisions.push(decide(operation, perm, { path, acl, roles, ids }));
   }
   if (parentAcl !== undefined) {
     const [operation, perm] = acl === undefined ? ["create", Perms.CREATE] : ["delete", Perms.DELETE];

@@ -79,7 +79,8 @@ async function writeSubtree(snapshot: string, subtree: string, file: string): Pr
     errors,
   });
   await new Promise<void>((resolve) => output.end(resolve));
-  if (exitCode !== 0) throw new BackupError(`The backup has no node ${subtree} at that restore point`, "Nothing was changed.");
+  if (exitCode !== 0)
+    throw new BackupError(`The backup has no node ${subtree} at that restore point`, "Nothing was changed.");
 }
 
 /**
@@ -95,7 +96,9 @@ async function requireSameEnsemble(options: RestoreSubtreeOptions, snapshot: str
     "stat /",
     ...oldest.map(({ path }) => `stat ${quoted(path)}`),
   ]);
-  const creations = printed.split("\n").flatMap((line) => (line.startsWith('{"path"') ? [creationOf(JSON.parse(line))] : []));
+  const creations = printed
+    .split("\n")
+    .flatMap((line) => (line.startsWith('{"path"') ? [creationOf(JSON.parse(line))] : []));
   // Even `stat /` failed, so no server is reachable.
   if (creations.length === 0) {
     throw new BackupError(errorText.split("\n", 1)[0] || `exit code ${exitCode}`, "Nothing was changed.");

@@ -1,4 +1,3 @@
-
 import { type Logger, NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { Archive, BackupFolder, originOfServer } from "@vivarium/server/internal/backup";
 import type { ServerConfig } from "@vivarium/server/internal/config";

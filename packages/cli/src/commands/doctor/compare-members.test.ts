@@ -9,10 +9,9 @@ import type { MemberState } from "./member-states.ts";
 type Reported = readonly [digests: Record<number, number>, nodeCounts?: Record<number, number>];
 
 function serverOf(name: string, { metrics = {}, version = "3.9.5-vivarium-0.1.0" } = {}): ServerInfo {
-  const metrics = new Map(Object.entries<number>(metrics));
   return {
     name,
-    metrics,
+    metrics: new Map(Object.entries<number>(metrics)),
     view: { isServing: true, version, state: "leader" } as ServerInfo["view"],
   } as Partial<ServerInfo> as ServerInfo;
 }

@@ -41,11 +41,9 @@ export function diskFindings(info: DirectoryInfo): Finding[] {
         date === undefined
           ? "The disk is nearly full. The server exits when it runs out of space."
           : `At the current rate, the disk will be full on ${date} UTC. The server exits when it runs out of space.`,
-      evidence: [
-        space,
-        ...(fullAt === undefined ? [] : [`${bytesText(rateOf(info) * DAY_MS)} are written per day.`]),
-      ],
-      remedy: "Set autopurge.purgeInterval=1 if purging is off, delete files that do not belong to ZooKeeper, or use a larger disk.",
+      evidence: [space, ...(fullAt === undefined ? [] : [`${bytesText(rateOf(info) * DAY_MS)} are written per day.`])],
+      remedy:
+        "Set autopurge.purgeInterval=1 if purging is off, delete files that do not belong to ZooKeeper, or use a larger disk.",
     });
   }
   if (isPurged === undefined && snapshotCount >= MANY_SNAPSHOTS) {

@@ -78,7 +78,8 @@ async function targetOf(arg: string): Promise<Target> {
       names.some((name) => /^(log\.|snapshot\.|myid|vivarium\.watermark$|repair$|\w+Epoch$)/.test(name)),
     () => true,
   );
-  if (!isData) throw new UsageError(`${arg} contains neither snapshots nor logs. Pass a server's dataDir or its zoo.cfg.`);
+  if (!isData)
+    throw new UsageError(`${arg} contains neither snapshots nor logs. Pass a server's dataDir or its zoo.cfg.`);
   return { kind: "directory", location };
 }
 
@@ -129,7 +130,10 @@ async function examineServerOf({ file, config }: NamedConfig, plan: Plan): Promi
     () => false,
   );
   if (isRunning) return diagnosisOf([files, await checkEnsemble({ ...plan, hosts })]);
-  return { ...files, notes: [...files.notes, `${file}: no server responded at ${hosts}, so only the files were checked.`] };
+  return {
+    ...files,
+    notes: [...files.notes, `${file}: no server responded at ${hosts}, so only the files were checked.`],
+  };
 }
 
 /** @throws UsageError if the argument is not a valid connection string */
@@ -139,6 +143,7 @@ function hostsOf(location: string): string {
   } catch (error) {
     throw new UsageError(`${location} is not a file, a directory or a list of servers: ${(error as Error).message}.`);
   }
-  if (!/^[^/]*:\d+/.test(location)) throw new UsageError(`${location} does not exist. To check a server, pass host:port.`);
+  if (!/^[^/]*:\d+/.test(location))
+    throw new UsageError(`${location} does not exist. To check a server, pass host:port.`);
   return location;
 }

@@ -109,7 +109,10 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
     const found = await examine(hosts.join());
     assert.deepEqual(kindsOf(found), ["connections", "deadlock", "large-node", "many-children", "orphaned-ephemerals"]);
     assert.deepEqual(found.findings.find(({ kind }) => kind === "orphaned-ephemerals")?.where, "/left");
-    assert.ok(kindsOf(await examine(hosts.join(), "--nodes", "2")).includes("many-children"), "found by scanning only the parent");
+    assert.ok(
+      kindsOf(await examine(hosts.join(), "--nodes", "2")).includes("many-children"),
+      "found by scanning only the parent",
+    );
     stop.abort();
     await Promise.all(waiting);
     for (const handle of held) await handle.release();
@@ -144,7 +147,14 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
     await direct.sync("/");
     const found = await examine(hosts.join());
     const kinds = kindsOf(found);
-    for (const kind of ["clock-skew", "configuration-differs", "digest-mismatch", "memory", "slow-fsync", "data-mismatch"]) {
+    for (const kind of [
+      "clock-skew",
+      "configuration-differs",
+      "digest-mismatch",
+      "memory",
+      "slow-fsync",
+      "data-mismatch",
+    ]) {
       assert.ok(kinds.includes(kind), `${kind} is not among ${kinds}`);
     }
     const unequal = found.findings.find(({ kind }) => kind === "data-mismatch");

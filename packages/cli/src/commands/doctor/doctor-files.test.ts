@@ -131,7 +131,8 @@ test("configuration files are checked individually and compared with each other"
   assert.match(differing.text, /tickTime/);
   assert.match((await examine(good, await write("twin-1", ...members))).text, /Two servers have the ID 1/);
   assert.deepEqual((await examine(await write("off-1", "autopurge.purgeInterval=0"))).kinds, [
-    "autopurge-disabled", "configuration",
+    "autopurge-disabled",
+    "configuration",
   ]);
   const wrong = await examine(await write("wrong-1", "tickTime=soon"));
   assert.deepEqual([wrong.code, wrong.kinds], [1, ["configuration"]]);
@@ -151,7 +152,7 @@ test("a disk that is filling up is reported with the date when it will be full",
 });
 
 /** Problems that cannot be injected without harming the test machine. */
-const cases: readonly [kind: string, cases: Readonly<Record<string, number>>, lag?: number][] = [
+const cases: readonly [kind: string, metrics: Readonly<Record<string, number>>, lag?: number][] = [
   ["lag", {}, 5000],
   ["file-descriptors", { open_file_descriptor_count: 900, max_file_descriptor_count: 1000 }],
   ["watches", { watch_count: 3_000_000 }],
@@ -169,7 +170,7 @@ for (const [kind, values, lag = 0] of cases) {
       clients: [],
       refused: [],
     };
-    const info = { ...none, view, name: "server 1", clock: undefined, cases: new Map(Object.entries(values)) };
+    const info = { ...none, view, name: "server 1", clock: undefined, metrics: new Map(Object.entries(values)) };
     assert.deepEqual(
       serverChecks.flatMap((check) => check([info])).map((finding) => finding.kind),
       [kind],

@@ -56,7 +56,9 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
       );
     }
     for (const { name } of unidentified) {
-      notes.push(`${name} was assumed to be another address of a member. Add conf to 4lw.commands.whitelist to confirm this.`);
+      notes.push(
+        `${name} was assumed to be another address of a member. Add conf to 4lw.commands.whitelist to confirm this.`,
+      );
     }
     const serving = servers.filter(({ view }) => view.isServing);
     const states = await sampleMembers(serving, queryOptions);
@@ -88,7 +90,10 @@ function withoutAddress(members: readonly ServerInfo[]): Diagnosis {
 /** If no server responds, a stopped ensemble is indistinguishable from a wrong address or a firewall. */
 function unreachable(views: readonly ServerView[]): Diagnosis {
   return couldNotCheck(
-    ...views.map(({ client, problem }) => `${client} did not respond: ${problem}. Check the address, and that the server is running.`),
+    ...views.map(
+      ({ client, problem }) =>
+        `${client} did not respond: ${problem}. Check the address, and that the server is running.`,
+    ),
   );
 }
 
@@ -144,7 +149,9 @@ async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
       if (stat.ephemeralOwner !== 0n && /\d{10}$/.test(path)) parents.add(path.slice(0, path.lastIndexOf("/")) || "/");
     }
   }
-  const notes = next.value ? [] : [`Only the first ${limit.toLocaleString("en-US")} nodes were scanned. Use --nodes to scan more.`];
+  const notes = next.value
+    ? []
+    : [`Only the first ${limit.toLocaleString("en-US")} nodes were scanned. Use --nodes to scan more.`];
   return { findings: [...survey.findings(), ...(await deadlocks(zk, [...parents]))], notes };
 }
 

@@ -8,7 +8,9 @@ export function digestAlarms(servers: readonly ServerInfo[]): Diagnosis {
   const unchecked = servers.flatMap(({ name, view, metrics }) => {
     if (!view.isServing) return [`The data of ${name} was not checked, because it is not serving.`];
     if (metrics.size > 0) return [];
-    return [`${name} did not respond to mntr, so a digest mismatch would not be detected. Add mntr to 4lw.commands.whitelist.`];
+    return [
+      `${name} did not respond to mntr, so a digest mismatch would not be detected. Add mntr to 4lw.commands.whitelist.`,
+    ];
   });
   // Apache also counts mismatches in the fuzzy range of a snapshot from its leader, which are harmless.
   const hasPeers = servers.filter(({ view }) => view.isServing).length > 1;

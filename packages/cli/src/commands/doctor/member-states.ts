@@ -21,7 +21,10 @@ const SAMPLE_PAUSE_MS = 50;
 const DIGEST_BITS = 48;
 
 /** Samples the serving members at about the same time, until they are at one zxid or it is clear that they are busy. */
-export async function sampleMembers(servers: readonly ServerInfo[], queryOptions: QueryOptions): Promise<MemberState[]> {
+export async function sampleMembers(
+  servers: readonly ServerInfo[],
+  queryOptions: QueryOptions,
+): Promise<MemberState[]> {
   const samplers = servers.map((server) => new Sampler(server, queryOptions));
   for (let count = 1; count <= MAX_SAMPLES; count++) {
     const zxids = new Set(await Promise.all(samplers.map((sampler) => sampler.sample())));

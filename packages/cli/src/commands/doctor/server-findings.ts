@@ -53,7 +53,8 @@ const lag: Check = each(({ name, view }) => {
     where: name,
     cause: "This server is lagging: its clients read stale data, and it could not take over as leader immediately.",
     evidence: [`${plural(view.lag, "transaction")} behind the leader.`],
-    remedy: "Check for a slow disk (a slow-fsync finding, or iostat), high CPU load, or a slow network link to the leader.",
+    remedy:
+      "Check for a slow disk (a slow-fsync finding, or iostat), high CPU load, or a slow network link to the leader.",
   };
 });
 
@@ -67,16 +68,16 @@ const slowSync: Check = each(({ name, metrics }) => {
     severity: "warning",
     where: name,
     cause: "The disk of the transaction log is slow, and every write waits for it.",
-    evidence: [
-      `fsync takes ${Math.round(mean)} ms on average and ${max} ms at most, over ${plural(count, "call")}.`,
-    ],
-    remedy: "Put the transaction log on a dedicated disk (dataLogDir) with low fsync latency: a local SSD, not a network volume.",
+    evidence: [`fsync takes ${Math.round(mean)} ms on average and ${max} ms at most, over ${plural(count, "call")}.`],
+    remedy:
+      "Put the transaction log on a dedicated disk (dataLogDir) with low fsync latency: a local SSD, not a network volume.",
   };
 });
 
 /** Detects clock skew. Vivarium reports its time. For Apache ZooKeeper, skew is inferred from the proposal latency. */
 const clocks: Check = (servers) => {
-  const remedy = "Synchronize all servers with the same time source (chrony, ntpd), and check that the service is running.";
+  const remedy =
+    "Synchronize all servers with the same time source (chrony, ntpd), and check that the service is running.";
   const known = servers.flatMap(({ name, clock }) => (clock === undefined ? [] : [{ name, ...clock }]));
   const [first, ...others] = known.sort((a, b) => a.aheadMs - b.aheadMs);
   const last = others.at(-1);
@@ -158,7 +159,9 @@ const memory: Check = each(({ name, metrics, environment }) => {
     (key) => 1024 ** 2 * Number.parseInt(environment.get(`os.memory.${key}`) ?? "", 10),
   ) as [number, number, number];
   const [used, limit, near] =
-    vivariumLimit === undefined ? [total - free, max, 0.95] : [metrics.get("resident_memory_bytes") ?? 0, vivariumLimit, WARNING_RATIO];
+    vivariumLimit === undefined
+      ? [total - free, max, 0.95]
+      : [metrics.get("resident_memory_bytes") ?? 0, vivariumLimit, WARNING_RATIO];
   if (!(used >= near * limit)) return undefined;
   return {
     kind: "memory",

@@ -47,7 +47,7 @@ async function storedEvidence(snapshots: string, config: SessionConfig | undefin
 /**
  * Checks the servers that respond to `mntr`. A server without these metrics is Apache ZooKeeper or an older Vivarium.
  */
-export function examineLivePasswords(servers: readonly Pick<ServerInfo, "name" | "figures">[]): Diagnosis {
+export function examineLivePasswords(servers: readonly Pick<ServerInfo, "name" | "metrics">[]): Diagnosis {
   const states = servers
     .filter(({ metrics }) => metrics.size > 0)
     .map(({ name, metrics }) => ({

@@ -63,7 +63,8 @@ export class TreeSurvey {
           kind: "large-node",
           severity: "warning",
           where: path,
-          cause: "This node's data is close to the maximum packet size. Every read and every replicated write transfers all of it.",
+          cause:
+            "This node's data is close to the maximum packet size. Every read and every replicated write transfers all of it.",
           evidence: [`${bytesText(dataBytes)} of data.`, limit],
           remedy: "Store the data elsewhere, and keep only a reference in the node.",
         };

@@ -1,4 +1,3 @@
-
 import {
   ConfigError,
   checkImageVariables,

@@ -36,7 +36,9 @@ export function readSelection(line: CommandLine) {
   }
   const [path, op] = [line.value("path"), line.value("op")];
   if (op !== undefined && !Object.hasOwn(OpCode, op))
-    throw new UsageError(`--op ${op}: expected an operation such as create, setData, delete, setACL, multi or closeSession.`);
+    throw new UsageError(
+      `--op ${op}: expected an operation such as create, setData, delete, setACL, multi or closeSession.`,
+    );
   return {
     path: path === undefined ? undefined : readPath(path),
     op,

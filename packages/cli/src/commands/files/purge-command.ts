@@ -1,4 +1,3 @@
-
 import { ProtocolError } from "@vivarium/core/jute";
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type Disk, NodeDisk } from "@vivarium/core/runtime";

@@ -12,7 +12,12 @@ const upgradeCheckCommand = cliCommand("upgrade-check");
 
 const sample = new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url);
 
-const injections: readonly [about: string, inject: (directory: string) => Promise<void>, code: number, expected: RegExp][] = [
+const injections: readonly [
+  about: string,
+  inject: (directory: string) => Promise<void>,
+  code: number,
+  expected: RegExp,
+][] = [
   ["intact data and its required settings", async () => {}, 0, /"canUpgrade":true,"znodes":30,.*extendedTypesEnabled/],
   ["a missing last log", (directory) => rm(join(directory, "log.21")), 0, /"zxid":"0x20"/],
   ["a missing log that no snapshot needs", (directory) => rm(join(directory, "log.1")), 0, /"zxid":"0x27"/],

@@ -23,9 +23,7 @@ export async function upgradeCheckCommand({ line, terminal }: Invocation): Promi
   if (line.has("json"))
     terminal.print(jsonLine({ canUpgrade: true, znodes, zxid: zxidText(zxid), needs, findings: [] }));
   else {
-    terminal.print(
-      `Vivarium can use this data: ${plural(znodes, "node")} up to transaction ${zxidText(zxid)}.\n`,
-    );
+    terminal.print(`Vivarium can use this data: ${plural(znodes, "node")} up to transaction ${zxidText(zxid)}.\n`);
     for (const need of needs) terminal.print(`It needs ${need}\n`);
   }
   return ExitCode.ok;
@@ -34,7 +32,9 @@ export async function upgradeCheckCommand({ line, terminal }: Invocation): Promi
 /** @throws UsageError */
 function parentOfVersionDirectory(directory: string): string {
   if (basename(directory) === "version-2") return dirname(directory);
-  throw new UsageError(`${directory} has no version-2 subdirectory, so it is not a data directory of ZooKeeper 3.0 or later.`);
+  throw new UsageError(
+    `${directory} has no version-2 subdirectory, so it is not a data directory of ZooKeeper 3.0 or later.`,
+  );
 }
 
 function refuse(findings: readonly Finding[], line: CommandLine, terminal: Terminal): ExitCode {

@@ -1,4 +1,3 @@
-
 import { isFault } from "@vivarium/core/base";
 import { NodeDisk } from "@vivarium/core/runtime";
 import {

@@ -1,4 +1,3 @@
-
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { ExitCode } from "../../exit-code.ts";

@@ -30,7 +30,10 @@ const reasons: readonly (readonly [new (...given: never[]) => Error, string])[] 
     BadArgumentsError,
     "The servers rejected the new membership. An ensemble needs at least two voters unless standaloneEnabled=false is set, and each server needs a unique address.",
   ],
-  [UnimplementedError, "This server is standalone or older than ZooKeeper 3.5, so it does not support membership changes."],
+  [
+    UnimplementedError,
+    "This server is standalone or older than ZooKeeper 3.5, so it does not support membership changes.",
+  ],
 ];
 
 /** Returns the message for an expected failure, or undefined for an unexpected error. */
@@ -38,7 +41,5 @@ export function explainChangeFailure(error: unknown): string | undefined {
   if (error instanceof ChangeRefusedError) return error.message;
   const reason = reasons.find(([kind]) => error instanceof kind)?.[1];
   if (reason !== undefined) return reason;
-  return error instanceof RequestError
-    ? `${error.message}. Run vivarium member list to check the servers.`
-    : undefined;
+  return error instanceof RequestError ? `${error.message}. Run vivarium member list to check the servers.` : undefined;
 }

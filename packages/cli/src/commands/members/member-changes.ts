@@ -60,7 +60,9 @@ export function changeFor(request: ChangeRequest, { config, members }: EnsembleC
     throw new ChangeRefusedError(`Server ${id} is already a member: ${formatServerLine(member)}.`);
   }
   if (member === undefined) {
-    throw new ChangeRefusedError(`Server ${id} is not a member. The members are ${members.map((one) => one.id).join(", ")}.`);
+    throw new ChangeRefusedError(
+      `Server ${id} is not a member. The members are ${members.map((one) => one.id).join(", ")}.`,
+    );
   }
   if (request.action === "remove") return { joining: [], leaving: [id] };
   const role = request.action === "promote" ? Role.participant : Role.observer;
@@ -103,7 +105,9 @@ export async function riskOf(change: Change, view: QueriedEnsemble): Promise<str
   const then = votesOf(after, down);
   if (then.spare >= now.spare || then.spare > 0) return undefined;
   const consequence =
-    then.spare < 0 ? "writes would be unavailable until more are serving" : "one more failure would make writes unavailable";
+    then.spare < 0
+      ? "writes would be unavailable until more are serving"
+      : "one more failure would make writes unavailable";
   return `After this change, ${then.up} of ${then.all} voters would be serving, and a quorum needs ${then.needed}: ${consequence}.`;
 }
 

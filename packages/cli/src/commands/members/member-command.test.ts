@@ -47,7 +47,10 @@ test("list shows each member's state, even if one or most members are down", { t
     [1, 2, 3].map((id) => ({ id, role: "participant", lag: 0, client: servers.hosts(id) })),
   );
   const { out } = await vivarium("member", "list", "-s", servers.hosts(1));
-  assert.match(out, /^id +role +state +lag +latency +zxid +address\n *1 +participant +(leader|follower) +0 +\d+ ms +0x/);
+  assert.match(
+    out,
+    /^id +role +state +lag +latency +zxid +address\n *1 +participant +(leader|follower) +0 +\d+ ms +0x/,
+  );
 
   await servers.kill(1);
   const two = await list(servers.hosts(2, 3));
@@ -118,7 +121,9 @@ test("members are added, removed, promoted, demoted and made leader, and a risky
   assert.match((await change("remove", "2")).err, /Server 2 is not a member\. The members are 1, 3, 4\./);
 });
 
-test("members on one machine are distinguished even if their server lines have no client port", { timeout: 60_000 }, async (t) => {
+test("members on one machine are distinguished even if their server lines have no client port", {
+  timeout: 60_000,
+}, async (t) => {
   const servers = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true"]);
   const all = { 1: "participant", 2: "participant", 3: "participant" };
   for (const id of [1, 2, 3]) await servers.configure(id, all, false);

@@ -19,14 +19,14 @@ import { readAuth, readIdentity } from "../client-options.ts";
 import { hasCaughtUp } from "./catching-up.ts";
 import { explainChangeFailure } from "./change-failure.ts";
 import {
-  type QueriedEnsemble,
   ChangeRefusedError,
+  type ChangeRequest,
   changeFor,
   joinInstructions,
   makeChange,
+  type QueriedEnsemble,
   riskOf,
   waitUntilServing,
-  type ChangeRequest,
 } from "./member-changes.ts";
 import { moveLeader } from "./move-leader.ts";
 
@@ -54,7 +54,9 @@ export async function memberCommand({ line, terminal }: Invocation): Promise<Exi
     const queryOptions = { hosts, timeoutMs, tls: identity.tls };
     const seen = await viewEnsemble(zk, queryOptions);
     const view = { ...seen, queryOptions: { ...queryOptions, before: seen.servers } };
-    return request.action === "list" ? list(view, plan, terminal) : await change(zk, view, { ...plan, request }, terminal);
+    return request.action === "list"
+      ? list(view, plan, terminal)
+      : await change(zk, view, { ...plan, request }, terminal);
   } catch (error) {
     const reason = explainChangeFailure(error);
     if (reason === undefined) throw error;
@@ -157,8 +159,8 @@ async function readPlan(line: CommandLine): Promise<Plan> {
   };
 }
 
-function readRequest(line: CommandLine): Plan["wish"] {
-  const action = line.command[1] as Plan["wish"]["action"];
+function readRequest(line: CommandLine): Plan["request"] {
+  const action = line.command[1] as Plan["request"]["action"];
   const [operand] = line.operands;
   switch (action) {
     case "list":

@@ -12,7 +12,7 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { Role } from "@vivarium/core/protocol";
-import { type QueriedEnsemble, ChangeRefusedError, changeFor, makeChange, RETRY_MS } from "./member-changes.ts";
+import { ChangeRefusedError, changeFor, makeChange, type QueriedEnsemble, RETRY_MS } from "./member-changes.ts";
 
 /**
  * Transfers leadership to another server.
@@ -40,7 +40,9 @@ export async function moveLeader(zk: ZooKeeper, view: QueriedEnsemble, to: numbe
     now = await nextLeader(config, view, now);
   }
   if (now === leader)
-    throw new ChangeRefusedError(`Server ${leader} is still the leader, because it lost contact with server ${next} during the transfer. Try again.`);
+    throw new ChangeRefusedError(
+      `Server ${leader} is still the leader, because it lost contact with server ${next} during the transfer. Try again.`,
+    );
   if (to === undefined || now === to) return now;
   throw new ChangeRefusedError(
     `Server ${now} became the leader instead of server ${to}, because an Apache ZooKeeper leader picks its own successor.`,
@@ -53,7 +55,8 @@ function successorIn(servers: readonly ServerView[], to: number | undefined): nu
     .filter(({ id, state, role }) => state === "follower" && role === Role.participant && (to ?? id) === id)
     .sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0) || (a.answerMs ?? 0) - (b.answerMs ?? 0));
   if (best !== undefined && best.id !== null) return best.id;
-  if (to === undefined) throw new ChangeRefusedError("No other voting member is serving, so leadership cannot be transferred.");
+  if (to === undefined)
+    throw new ChangeRefusedError("No other voting member is serving, so leadership cannot be transferred.");
   const named = servers.find(({ id }) => id === to);
   if (named === undefined) throw new ChangeRefusedError(`Server ${to} is not a member.`);
   if (named.state === "leader") throw new ChangeRefusedError(`Server ${to} is already the leader.`);
@@ -105,7 +108,11 @@ const isTransient = (error: unknown): boolean =>
   [NewConfigNoQuorumError, ReconfigInProgressError, ConnectionLossError].some((kind) => error instanceof kind);
 
 /** Waits for a leader other than `before`. On timeout it returns the current leader, or throws if there is none. */
-async function nextLeader({ members }: EnsembleConfig, { queryOptions }: QueriedEnsemble, before?: number): Promise<number> {
+async function nextLeader(
+  { members }: EnsembleConfig,
+  { queryOptions }: QueriedEnsemble,
+  before?: number,
+): Promise<number> {
   const deadlineMs = performance.now() + queryOptions.timeoutMs;
   for (;;) {
     const leader = (await viewMembers(members, queryOptions)).find(({ state }) => state === "leader")?.id ?? undefined;

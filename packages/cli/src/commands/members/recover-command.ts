@@ -55,7 +55,9 @@ async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal)
   const self = members.find(({ id }) => id === config.id);
   const others = members.filter((member) => member !== self);
   if (self === undefined || others.length === 0) {
-    throw new UsageError(`${file} lists no other servers, so there is no quorum to recover. Start it: vivarium server ${file}.`);
+    throw new UsageError(
+      `${file} lists no other servers, so there is no quorum to recover. Start it: vivarium server ${file}.`,
+    );
   }
   const disk = new NodeDisk();
   const directories = new DataDirectories(config);

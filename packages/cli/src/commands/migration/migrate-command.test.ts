@@ -35,7 +35,10 @@ test("a server is migrated if all checks pass, and rolled back on failure", {
   assert.deepEqual([checked.code, checked.err], [0, ""]);
   assert.match(checked.out, /Server 1 at 127\.0\.0\.1:\d+ runs Vivarium 3\.9\.5-vivarium-\S+ \((leader|follower)\)\./);
   assert.match(checked.out, /Data: \d+ znodes up to 0x1\w+, all matching the leader's digests/);
-  assert.match(checked.out, /2 of 2 other members are serving\.\nThe server can be migrated to Apache ZooKeeper\. Nothing was changed/);
+  assert.match(
+    checked.out,
+    /2 of 2 other members are serving\.\nThe server can be migrated to Apache ZooKeeper\. Nothing was changed/,
+  );
   assert.match((await migrate("--check")).err, /Server 1 already runs Vivarium\. Use --back/);
 
   const rolledBack = await migrate("--back", "--apache", "false");

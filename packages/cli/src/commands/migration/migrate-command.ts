@@ -16,9 +16,9 @@ import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
 import { blockersFromCommand, lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
 import type { VerifiedData } from "./proven-data.ts";
 import { runCommand } from "./run-command.ts";
-import { commandService, spawnedService, type Service, ServiceError } from "./service.ts";
+import { commandService, type Service, ServiceError, spawnedService } from "./service.ts";
 import { type Survey, survey } from "./survey.ts";
-import { switchServer, RolledBackError } from "./take-over.ts";
+import { RolledBackError, switchServer } from "./take-over.ts";
 
 interface Plan {
   readonly file: string;
@@ -46,7 +46,9 @@ export async function migrateCommand({ line, terminal, program }: Invocation): P
       return ExitCode.unexpected;
     }
     if (error instanceof ServiceError) {
-      complain(`${error.message.replace(/\.$/, "")}. Check whether a server is running on this machine, and start one manually if not.`);
+      complain(
+        `${error.message.replace(/\.$/, "")}. Check whether a server is running on this machine, and start one manually if not.`,
+      );
       return ExitCode.unexpected;
     }
     const { exitCode, lines, expected } = describeFailure(error);
@@ -110,7 +112,9 @@ async function migrate(
     : (["Apache ZooKeeper", "Vivarium"] as const);
   const { self } = before;
   if (self.version !== null && kindOf(self) === next) {
-    complain(`Server ${self.id} already runs ${next}.${isBack ? "" : " Use --back to migrate it to Apache ZooKeeper."}`);
+    complain(
+      `Server ${self.id} already runs ${next}.${isBack ? "" : " Use --back to migrate it to Apache ZooKeeper."}`,
+    );
     return ExitCode.unexpected;
   }
   const owner = await ownerToRunAs(config);

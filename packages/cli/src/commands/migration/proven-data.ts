@@ -1,4 +1,3 @@
-
 import { nodeKind, readTxn, type Zxid } from "@vivarium/core/protocol";
 import { NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";

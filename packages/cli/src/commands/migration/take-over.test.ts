@@ -123,7 +123,8 @@ test("--check reports the settings that upgrade-check asks for, unless they are 
   assert.doesNotMatch((await vivarium("migrate", config, "--back", "--check", "--set", setting)).err, needed);
 });
 
-const canSwitchUser = process.getuid?.() === 0 && spawnSync(process.execPath, [bin, "--version"], UNPRIVILEGED_USER).status === 0;
+const canSwitchUser =
+  process.getuid?.() === 0 && spawnSync(process.execPath, [bin, "--version"], UNPRIVILEGED_USER).status === 0;
 
 test("run as root, it starts servers as the owner of the data", { ...OPTIONS, skip: !canSwitchUser }, async (t) => {
   const { directory, dataDir, config, script, launch } = await oneServer(t);

@@ -42,7 +42,8 @@ export async function switchServer(options: SwitchOptions): Promise<VerifiedData
   const { from, to, onProgress, isInterrupted } = options;
   onProgress("Stopping the old server.");
   const failure = await stop(from);
-  if (!(await waitUntilUnreachable(options))) throw new RolledBackError(failure?.message ?? "the old server still responds after it was stopped");
+  if (!(await waitUntilUnreachable(options)))
+    throw new RolledBackError(failure?.message ?? "the old server still responds after it was stopped");
   if (failure !== null) return rollBack(options, failure);
   if (isInterrupted()) return rollBack(options, new Error(INTERRUPTED));
   try {

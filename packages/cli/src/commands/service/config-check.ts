@@ -1,4 +1,3 @@
-
 import { access, constants, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import type { Logger } from "@vivarium/core/runtime";

@@ -36,7 +36,8 @@ test("the commands in docs/deploy.md work", async (t) => {
   const steps = [...(await pageOf("deploy")).matchAll(/^\$ (.*)\n((?:[^$`].*\n)*)/gm)];
   const codes = [0, 2, 0, 0, 0, 0, 1];
   assert.equal(steps.length, codes.length);
-  for (const [at, [, command = "", output]] of steps.entries()) assert.equal(await sh(command), `${codes[at]} ${output}`);
+  for (const [at, [, command = "", output]] of steps.entries())
+    assert.equal(await sh(command), `${codes[at]} ${output}`);
   assert.match(await sh("tail -1 data/vivarium.log"), /stopped/);
 });
 

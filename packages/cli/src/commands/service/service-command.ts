@@ -1,4 +1,3 @@
-
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { FileMode, silentLogger } from "@vivarium/core/runtime";

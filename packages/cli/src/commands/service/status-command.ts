@@ -1,4 +1,3 @@
-
 import { fourLetterWord } from "@vivarium/client";
 import type { Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
