@@ -9,7 +9,10 @@ const VERIFY_EXIT_CODES = "0 healthy, 1 damaged, 2 invalid arguments, 5 could no
 const keyFileOption = () =>
   new Option("--key-file <file>", "File with the encryption key, at least 32 characters long");
 const keepOption = () =>
-  new Option("--keep <retention>", "Delete old backups: 7 keeps the newest 7, and 14d keeps those that cover the last 14 days");
+  new Option(
+    "--keep <retention>",
+    "Delete old backups: 7 keeps the newest 7, and 14d keeps those that cover the last 14 days",
+  );
 const jsonLinesOption = () => new Option("--json", "Print one JSON value per line");
 const logDirOption = () =>
   new Option("--log-dir <dir>", "Transaction log directory, if the server has a separate dataLogDir");
@@ -52,7 +55,7 @@ function defineBackupCommand(root: LazyCommand): void {
   const load = async () => (await import("../commands/backup/backup-command.ts")).backupCommand;
   const backup = root
     .command("backup")
-.usage("<source> --to <folder> [options]\n       vivarium backup <command> <folder> [options]")
+    .usage("<source> --to <folder> [options]\n       vivarium backup <command> <folder> [options]")
     .summary("Back up a running server, and manage backups")
     .description(
       "Back up a Vivarium or Apache ZooKeeper server while it is running. The first backup is a full one, and later runs add only the new transactions. Use vivarium restore to restore a backup.",
