@@ -1,6 +1,6 @@
-// The admin server, asked of Apache and of Vivarium after the same few operations: every command by each of its names, with
-// right and wrong methods and identities. The same status, the same keys in the same order, values of the same kinds; what
-// follows from the operations alone is equal.
+// Compares the admin servers of Apache and Vivarium. After the same operations, both get every command under each
+// alias, with valid and invalid methods and credentials. Status codes, keys and value types must match, and so must
+// every value that depends only on those operations.
 
 import { startApache } from "./lib/apache.mjs";
 import { needPrograms, run } from "./lib/command.mjs";
@@ -9,7 +9,7 @@ import { RawClient } from "./lib/raw-client.mjs";
 import { startVivarium } from "./lib/vivarium.mjs";
 import { storeSettings, testdata } from "./tls/stores.mjs";
 
-/** Primary names with their aliases, as Apache's documentation has them. */
+/** Command names with their aliases, from Apache's documentation. */
 const commands = `
 configuration conf config | connections cons | connection_stat_reset crst | dirs | dump | environment env envi
 get_trace_mask gtmk | hash | initial_configuration icfg | is_read_only isro | last_snapshot lsnp | leader lead | monitor mntr
@@ -21,7 +21,7 @@ system_properties sysp | voting_view | watches wchc | watches_by_path wchp | wat
 
 const superDigest = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 
-/** Other questions: how they are asked, and where the answer is to be the same. */
+/** Edge-case requests. With `only: "status"`, the body is not compared. */
 const questions = [
   { path: "/commands" },
   { path: "/commands/" },
@@ -39,11 +39,11 @@ const questions = [
   { path: "/commands/stmk?traceMask=306" },
   { path: "/commands/snapshot" },
   { path: "/commands/snapshot", authorization: "digest" },
-  { path: "/commands/snapshot", authorization: "nonsense x" },
+  { path: "/commands/snapshot", authorization: "unknown x" },
   { path: "/commands/snapshot", authorization: "digest super:test more" },
 ];
 
-/** What both are after `prepare`, whatever they measure: the paths of values that must be equal. */
+/** JSON paths of the values that must be equal on both servers after `prepare`. */
 const certain = [
   "connections.0.packets_received connections.0.last_operation connections.0.session_timeout connections.0.last_cxid",
   "connections.0.last_zxid tracemask read_only datadir node_count max_client_cnxns tick_time server_id error",
@@ -60,7 +60,7 @@ async function prepare(port) {
   return client;
 }
 
-/** Asks one server everything. @returns what it said, by question */
+/** Starts a server and sends it all requests. Returns the responses by request name. */
 async function answersOf(start) {
   const adminPort = await freePort();
   const config = { "admin.enableServer": true, "admin.serverPort": adminPort, "admin.serverAddress": "127.0.0.1" };
@@ -77,7 +77,7 @@ async function answersOf(start) {
       const name = [method, path, authorization].filter(Boolean).join(" ");
       answers.set(name, { status: answer.status, type: answer.headers.get("content-type"), text: await answer.text() });
     };
-    // Those that begin the counting anew come last.
+    // Commands that reset counters go last.
     const inOrder = commands.flat().sort((a, b) => /reset|[co]rst|srst/.test(a) - /reset|[co]rst|srst/.test(b));
     for (const name of inOrder) await ask({ path: `/commands/${name}` });
     for (const question of questions) await ask(question);
@@ -93,19 +93,22 @@ function nameOf({ path, method = "GET", authorization }) {
   return [method, path, authorization].filter(Boolean).join(" ");
 }
 
-/** Figures differ by docs/metrics.md, and properties by what runs the server: of them the common ones are compared. */
+/**
+ * Whether the servers may return different keys for a command. Metrics differ as docs/metrics.md describes, and system
+ * properties depend on the runtime, so only the common keys are compared.
+ */
 const isOpen = (name) => /(monitor|mntr|environment|envi?|system_properties|sysp)$/.test(name);
 
 function compare(name, theirs, own, sessions) {
   if (theirs.status !== own.status) return [`status ${own.status}, Apache's ${theirs.status}`];
   if (onlyStatus.has(name)) return [];
-  if (!theirs.type?.includes("json")) return linksOf(theirs.text) === linksOf(own.text) ? [] : ["another list"];
+  if (!theirs.type?.includes("json")) return linksOf(theirs.text) === linksOf(own.text) ? [] : ["the list of commands differs"];
   if (!own.type?.includes("json")) return [`type ${own.type}`];
   const [wanted, given] = [theirs, own].map(({ text }, at) => JSON.parse(text.replaceAll(sessions[at], "1234567")));
   return differences(wanted, given, isOpen(name), "");
 }
 
-/** Apache's server has no command shed_connections before 3.10, and never files, by which `vivarium backup` copies a live server; it sends observers elsewhere by JMX. */
+/** Removes the links to commands that Apache 3.9 does not have from the index page. */
 const linksOf = (text) =>
   text
     .replaceAll(/<a href="[^"]*(shed_connections|files|learner_master|close_session|history|top)">.*\n<br\/>\n/g, "")
@@ -121,10 +124,10 @@ function differences(theirs, own, isOpenObject, at) {
     return theirs.flatMap((item, index) => differences(item, own[index], isOpenObject, `${at}.${index}`));
   }
   if (kindOf(theirs) !== "object") return [];
-  // Moments in time are keys of expiry sets: their number depends on when one asks.
+  // The keys of the expiry sets are timestamps, so they depend on when the request was sent.
   if (at.endsWith("expiry_time_to_session_ids")) return [];
   const keys = [Object.keys(theirs), Object.keys(own)].map((list) => list.sort().join(" "));
-  if (!isOpenObject && keys[0] !== keys[1]) return [`${at || "the answer"} has keys ${keys[1]}, Apache's ${keys[0]}`];
+  if (!isOpenObject && keys[0] !== keys[1]) return [`${at || "the response"} has keys ${keys[1]}, Apache's ${keys[0]}`];
   return Object.keys(theirs)
     .filter((key) => key in own)
     .flatMap((key) => differences(theirs[key], own[key], false, `${at}.${key}`));
@@ -132,7 +135,7 @@ function differences(theirs, own, isOpenObject, at) {
 
 const owner = { authorization: "digest super:test" };
 
-/** A server with one node of its own, and its snapshot. */
+/** Starts a server, creates one node and downloads a snapshot. */
 async function withSnapshot(start, path) {
   const adminPort = await freePort();
   const config = { "admin.enableServer": true, "admin.serverPort": adminPort, "admin.serverAddress": "127.0.0.1" };
@@ -148,7 +151,7 @@ async function withSnapshot(start, path) {
   return { server, commands, path, snapshot: await answer.arrayBuffer() };
 }
 
-/** Each server's snapshot restored into the other. @returns what went wrong */
+/** Restores each server's snapshot into the other server. Returns the problems found. */
 async function exchange() {
   const both = [await withSnapshot(startApache, "/apache"), await withSnapshot(startVivarium, "/vivarium")];
   try {
@@ -187,12 +190,12 @@ async function compareBoth() {
   return { ...report, seconds: (Date.now() - startedAt) / 1000 };
 }
 
-/** Who asks over HTTPS, and how, on a port that takes both and wants certificates. */
+/** The protocol and curl options of each client. The port accepts HTTP and HTTPS, and requires client certificates. */
 const visitors = {
-  "HTTP where HTTPS is spoken too": ["http"],
+  "HTTP on a unified port": ["http"],
   "HTTPS without a certificate": ["https"],
   "HTTPS with a certificate": ["https", "--cert", testdata("bob.pem")],
-  "HTTPS with a certificate that nobody trusts": ["https", "--cert", testdata("stranger.pem")],
+  "HTTPS with an untrusted certificate": ["https", "--cert", testdata("stranger.pem")],
 };
 
 const secureConfig = {
@@ -204,7 +207,7 @@ const secureConfig = {
   "X509AuthenticationProvider.superUser": "CN=bob,O=Example,DC=org",
 };
 
-/** What each visitor is answered, for a free command and for one that wants an identity. */
+/** Returns each client's response to a public command and to one that requires authentication. */
 async function secureAnswers(start) {
   const port = await freePort();
   const at = { "admin.enableServer": true, "admin.serverPort": port, "admin.serverAddress": "127.0.0.1" };

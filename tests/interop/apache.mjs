@@ -1,5 +1,5 @@
+// Runs one Apache ZooKeeper 3.9.6 server in the foreground, for experiments:
 // `node tests/interop/apache.mjs start --port P --data-dir D [--set name=value ...]`
-// One Apache ZooKeeper 3.9.6 in the foreground, for experiments.
 
 import { parseArgs } from "node:util";
 import { startApache } from "./lib/apache.mjs";
@@ -29,7 +29,7 @@ const config = {};
 const properties = {};
 for (const pair of values.set ?? []) {
   const at = pair.indexOf("=");
-  if (at < 1) throw new Error(`--set ${pair}: write name=value`);
+  if (at < 1) throw new Error(`--set ${pair}: expected name=value`);
   const name = pair.slice(0, at);
   const target = /^(zookeeper|znode|jute|java)\./.test(name) ? properties : config;
   target[name] = pair.slice(at + 1);

@@ -1,5 +1,6 @@
-// The audit log of one scripted run, of Apache's server and of ours: the same lines, but for times and session ids, and for
-// two orders that are those of hash tables at Apache's: of a client's names, and of the nodes that end with a session.
+// Compares the audit logs of Apache and Vivarium after the same operations. Timestamps and session IDs are ignored. So
+// is the order of a client's identities and of the ephemeral nodes deleted with a session, because Apache keeps both in
+// hash tables.
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +10,7 @@ import { startVivarium } from "./lib/vivarium.mjs";
 
 const servers = { apache: startApache, vivarium: startVivarium };
 
-/** Every kind of change, carried out and refused. */
+/** Performs every kind of write, both successful and rejected. */
 async function script(address) {
   const { acl, connect, CreateMode, CREATOR_ALL_ACL, OPEN_ACL_UNSAFE } = await import(
     join(repoDir, "packages", "client", "dist", "index.js")
@@ -18,7 +19,7 @@ async function script(address) {
   const other = await connect(address);
   const refused = (promise) =>
     promise.then(
-      () => Promise.reject(new Error("was not refused")),
+      () => Promise.reject(new Error("expected the request to be rejected")),
       () => undefined,
     );
   for (const mode of Object.values(CreateMode)) {
@@ -70,7 +71,7 @@ async function linesOf(name) {
 const apacheLines = (output) =>
   [...output.matchAll(/Slf4jAuditLogger - (.*)$/gm)].map(([, line]) => comparable(line.split("\t").join(" ")));
 
-/** The server's own log has the same fields behind a message. */
+/** Vivarium logs the same fields after the message "audit". */
 const ownLines = (output) =>
   [...output.matchAll(/ audit {2}(.*)$/gm)].map(([, line]) => comparable(line.replace(/="([^"]*)"/g, "=$1")));
 
@@ -78,7 +79,7 @@ const comparable = (line) =>
   line
     .replace(/0x[0-9a-f]+/, "(session)")
     .replace(/(?<=user=)\S+/, (names) => names.split(",").sort().join(","))
-    .replace(/(?<=OrExpire znode=)\S+/, "(one of its own)");
+    .replace(/(?<=OrExpire znode=)\S+/, "(ephemeral node)");
 
 export const audit = {
   name: "audit",

@@ -1,6 +1,6 @@
-// Backups across the border: `vivarium backup` copies Apache's data directory while Apache's server writes to it, ours starts on
-// what `vivarium restore` makes of that and is backed up in turn, by its admin port, and Apache's starts on the result. Each time
-// the tree must be the same, every ACL and Stat.
+// Backs up a running Apache server with `vivarium backup` and restores it into Vivarium. Then backs up Vivarium through
+// its admin port and restores that into Apache. The tree must be identical after each restore, including ACLs and
+// Stats.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ import { everythingProperties, writeEverything } from "./lib/write-everything.mj
 const properties = { ...superProperties, ...everythingProperties };
 const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 
-/** Everything, and then no session is left whose end would change the tree between two looks at it. */
+/** Writes every transaction type, then closes the sessions so that no expiry changes the tree between two dumps. */
 async function writeAll(server, options) {
   const { sessions } = await writeEverything(server, options);
   for (const session of sessions) await (await RawClient.connect({ port: server.port, ...session })).close();
@@ -37,7 +37,7 @@ async function journey(home) {
     const isGood = code === 0 && expected.test(stdout + stderr);
     check(`vivarium ${words.slice(0, 2).join(" ")}`.replaceAll(`${home}/`, ""), isGood ? [] : [`${code}: ${stderr}`]);
   };
-  /** Lets a server work on a directory, and looks at its tree before and after. */
+  /** Starts a server on a data directory, runs `work`, and returns dumps of the tree from before and after. */
   const withServer = async (start, dataDir, config, work) => {
     const server = await start({ dataDir, properties, config: { tickTime: 500, ...config } });
     try {
@@ -66,14 +66,14 @@ async function journey(home) {
     await writeAll(server, { root: "/third", withDeletions: false });
     await vivarium(/New full backup/, ...fromAdmin, "--to", at("of-ours"));
   });
-  check("Apache's tree, restored into ours", compareTrees(apache.after, ours.before));
+  check("Apache's tree is restored into Vivarium", compareTrees(apache.after, ours.before));
   await vivarium(/Restored/, "restore", at("of-ours"), "--to", at("back"));
-  // Apache's admin server gives a snapshot, and nothing to continue it with.
+  // Apache's admin server provides only a snapshot, so this backup cannot be incremental.
   const back = await withServer(startApache, at("back"), admin, () =>
     vivarium(/New full backup/, ...fromAdmin, "--to", at("by-admin")),
   );
-  await vivarium(/: intact/, "backup", "verify", at("by-admin"));
-  check("our tree, restored into Apache's", compareTrees(ours.after, back.before));
+  await vivarium(/: whole/, "backup", "verify", at("by-admin"));
+  check("Vivarium's tree is restored into Apache", compareTrees(ours.after, back.before));
   return { ok, failures };
 }
 

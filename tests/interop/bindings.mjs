@@ -1,4 +1,4 @@
-// docs/bindings.md: the same small program in every language, built and run by the commands that the page shows.
+// Builds and runs the example program of each language in docs/bindings.md, using the commands shown on that page.
 
 import { cpSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -14,7 +14,7 @@ const servers = { apache: startApache, vivarium: startVivarium };
 const prepareClient = (name) => clients.find((client) => client.name === name).prepare();
 const perlModule = () => cached("perl", "zookeeper-contrib", "zookeeper-contrib-zkperl");
 
-/** Debian has no package of Net::ZooKeeper, but its source of ZooKeeper holds it. */
+/** Builds Net::ZooKeeper from Debian's ZooKeeper source package, because Debian has no binary package for it. */
 async function buildPerlModule() {
   await prepareClient("c");
   if (existsSync(join(perlModule(), "blib/arch/auto/Net/ZooKeeper/ZooKeeper.so"))) return;
@@ -29,7 +29,7 @@ async function buildPerlModule() {
   await must("make", [], { cwd: perlModule() });
 }
 
-/** What the reader of a section has installed, by its heading. */
+/** Installs the prerequisites of each section, by heading. */
 const needs = {
   C: () => prepareClient("c"),
   Python: () => prepareClient("kazoo"),
@@ -38,7 +38,7 @@ const needs = {
   Rust: () => needPrograms(["cargo"], ["cargo"]),
   REST: () => needPrograms(["curl", "jq"], ["curl", "jq"]),
 };
-/** Their clients take a minute to build: they run with --long, or when this part is asked for by name. */
+/** These clients take a minute to build, so they run only with `--long` or `--only bindings`. */
 const slow = ["Perl", "Rust"];
 
 async function runProgram({ heading, commands, expected }, { server, gateway }) {

@@ -1,4 +1,4 @@
-// @vivarium/client and what Apache's servers have and ours do not have yet: TLS, and servers without a quorum that read.
+// Runs @vivarium/client against Apache servers with TLS and in read-only mode.
 
 import { createPrivateKey } from "node:crypto";
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -20,10 +20,10 @@ function expect(what, actual, expected) {
   if (have !== want) throw new Error(`${what}: expected ${want}, got ${have}`);
 }
 
-/** Resolves with the error of a connect that must fail. */
+/** Resolves with the error of a connection attempt that must fail. */
 const refusalOf = (connecting) =>
   connecting.then(
-    () => Promise.reject(new Error("connected all the same")),
+    () => Promise.reject(new Error("expected the connection to fail")),
     (error) => error,
   );
 
@@ -37,26 +37,26 @@ function tlsChecks({ connect }) {
       expect("identity", (await zk.getACL("/mine")).acl, [{ perms: 31, id: { scheme: "x509", id: "CN=client" } }]);
       await zk.close();
     },
-    "without a certificate, or without trust, there is no session": async ({ secure }) => {
+    "connecting fails without a client certificate or a trusted CA": async ({ secure }) => {
       const options = { connectTimeoutMs: 1500 };
       await refusalOf(connect(secure, { ...options, tls: { caFile: mutual.caFile } }));
       const error = await refusalOf(connect(secure, { ...options, tls: { ...mutual, caFile: undefined } }));
       expect("reason", /certificate/.test(error.message), true);
       await refusalOf(connect(secure, options));
     },
-    "a session goes on with certificates that were renewed": async ({ secure, dir }) => {
+    "a session reconnects with renewed certificates": async ({ secure, dir }) => {
       const files = Object.entries(mutual).map(([option, file]) => [option, file, join(dir, `${option}.pem`)]);
       for (const [, file, copy] of files) copyFileSync(file, copy);
       const tls = Object.fromEntries(files.map(([option, , copy]) => [option, copy]));
       const zk = await connect(secure, { tls, sessionTimeoutMs: 8000 });
       const { id } = zk.session;
-      // The old files are gone; the next connection needs those that come in their place.
+      // Delete the old files, so that reconnecting can succeed only by reading their replacements.
       for (const [, , copy] of files) rmSync(copy);
       const other = await connect(secure, { tls: mutual, session: zk.session });
-      await until("the first connection is cut", () => zk.state === "suspended");
+      await until("the first connection to close", () => zk.state === "suspended");
       await other.exists("/");
       for (const [, file, copy] of files) copyFileSync(file, copy);
-      await until("connected again", () => zk.state === "connected");
+      await until("the client to reconnect", () => zk.state === "connected");
       expect("session", zk.session.id === id, true);
       await Promise.all([zk.close(), other.close()]);
     },
@@ -66,7 +66,7 @@ function tlsChecks({ connect }) {
 /** @param {typeof import("@vivarium/client")} client */
 function readOnlyChecks({ connect, NotReadOnlyError }) {
   return {
-    "a server without a quorum is read, and left for one with a quorum": async (ensemble) => {
+    "the client reads from a read-only server, then moves to one with a quorum": async (ensemble) => {
       const writer = await connect(ensemble.connectString);
       await writer.create("/r", "1");
       await writer.sync("/r");
@@ -90,7 +90,7 @@ function readOnlyChecks({ connect, NotReadOnlyError }) {
 async function withTls(use) {
   const dir = mkdtempSync(join(tmpdir(), "interop-tls-"));
   const store = join(dir, "server-store.pem");
-  // Apache reads keys in PKCS #8 only, and key and certificate from one file.
+  // Apache needs the key in PKCS #8 format, in the same file as the certificate.
   const key = createPrivateKey(readFileSync(pem("server-key"))).export({ type: "pkcs8", format: "pem" });
   writeFileSync(store, `${key}${readFileSync(pem("server"))}`);
   const port = await freePort();
@@ -112,7 +112,7 @@ async function withTls(use) {
 }
 
 async function withoutQuorum(use) {
-  // Only local sessions can begin on a server without a quorum.
+  // A server without a quorum can create only local sessions.
   const config = { localSessionsEnabled: true, localSessionsUpgradingEnabled: true };
   const ensemble = await startApacheEnsemble({ config, properties: { "readonlymode.enabled": true } });
   try {

@@ -1,4 +1,4 @@
-// @vivarium/client against ensembles of three: its contract on a follower, and what only an ensemble can show.
+// Runs @vivarium/client against three-server ensembles: the contract tests on a follower, then failover and reconfig.
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { everythingProperties } from "./lib/write-everything.mjs";
 const clientDir = join(repoDir, "packages", "client");
 const title = "@vivarium/client (ensemble of 3)";
 
-/** However slowly an ensemble comes back on a busy machine, these checks are about what happens then. */
+/** Long enough that sessions survive a slow ensemble restart on a busy machine. */
 const sessionTimeoutMs = 60_000;
 
 async function until(what, condition, timeoutMs = 60_000) {
@@ -27,7 +27,7 @@ function expect(what, actual, expected) {
 
 const memberOf = (ensemble, zk) => ensemble.members.find(({ port }) => zk.server.endsWith(`:${port}`));
 
-/** Both leave at once: calls take effect in the order in which they are made. */
+/** Pipelines a sync and a read. The server executes them in order. */
 function readAfterSync(zk) {
   const synced = zk.sync("/s");
   return zk.getData("/s").finally(() => synced);
@@ -44,7 +44,7 @@ function checks({ connect, CreateMode, RequestTimeoutError, UnimplementedError }
       expect("servers", serversIn(before.config), [1, 2, 3]);
       const [follower] = await ensemble.followers();
       const line = before.config.split("\n").find((each) => each.startsWith(`server.${follower.sid}=`));
-      // Who joins must say where its clients find it, which zoo.cfg keeps in lines of its own.
+      // A joining server's line must include its client address, which zoo.cfg has in separate settings.
       const joining = `${line.split(";")[0]};127.0.0.1:${follower.port}`;
       try {
         const without = await zk.reconfig({ leaving: String(follower.sid) });
@@ -66,17 +66,18 @@ function checks({ connect, CreateMode, RequestTimeoutError, UnimplementedError }
       await zk.addWatch("/w", { listener: (event) => events.push(event.type) });
       const dead = memberOf(ensemble, zk);
       await dead.kill();
-      await until("connected to another server", () => zk.state === "connected" && memberOf(ensemble, zk) !== dead);
+      await until("a connection to another server", () => zk.state === "connected" && memberOf(ensemble, zk) !== dead);
       expect("session", zk.session.id === id, true);
       expect("ephemerals", await zk.getEphemerals(), ["/e"]);
       await other.setData("/w", "1");
-      await until("the watch fired", () => events.includes("dataChanged"));
+      await until("the watch to fire", () => events.includes("dataChanged"));
       await dead.start();
       await zk.deleteSubtree("/w");
       await Promise.all([zk.close(), other.close()]);
     },
     "reads after sync see what was written through another server": async (ensemble) => {
-      // Apache's leader answers a sync of its own clients at once, though it may not have applied yet what it committed.
+      // An Apache leader responds to a sync from its own clients immediately, possibly before it has applied all
+      // commits.
       const leader = await ensemble.leader();
       const members = ensemble.members.filter((each) => each !== leader || each.kind !== "apache");
       const clients = await Promise.all(members.map(({ port }) => connect(`127.0.0.1:${port}`)));
@@ -95,11 +96,11 @@ function checks({ connect, CreateMode, RequestTimeoutError, UnimplementedError }
       await writer.delete("/s");
       await Promise.all([writer, ...clients].map((zk) => zk.close()));
     },
-    "without a quorum calls wait and time out, and go on when it is back": async (ensemble) => {
+    "without a quorum, calls wait or time out, and complete when the quorum returns": async (ensemble) => {
       const zk = await connect(ensemble.connectString, { sessionTimeoutMs });
       const dead = ensemble.members.filter((member) => member !== memberOf(ensemble, zk));
       await Promise.all(dead.map((member) => member.kill()));
-      await until("the connection is lost", () => zk.state !== "connected");
+      await until("the connection to be lost", () => zk.state !== "connected");
       const refused = await zk.create("/q", "", { timeoutMs: 500 }).catch((error) => error);
       expect("error", [refused instanceof RequestTimeoutError, refused.mayHaveHappened], [true, false]);
       const waiting = zk.exists("/q", { timeoutMs: 2 * sessionTimeoutMs });

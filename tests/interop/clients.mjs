@@ -1,6 +1,6 @@
-// The foreign clients: how each is fetched and built, and how its program is run. A program gets three arguments,
-// `host:port` (through the proxy), the proxy's control port and the server's own `host:port`, prints `ok <check>` or
-// `FAIL <check> <why>` per check and `passed N of M` at the end.
+// How to fetch, build and run the test program of each client library. A program gets three arguments: the proxy's
+// `host:port`, the proxy's control port and the server's `host:port`. It prints `ok <check>` or `FAIL <check> <reason>`
+// for each check, and `passed N of M` at the end.
 
 import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ const words = ({ address, controlPort, direct }) => [address, controlPort, direc
 const isOlder = (made, sources) =>
   !existsSync(made) || sources.some((source) => statSync(source).mtimeMs > statSync(made).mtimeMs);
 
-/** Reads a file if it is there. */
+/** Reads a file if it exists. */
 const contents = (file) => (existsSync(file) ? readFileSync(file, "utf8") : undefined);
 
 const javaClasses = () => cached("java", "classes");
@@ -127,7 +127,7 @@ const nodeProgram = (file) => async (target) => ({
 
 let npmInstalled;
 
-/** Installs the npm clients into the cache, away from the workspaces. */
+/** Installs the npm clients into the cache, outside the workspaces. */
 function installNpm() {
   npmInstalled ??= (async () => {
     const home = cached("npm");
@@ -186,7 +186,10 @@ export const clients = [
   },
 ];
 
-/** Who holds locks beside ours, by the format of their nodes; see recipes/index.mjs. */
+/**
+ * Programs that use other libraries' recipes on the same paths as Vivarium's, by node format. See
+ * recipes/recipes.test.mjs.
+ */
 export const recipePartners = {
   curator: {
     prepare: compileJava,

@@ -1,7 +1,7 @@
-// Data directories moved between Apache and Vivarium. One server writes every kind of transaction and stops or is
-// killed; the other opens the directory, must show the same tree, resumes a session, lets the server's own deletions
-// happen, writes everything again, and so on back and forth. Whole trees are compared, and each snapshot's digest
-// with the digest that the other server logged for the same zxid.
+// Moves data directories between Apache and Vivarium. One server writes every transaction type and is stopped or
+// killed. The other opens the directory, and must show the same tree, resume a session, and expire TTL nodes,
+// containers and sessions. Then the roles swap. Each snapshot's digest is compared with the digest logged for the same
+// zxid.
 
 import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,14 +18,14 @@ const servers = { apache: startApache, vivarium: startVivarium };
 const compression = "zookeeper.snapshot.compression.method";
 
 const rows = [
-  { title: "data: plain snapshots", properties: {} },
-  { title: "data: gzip snapshots", properties: { [compression]: "gz" } },
-  { title: "data: snappy snapshots", properties: { [compression]: "snappy" }, bigDataBytes: 100_000 },
-  { title: "data: no digests", properties: { "zookeeper.digest.enabled": "false" } },
-  { title: "data: rolling, own dataLogDir", properties: { "zookeeper.snapCount": 20 }, ownLogDir: true },
-  { title: "data: snapshots under load", properties: { "zookeeper.snapCount": 150 }, underLoad: true },
-  { title: "data: born in Vivarium", properties: {}, bornInVivarium: true },
-  { title: "data: torn tail", torn: true, properties: {} },
+  { title: "plain snapshots", properties: {} },
+  { title: "gzip snapshots", properties: { [compression]: "gz" } },
+  { title: "snappy snapshots", properties: { [compression]: "snappy" }, bigDataBytes: 100_000 },
+  { title: "no digests", properties: { "zookeeper.digest.enabled": "false" } },
+  { title: "log rolling with a separate dataLogDir", properties: { "zookeeper.snapCount": 20 }, ownLogDir: true },
+  { title: "snapshots under load", properties: { "zookeeper.snapCount": 150 }, underLoad: true },
+  { title: "created by Vivarium", properties: {}, bornInVivarium: true },
+  { title: "torn write at the end of the log", torn: true, properties: {} },
 ];
 
 /** Collects what went well and what did not; after a failure the rest of a chain is not run. */
@@ -42,7 +42,7 @@ class Report {
   }
 }
 
-/** One data directory and the servers that take turns on it. */
+/** A data directory that Apache and Vivarium servers open in turn. */
 class Chain {
   constructor({ properties, ownLogDir = false, bigDataBytes = 0, underLoad = false }) {
     this.home = mkdtempSync(join(tmpdir(), "interop-move-"));
@@ -53,7 +53,7 @@ class Chain {
     this.settings = {
       dataDir: this.home,
       dataLogDir: ownLogDir ? this.logHome : undefined,
-      // Sessions move to Apache with the data.
+      // Apache can resume a session only if its password is computed from the session ID.
       config: { tickTime: 500, "session.passwords": "computed" },
       properties: { ...superProperties, ...everythingProperties, "zookeeper.preAllocSize": 64, ...properties },
     };
@@ -71,7 +71,7 @@ class Chain {
   async stop(how) {
     await this.server[how]();
     const wrong = this.server.output.split("\n").filter((line) => /digest.*(not match|mismatch)/i.test(line));
-    // On a busy machine Apache now and then complains of a directory that nobody but Apache has touched: its own affair.
+    // On a busy machine, Apache sometimes logs a mismatch for a directory that only Apache has written. Ignore those.
     this.report.check(`${this.turn}: no digest mismatch logged`, this.sawVivarium ? wrong : []);
   }
 
@@ -79,7 +79,7 @@ class Chain {
     return dumpTree(this.server.port, { skip: (path) => path.startsWith("/moving") });
   }
 
-  /** Every digest the snapshots carry must be the one logged for that zxid, whoever wrote which. */
+  /** Checks that each snapshot's digest equals the one logged for its zxid, regardless of which server wrote either. */
   checkDigests() {
     const logged = new Map(readLogs(this.logHome).map(({ zxid, digest }) => [zxid, digest]));
     const wrong = [];
@@ -87,7 +87,7 @@ class Chain {
       const found = snapshotDigest(file);
       const expected = found && logged.get(found.zxid);
       if (expected !== undefined && expected !== found.digest) {
-        wrong.push(`${basename(file)} says ${found.digest} at zxid ${found.zxid}, the log ${expected}`);
+        wrong.push(`${basename(file)} has digest ${found.digest} at zxid ${found.zxid}, but the log has ${expected}`);
       }
     }
     const bare = readLogs(this.logHome).filter(
@@ -105,7 +105,7 @@ class Chain {
   }
 }
 
-/** Three sessions with everything in flight at once, so that snapshots are taken of a tree that changes. */
+/** Pipelines writes from three sessions, so that snapshots are taken while the tree changes. */
 async function load({ server, turns }) {
   const root = `/turn-${turns}/load`;
   const clients = await Promise.all([1, 2, 3].map(() => RawClient.connect({ port: server.port, timeOut: 20_000 })));
@@ -123,7 +123,7 @@ async function load({ server, turns }) {
   for (const client of clients) client.destroy();
 }
 
-/** What the next server has to finish: a session to resume, nodes whose deletion was not yet due. */
+/** Leaves state for the next server: a session to resume, and nodes that are not yet due for deletion. */
 async function leaveWork(chain) {
   const client = await RawClient.connect({ port: chain.server.port, timeOut: 20_000 });
   const root = `/moving-${chain.turns}`;
@@ -139,7 +139,10 @@ async function leaveWork(chain) {
   return { root, sessionId: client.sessionId, passwd: client.passwd };
 }
 
-/** The new server keeps what the old one promised: the session, the TTL, the container, the expiry. */
+/**
+ * Checks that the new server resumes the session and deletes the TTL node, the container and the expired session's
+ * node.
+ */
 async function finishWork(chain, { root, sessionId, passwd }) {
   const { port } = chain.server;
   const wrong = [];
@@ -191,14 +194,14 @@ const cuts = {
   "one byte cut off": (file, { end }) => truncateSync(file, end - 1),
   "half the record cut off": (file, { end, entry }) => truncateSync(file, end - Math.ceil(entry.length / 2)),
   "only its checksum left": (file, { end, entry }) => truncateSync(file, end - entry.length - 5),
-  "its second half zeros": (file, { end, entry }) => {
+  "second half of the record zeroed": (file, { end, entry }) => {
     const bytes = readFileSync(file);
     bytes.fill(0, end - Math.ceil(entry.length / 2), end);
     writeFileSync(file, bytes);
   },
 };
 
-/** The last record is damaged after a kill: the next server must show exactly what was before it. */
+/** Damages the last log record after a kill. The next server must show the state from just before that record. */
 async function runTorn(chain, names) {
   let name = names[0];
   await chain.start(name);

@@ -1,5 +1,5 @@
-// `vivarium log` and `vivarium snapshot` beside Apache's toolkits, on files that each server has written: the same transactions,
-// the same nodes with every field of their Stat, the same differences, the same sums.
+// Compares `vivarium log` and `vivarium snapshot` with Apache's tools, on files written by each server: transactions,
+// nodes with their Stats, snapshot diffs and subtree summaries.
 
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -20,7 +20,10 @@ const apache = async (tool, ...args) =>
     })
   ).stdout;
 
-/** Some end with 1 to say that there is a difference. */
+/**
+ * Runs a `vivarium` command with `--json`. The exit code is ignored, because `diff` exits with 1 when it finds
+ * differences.
+ */
 async function ours(...words) {
   const { stdout, stderr } = await run(process.execPath, [program, ...words, "--json"]);
   if (stderr !== "") throw new Error(stderr);
@@ -30,7 +33,9 @@ async function ours(...words) {
     .map((line) => JSON.parse(line));
 }
 
-/** "session 0x1 cxid 0x2 zxid 0x3 create /path" */
+/**
+ * Returns the transactions as listed by each tool. Apache prints them as "session 0x1 cxid 0x2 zxid 0x3 create /path".
+ */
 async function transactions(logs) {
   const both = [[], []];
   for (const log of logs) for (const [side, lines] of (await transactionsOf(log)).entries()) both[side].push(...lines);
@@ -77,7 +82,7 @@ async function nodes(snapshot) {
   ];
 }
 
-/** Nodes that only one has; theirs leaves out those without any data and descendants. */
+/** Returns the nodes that exist in only one snapshot. Apache's tool omits nodes without data and descendants. */
 async function differences(left, right) {
   const text = await apache("SnapshotComparer", "-l", left, "-r", right, "-b", "0", "-n", "0");
   const own = await ours("snapshot", "diff", left, right);
@@ -96,7 +101,7 @@ async function sums(snapshot) {
   const own = await ours("snapshot", "summary", snapshot, "--depth", "2");
   return [
     [...text.matchAll(/(\/\S*)\s+\S*\s+children: (\d+)\s+\S*\s+data: (\d+)/g)].map((found) => found.slice(1).join(" ")),
-    // Theirs leaves out what has nothing below it.
+    // Apache's tool omits leaf nodes.
     own.filter(({ nodes }) => nodes > 1).map(({ path, nodes, dataBytes }) => [path, nodes - 1, dataBytes].join(" ")),
   ];
 }

@@ -1,5 +1,5 @@
-// The eighteen four-letter words, asked of Apache and of Vivarium after the same few operations: the same lines with the
-// same keys, figures that say what is in the server equal, everything else of the same kind.
+// Compares the 18 four-letter words of Apache and Vivarium after the same operations. The responses must have the same
+// lines and keys. Values that describe the server's state must be equal, and all others must have the same type.
 
 import { connect } from "node:net";
 import { startApache } from "./lib/apache.mjs";
@@ -15,7 +15,7 @@ const asked = (word) => (word === "stmk" ? word + traceMask : word);
 
 const summary = (name) => ["avg", "min", "max", "cnt", "sum"].map((kind) => `${kind}_${name}`);
 
-/** What follows from the operations alone. */
+/** Metrics whose values depend only on the operations. */
 const certain = [
   ..."server_state znode_count watch_count ephemerals_count approximate_data_size global_sessions".split(" "),
   ..."num_alive_connections outstanding_requests last_client_response_size".split(" "),
@@ -50,19 +50,18 @@ const ownMetrics = [
   "cluster_id_state",
 ].map((name) => `zk_${name}`);
 const isOurs = (name) => ownMetrics.includes(name) || name.startsWith("zk_op_count_");
-/** Apache's figures that have a reason not to be here (docs/metrics.md). */
+/** Matches the Apache metrics that Vivarium intentionally lacks (docs/metrics.md). */
 async function excusedNames() {
-  // Not at the top: in a fresh clone it is built only after this file was loaded.
   const { notHere } = await import("../../packages/server/dist/metrics/not-here.js");
   return new RegExp(
     `^zk_((avg|min|max|cnt|sum|p\\d+)_)?(\\w+_)??(${notHere.flatMap(({ names }) => names).join("|")})$`,
   );
 }
 
-/** Some state to speak of. */
+/** Creates some nodes and watches. */
 async function prepare(server) {
   const client = await RawClient.connect({ port: server.port, timeOut: 10_000 });
-  // Every kind of change is told to somebody: one of them to two, who are one client, and count as one.
+  // Trigger every kind of watch event. One event matches two watches of the same client, which count as one.
   await client.ask("addWatch", { path: "/told", mode: 0 });
   await client.call("exists", { path: "/told", watch: true });
   await client.ask("create", { path: "/told" });
@@ -85,7 +84,7 @@ async function answersOf(start, properties) {
     const client = await prepare(server);
     const answers = {};
     const halfClosed = {};
-    // Those that begin the counting anew come last.
+    // Commands that reset counters go last.
     const resetting = ["srst", "crst"];
     for (const group of [all.filter((word) => !resetting.includes(word)), resetting]) {
       for (const word of group) answers[word] = await fourLetterWord(server.port, asked(word));
@@ -99,12 +98,12 @@ async function answersOf(start, properties) {
   }
 }
 
-/** As `echo ruok | nc -N` asks: the end of the question follows at once. */
+/** Sends a command and half-closes the connection immediately, as `echo ruok | nc -N` does. */
 function askAndSayNoMore(port, text) {
   return new Promise((resolve, reject) => {
     let answer = "";
     const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true }, () => socket.end(text));
-    socket.setTimeout(5000, () => socket.destroy(new Error("no end of the answer in 5 s")));
+    socket.setTimeout(5000, () => socket.destroy(new Error("the response did not end within 5 s")));
     socket.on("data", (chunk) => {
       answer += chunk;
     });
@@ -113,7 +112,7 @@ function askAndSayNoMore(port, text) {
   });
 }
 
-/** A text without what two right servers may differ in. */
+/** Removes the parts of a response in which two correct servers may differ. */
 function shapeOf(word, text, session) {
   const plain = text
     .replaceAll(`0x${session}`, "0xSESSION")
@@ -125,7 +124,7 @@ function shapeOf(word, text, session) {
     .replaceAll(/\b(est|lresp|llat|minlat|avglat|maxlat)=\d+/g, "$1=n")
     .replace(/^(clientPort|data(?:Log)?Dir|data(?:Dir|Log)Size)=.*/gm, "$1=any")
     .replace(/^((?:data|log)dir_size: )\d+/gm, "$1n");
-  // The sets of the connections' deadlines depend on the moment at which somebody asks, and Apache shows empty ones too.
+  // The connection expiry sets depend on the time of the request, and Apache also lists empty sets.
   if (word === "dump") return withoutEmptySets(plain).replace(/(Connections dump:\n)[\s\S]*/, "$1");
   if (word === "cons" || word === "stat") return sortedClients(plain);
   return plain;
@@ -176,7 +175,7 @@ async function compareFigures(theirs, own) {
   const problems = [];
   for (const name of theirs.keys()) {
     if (own.has(name) === excused.test(name))
-      problems.push(`${name} is ${own.has(name) ? "excused, and here" : "missing"}`);
+      problems.push(`${name} is ${own.has(name) ? "listed as unsupported, but present" : "missing"}`);
     else if (!own.has(name)) continue;
     else if (kindOf(theirs.get(name)) !== kindOf(own.get(name)))
       problems.push(`${name} is ${own.get(name)}, Apache's ${theirs.get(name)}`);
@@ -188,7 +187,7 @@ async function compareFigures(theirs, own) {
   return problems;
 }
 
-/** A half-closed question gets as many lines as a whole one. */
+/** A half-closed connection must get as many lines as an open one. */
 function compareHalfClosed({ answers, halfClosed }) {
   const lineCount = (text) => text.split("\n").length;
   return all

@@ -1,5 +1,5 @@
-// Compares the translation of Java regular expressions with the JDK, on generated patterns. A pattern may be refused, but
-// one that is accepted must give Java's results. SEED=n draws other patterns.
+// Compares the translation of Java regular expressions with the JDK, on generated patterns. A pattern may be rejected,
+// but an accepted one must give the same results as in Java. Set SEED=n for different patterns.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,5 @@
-// The gateway's OpenAPI document against its answers: schemathesis makes requests that the document allows and requests that it
-// does not, alone and in chains, and looks for any that is not answered as written there. Event streams, which do not end, are
-// left out.
+// Checks the gateway against its OpenAPI document. Schemathesis sends valid and invalid requests, singly and in
+// sequences, and reports responses that the document does not allow. Event streams are excluded because they never end.
 
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +11,10 @@ import { startVivarium } from "./lib/vivarium.mjs";
 
 const VERSION = "4.32.5";
 
-/** A node may have gone, a session be over, and two parts of a request not go together: no document says when. */
+/**
+ * A valid request can still fail: the node or session may be gone, or two parameters may conflict. OpenAPI cannot
+ * express that.
+ */
 const settings = `[checks.positive_data_acceptance]
 expected-statuses = ["2xx", "3xx", 401, 403, 404, 409, 410, 412, 422, 429]
 [checks.negative_data_rejection]

@@ -1,12 +1,12 @@
-// The clients that come with Apache's REST interface: zkrest.py with its own tests, its two demos, and zk_dump_tree.py. They are
-// fetched with Debian's source of ZooKeeper, and are written in Python 2.
+// Runs the Python 2 clients of Apache's REST interface: zkrest.py with its tests, two demos, and zk_dump_tree.py. They
+// come from Debian's ZooKeeper source package.
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { aptSource, must, needPrograms, run, which } from "./lib/command.mjs";
 import { cached } from "./lib/paths.mjs";
 
-/** What each prints when all has gone well. */
+/** Each program's arguments and expected output. */
 const programs = [
   { words: ["test.py"], prints: /^Ran 17 tests .*\s+OK$/m },
   { words: ["demo_queue.py"], prints: /1\n2\n3\n4\n5\nDone\./ },
@@ -14,16 +14,16 @@ const programs = [
   { words: ["zk_dump_tree.py", "--fullpath"], prints: /^ {4}\/zookeeper\/quota$/m },
 ];
 
-/** Nothing else is changed in them. */
+/** Applies the only changes that the programs need. */
 const adapted = (text, base) =>
   text
     .replaceAll("http://localhost:9998", base)
-    // Python took this for an empty body until 2.6.
+    // Python before 2.6 treated {} as an empty body.
     .replace("Request(uri, {})", "Request(uri, '')")
-    // The election sends no heartbeat while its fifteen threads list each other, which takes long on a busy machine.
+    // The election demo sends no heartbeat while its 15 threads list each other, which is slow on a busy machine.
     .replace("session(expire=5)", "session(expire=60)");
 
-/** Debian has none any more. */
+/** Finds or installs Python 2, which Debian no longer ships. */
 async function python2() {
   const own = join(cached("rest"), "python2");
   const ofPyenv = which("pyenv") === undefined ? "" : (await run("pyenv", ["whence", "--path", "python2"])).stdout;
@@ -48,13 +48,13 @@ async function sources() {
   return dir;
 }
 
-/** Runs them all against the gateway at `base`, in the directory `cwd`, and adds to `report` what came of it. */
+/** Runs each program as a subtest against the gateway at `base`, in the directory `cwd`. */
 export async function runRestClients({ base, cwd }, report) {
   const [python, dir] = [await python2(), await sources()];
   for (const name of readdirSync(dir).filter((each) => each.endsWith(".py"))) {
     writeFileSync(join(cwd, name), adapted(readFileSync(join(dir, name), "utf8"), base));
   }
-  // Since Python 2.6 that library is a part of it, under this name.
+  // simplejson became the standard `json` module in Python 2.6.
   writeFileSync(join(cwd, "simplejson.py"), "from json import *\n");
   for (const { words, prints } of programs) {
     const { code, stdout, stderr } = await run(python, words, { cwd, timeoutMs: 120_000 });

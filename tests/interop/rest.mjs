@@ -1,5 +1,6 @@
-// The examples that the README of Apache's REST interface has for curl, asked of our gateway in front of Apache's server and of
-// ours: the statuses of its SPEC.txt, and the fields that programs written for it read. Then its own clients.
+// Sends the curl examples from the README of Apache's REST interface to the gateway, in front of Apache and of
+// Vivarium. Checks the status codes in its SPEC.txt and the fields that clients read. Then runs Apache's own REST
+// clients.
 
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +13,10 @@ import { runRestClients } from "./rest-clients.mjs";
 const octets = ["-H", "Content-Type: application/octet-stream"];
 const stat = "czxid mzxid ctime mtime version cversion aversion ephemeralOwner dataLength numChildren pzxid".split(" ");
 
-/** In their order: what one makes, the next reads. `uri` and `is` see the answer; SESSION is the id that came last. */
+/**
+ * The examples run in order and depend on each other. `isValid` checks the body. SESSION stands for the last session ID
+ * returned.
+ */
 const examples = [
   ...[
     { ask: ["-d", "data1", ...octets, "/znodes/v1/?op=create&name=cluster1&dataformat=utf8"], status: 201 },

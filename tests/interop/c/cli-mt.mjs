@@ -1,4 +1,4 @@
-// Debian's `cli_mt`, the C client's shell, typed into. Arguments: host:port (through the proxy), control port.
+// Types commands into `cli_mt`, the C client's shell from Debian. Arguments: host:port of the proxy, control port.
 
 import { Checks } from "../lib/checks.mjs";
 import { Shell } from "../lib/shell.mjs";

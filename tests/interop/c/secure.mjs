@@ -1,4 +1,4 @@
-// The C client with OpenSSL and Cyrus SASL, which Debian's package lacks: built from Debian's source with Debian's libraries.
+// Builds the C client from Debian's source with OpenSSL and Cyrus SASL, which Debian's binary package lacks.
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { cached, interopDir } from "../lib/paths.mjs";
 const libraries = ["libssl-dev", "libsasl2-dev", "libsasl2-modules", "libsasl2-modules-gssapi-mit"];
 const program = () => join(cached("c"), "secure");
 
-/** What their build system would find on any Linux. */
+/** Replaces CMake's configure step: every feature that it probes for exists on Linux. */
 const configured = (template) => template.replace(/^#cmakedefine (\w+)/gm, "#define $1");
 
 export async function prepareSecureC() {
@@ -47,7 +47,10 @@ export async function prepareSecureC() {
   await must("gcc", ["-O1", "-w", ...flags, "-o", program(), own, ...sources, ...linked], { cwd: client });
 }
 
-/** Runs `secure.c`; its host is an address, for it would try all addresses of a name and complain of each. */
+/**
+ * Runs `secure.c`. It gets an IP address, because the C client would try every address of a host name and log each
+ * failure.
+ */
 export async function secureC({ address, path }, words, env = process.env) {
   const args = [address.replace("localhost", "127.0.0.1"), path, ...words];
   return (await must(program(), args, { env })).stdout.trim();

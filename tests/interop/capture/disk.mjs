@@ -1,5 +1,6 @@
-// `node tests/interop/capture/disk.mjs` writes packages/server/src/storage/testdata/apache-3.9.5: data directories written by a
-// real Apache ZooKeeper 3.9.5, each with what it must contain. Run by hand; the result is committed.
+// Records data directories written by Apache ZooKeeper 3.9.5, with their expected contents, in
+// packages/server/src/storage/testdata/apache-3.9.5. Run `node tests/interop/capture/disk.mjs` by hand and commit the
+// result.
 
 import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -21,7 +22,7 @@ const properties = { ...superProperties, ...everythingProperties, ...small };
 const emptyDir = () => mkdtempSync(join(tmpdir(), "interop-disk-"));
 const hex = (value) => `0x${BigInt.asUintN(64, value).toString(16)}`;
 
-/** What Apache's own tools say about a directory's files. */
+/** Returns the output of Apache's tools for the logs and snapshots in a directory. */
 async function toolOutput(dir) {
   const parts = [];
   for (const file of filesOf(dir, "log")) {
@@ -60,8 +61,9 @@ function snapshotSummary(file) {
 }
 
 /**
- * Notes what a running server holds, kills it, and keeps its directory as a fixture.
- * @param {{name: string, about: string, server: any, sessions: any[], settings: object, tools?: boolean, drop?: string[]}} options
+ * Records the state of a running server, kills it, and saves its data directory as a fixture.
+ * @param {{name: string, about: string, server: any, sessions: any[], settings: object, tools?: boolean, drop?:
+ *   string[]}} options
  */
 async function keep({ name, about, server, sessions, settings, tools = false, drop = [] }) {
   const tree = await dumpTree(server.port);
@@ -89,14 +91,14 @@ async function keep({ name, about, server, sessions, settings, tools = false, dr
   return home;
 }
 
-/** Long data is kept as its hash. */
+/** Replaces large node data with its hash. */
 function shortened(node) {
   if (node.data === null || node.data.length <= 2048) return node;
   const bytes = Buffer.from(node.data, "hex");
   return { ...node, data: { sha256: createHash("sha256").update(bytes).digest("hex"), sizeBytes: bytes.length } };
 }
 
-/** One line per txn and per node: readable, and small in a diff. */
+/** Formats JSON with one line per transaction and per node, which keeps diffs small. */
 function compactJson({ logs, tree, ...rest }) {
   const head = JSON.stringify(rest, null, 1).slice(0, -2);
   const logLines = logs.map(
@@ -116,7 +118,7 @@ async function standalone() {
   return { home, sessions };
 }
 
-/** The standalone directory opened once more, so that a snapshot holds the whole tree. */
+/** Restarts a server on a copy of the standalone fixture, so that its snapshot contains the complete tree. */
 async function reopened({ name, about, from, sessions, more, tools = false, drop = [] }) {
   const dataDir = emptyDir();
   cpSync(join(from, "version-2"), join(dataDir, "version-2"), { recursive: true });

@@ -1,6 +1,5 @@
-// `node tests/interop/capture/metrics.mjs` writes packages/server/src/service/testdata/apache-3.9.5-metrics.txt: what an Apache ZooKeeper
-// 3.9.5 with its Prometheus provider calls its metrics, of which kind they are, and with which labels. Asked of a leader,
-// a follower and an observer that have something to tell. Run by hand; the result is committed.
+// Records the names, types and labels of the Prometheus metrics of an Apache ZooKeeper 3.9.5 leader, follower and
+// observer. Run `node tests/interop/capture/metrics.mjs` by hand and commit the result.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +11,7 @@ import { startApacheEnsemble } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "server", "src", "service", "testdata", "apache-3.9.5-metrics.txt");
 
-/** Requests that make metrics with a key appear: a namespace, a quota. */
+/** Sends requests that create the per-namespace and quota metrics. */
 async function work(port) {
   const client = await RawClient.connect({ port, timeOut: 10_000 });
   await client.call("create", { path: "/a", data: "x" });

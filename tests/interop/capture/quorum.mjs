@@ -1,5 +1,6 @@
-// `node tests/interop/capture/quorum.mjs` writes packages/core/src/protocol/testdata/quorum-3.9.5.json: what real Apache ZooKeeper
-// 3.9.5 servers say to each other on their election and quorum ports. Run by hand; the result is committed.
+// Records the traffic between Apache ZooKeeper 3.9.5 servers on their election and quorum ports, in
+// packages/core/src/protocol/testdata/quorum-3.9.5.json. Run `node tests/interop/capture/quorum.mjs` by hand and commit
+// the result.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +14,7 @@ import { startEnsemble } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "quorum-3.9.5.json");
 
-/** More of the same in one direction of a connection, beyond this, is left out: a stream stays readable without them. */
+/** The maximum number of repeated messages to record per connection and direction. */
 const maxAlike = { PING: 2, notification: 6 };
 
 class Recorder {
@@ -50,7 +51,7 @@ class Recorder {
     recorded.alike.set(counter, alike);
     const limit = maxAlike[kind] ?? Number.POSITIVE_INFINITY;
     if (alike > limit) return;
-    // A membership is told where it changes; in the bytes it is always there.
+    // The decoded value shows the membership only when it changes. The raw bytes always contain it.
     const isKnown = value.config !== undefined && recorded.configs.get(from) === value.config;
     if (value.config !== undefined) recorded.configs.set(from, value.config);
     const shown = isKnown ? { ...value, config: undefined } : value;
@@ -60,7 +61,7 @@ class Recorder {
 
 const asJson = (value) => JSON.stringify(value, (_, each) => (typeof each === "bigint" ? String(each) : each));
 
-/** One line per message; the scene of a message is told only where it changes. */
+/** Formats one line per message. A message names its scene only when the scene changes. */
 function toJson(connections) {
   const texts = connections.map(({ scene, port, dialer, acceptor, messages }) => {
     let last = scene;
@@ -149,7 +150,7 @@ async function leftBehind(ensemble, recorder) {
   await observer.start();
 }
 
-/** The leader logs what nobody else hears of, and dies. */
+/** The leader logs proposals that never reach a follower, and is then killed. */
 async function truncated(ensemble, recorder, links) {
   const leader = await ensemble.leader();
   const others = ensemble.members.filter((member) => member !== leader);
@@ -159,7 +160,7 @@ async function truncated(ensemble, recorder, links) {
   for (const { sid } of others) links.hold(leader.sid, sid);
   for (const name of ["a", "b"]) client.call("create", { path: `/lost-${name}`, data: name }).catch(() => {});
   await until(
-    "the leader logs it",
+    "the leader to log the proposals",
     async () => Number(/Outstanding: (\d+)/.exec(await leader.word("srvr"))[1]) > 0,
   ).catch(() => {});
   await sleep(300);
@@ -199,7 +200,7 @@ async function mainEnsemble(recorder) {
   }
 }
 
-/** Two servers and an observer that know each other by several addresses; the observer is removed and comes back. */
+/** Records two voters and an observer with multiAddress enabled. The observer is removed and added again. */
 async function reconfigured(recorder) {
   const links = await Links.start({ sids: [1, 2, 3], onChunk: recorder.onChunk });
   const properties = { ...superProperties, "zookeeper.multiAddress.reachabilityCheckEnabled": false };
@@ -226,7 +227,7 @@ async function reconfigured(recorder) {
 const recorder = new Recorder();
 await mainEnsemble(recorder);
 await reconfigured(recorder);
-// Dials of a server that is dead end at the cable.
+// Connection attempts to a killed server reach only the proxy, and are left out.
 const isUnanswered = ({ messages }) => messages.every(({ from }) => from === messages[0].from);
 const text = toJson(recorder.connections.filter((connection) => !isUnanswered(connection)));
 writeFileSync(target, text);

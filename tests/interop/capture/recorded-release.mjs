@@ -1,4 +1,5 @@
-// The recordings are named after Apache ZooKeeper 3.9.5, so the capture scripts start that release and not the reference.
+// The fixtures are recordings of Apache ZooKeeper 3.9.5, so the capture scripts start that release instead of the
+// default.
 
 import * as apache from "../lib/apache.mjs";
 import * as ensemble from "../lib/ensemble.mjs";

@@ -1,5 +1,6 @@
-// `node tests/interop/capture/wire-clients.mjs` writes packages/core/src/protocol/testdata/wire-clients-3.9.5.json: what the foreign
-// clients themselves send to Apache ZooKeeper 3.9.5 and get back, a few frames of each kind. Run by hand; committed.
+// Records a few frames of each kind between third-party clients and Apache ZooKeeper 3.9.5, in
+// packages/core/src/protocol/testdata/wire-clients-3.9.5.json. Run `node tests/interop/capture/wire-clients.mjs` by
+// hand and commit the result.
 
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +17,7 @@ const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", 
 const perKind = 2;
 const longestBytes = 1200;
 
-/** Cuts one direction of one connection into frames. */
+/** Splits one direction of a connection into frames. */
 class Frames {
   #buffered = Buffer.alloc(0);
 
@@ -39,7 +40,10 @@ class Frames {
   }
 }
 
-/** Names the frames of one connection: the first each way is `connect`, a response has its request's op. */
+/**
+ * Labels the frames of a connection. The first in each direction is `connect`, and a response has the op of its
+ * request.
+ */
 function connectionOf(keep) {
   const ops = new Map();
   const isFirst = { request: true, response: true };

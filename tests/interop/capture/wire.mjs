@@ -1,5 +1,6 @@
-// `node tests/interop/capture/wire.mjs` writes packages/core/src/protocol/testdata/wire-3.9.5.json: one of everything that
-// crosses the client port of a real Apache ZooKeeper 3.9.5. Run by hand; the result is committed.
+// Records every kind of frame on the client port of Apache ZooKeeper 3.9.5, in
+// packages/core/src/protocol/testdata/wire-3.9.5.json. Run `node tests/interop/capture/wire.mjs` by hand and commit the
+// result.
 
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +18,7 @@ const digestAcl = [{ perms: 31, scheme: "digest", id: "alice:iUnL3cVsuiT3jpPP1j1
 const entries = [];
 let label = "";
 
-/** JSON has neither bytes nor 64-bit numbers: bytes become `hex:...`, 64-bit numbers decimal strings. */
+/** Converts a value for JSON: buffers become `hex:...` and bigints become decimal strings. */
 function plain(value) {
   if (typeof value === "bigint") return String(value);
   if (Buffer.isBuffer(value)) return `hex:${value.toString("hex")}`;
@@ -33,13 +34,13 @@ function onFrame(direction, op, payload, value) {
   entries.push({ name: label, direction, op, hex: payload.toString("hex"), value: plain(value) });
 }
 
-/** Runs one step with its own name in the file. */
+/** Runs an action and labels the frames that it produces with `name`. */
 async function step(name, action) {
   label = name;
   return await action();
 }
 
-/** Runs `[name, op, fields, options]` steps one after the other. */
+/** Runs `[name, op, fields, options]` steps in order. */
 async function calls(client, list) {
   for (const [name, op, fields, options] of list) await step(name, () => client.call(op, fields, options));
 }
@@ -217,7 +218,7 @@ async function connects(port) {
   await top.whenClosed;
 }
 
-/** A one-server ensemble, the smallest place where reconfig succeeds. */
+/** Records reconfig on a one-server ensemble, because a standalone server rejects it. */
 async function reconfig() {
   const dataDir = mkdtempSync(join(tmpdir(), "interop-"));
   writeFileSync(join(dataDir, "myid"), "1");

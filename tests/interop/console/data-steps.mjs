@@ -1,4 +1,4 @@
-// That the console loses nothing and spoils nothing: bytes, permissions, and what somebody is typing.
+// Console tests that check that data, ACLs and unsaved edits are never lost or corrupted.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -15,7 +15,7 @@ async function move(page, to) {
 }
 
 export const dataSteps = {
-  async "each form says what is wrong, saves what is right, and is remembered"({ page, gateway }) {
+  async "each data format is validated, saved and remembered"({ page, gateway }) {
     await put(gateway, "/forms", "x");
     await open(page, gateway, "/nodes/forms");
     for (const [form, wrong, says, right, saved = right] of [
@@ -39,7 +39,7 @@ export const dataSteps = {
     await page.getByText("aGk=").waitFor();
   },
 
-  async "an edit by keys shows its difference, and keeps gzip and the ends of lines"({ page, gateway }) {
+  async "a keyboard edit shows a diff, and preserves gzip and line endings"({ page, gateway }) {
     await put(gateway, "/packed", gzipSync("one\r\ntwo"));
     await open(page, gateway);
     await button(page, "New child").waitFor();
@@ -56,7 +56,7 @@ export const dataSteps = {
     assert.equal(String(gunzipSync(await (await ask(gateway, "GET", "/nodes/packed")).arrayBuffer())), "none\r\ntwo");
   },
 
-  async "children are sorted, and a password is covered until it is asked for"({ page, gateway }) {
+  async "children can be sorted, and a password is hidden until it is revealed"({ page, gateway }) {
     await put(gateway, "/db/host", "h");
     await put(gateway, "/db/password", "hunter2");
     await open(page, gateway, "/nodes/db");
@@ -68,7 +68,7 @@ export const dataSteps = {
     await page.getByText("hunter2").waitFor();
   },
 
-  async "what is private stays so when it is renamed, exported, imported and brought back"({ page, server, gateway }) {
+  async "a private node keeps its ACL when it is moved, exported, imported and restored"({ page, server, gateway }) {
     await put(gateway, "/safe");
     await putOwn(gateway, "/safe/own", "anna");
     await open(page, gateway, "/nodes/safe");
@@ -100,7 +100,7 @@ export const dataSteps = {
     assert.equal(await read(gateway, "/vault/own"), 401);
   },
 
-  async "permissions are set on all below, also such that lock their author out"({ page, gateway }) {
+  async "an ACL is applied recursively, even if it locks the user out"({ page, gateway }) {
     await put(gateway, "/shut/a/b");
     await open(page, gateway, "/nodes/shut");
     await edit(page, "Permissions");
@@ -111,7 +111,7 @@ export const dataSteps = {
     assert.equal((await ask(gateway, "GET", "/nodes/shut/a/b", { headers: as("anna") })).status, 403);
   },
 
-  async "a watch lists what happens below a node"({ page, gateway }) {
+  async "a watch lists the events in a subtree"({ page, gateway }) {
     await put(gateway, "/seen");
     await open(page, gateway, "/watch/seen");
     await page.getByText("watching").waitFor();
@@ -119,7 +119,7 @@ export const dataSteps = {
     await page.getByRole("listitem").filter({ hasText: "created/seen/a/b<b>news</b>" }).waitFor();
   },
 
-  async "a network that is cut, and servers that go away, are told and take no draft along"({
+  async "a lost connection to the gateway or the servers is reported and keeps the draft"({
     page,
     server,
     gateway,

@@ -1,4 +1,4 @@
-// What the steps do again and again. Things are found as those find them who do not see the page: by their role and name.
+// Helpers for the console tests. They locate elements by accessible role and name, as a screen reader does.
 
 import assert from "node:assert/strict";
 
@@ -10,7 +10,7 @@ export const open = (page, gateway, place = "/nodes/") => page.goto(`${gateway.b
 export const row = (page, name) => page.getByRole("treeitem").filter({ has: page.getByText(name, { exact: true }) });
 export const button = (page, name) => page.getByRole("button", { name, exact: true });
 
-/** Replaces what the editor holds. */
+/** Replaces the text in the editor. */
 export async function type(page, text) {
   await page.getByRole("textbox", { name: "Data" }).and(page.locator("[contenteditable=true]")).click();
   await page.keyboard.press("Control+A");
@@ -20,25 +20,25 @@ export async function type(page, text) {
 export const region = (page, name) => page.getByRole("region", { name, exact: true });
 export const edit = (page, name = "Data") => button(region(page, name), "Edit").click();
 
-/** Presses the button of the dialog, and waits until that is done. */
+/** Clicks a button in the dialog and waits for the dialog to close. */
 export async function confirm(page, name) {
   await button(page.getByRole("dialog"), name).click();
   await page.getByRole("dialog").waitFor({ state: "detached" });
 }
 
-/** @param {Record<string, string>} fields by their labels */
+/** @param {Record<string, string>} fields values by label */
 export async function signIn(page, fields) {
   await button(page, "Sign in").click();
   for (const [label, text] of Object.entries(fields)) await page.getByLabel(label).fill(text);
   await confirm(page, "Sign in");
 }
 
-/** Asks the gateway beside the page. */
+/** Sends a request directly to the gateway, bypassing the browser. */
 export const ask = ({ base }, method, address, { headers, json } = {}) =>
   fetch(`${base}/v1${address}`, { method, headers, body: JSON.stringify(json) });
 export const as = (user) => ({ authorization: `Basic ${btoa(`${user}:pass`)}` });
 
-/** Makes a node that is this user's alone. */
+/** Creates a node that only this user can access. */
 export async function putOwn(gateway, path, user) {
   const operations = [{ op: "create", path, text: "gold", acl: [{ scheme: "auth", id: "", perms: "rwcda" }] }];
   assert.ok((await ask(gateway, "POST", "/multi", { headers: as(user), json: { operations } })).ok);

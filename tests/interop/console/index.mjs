@@ -1,6 +1,5 @@
-// The console in a real browser, Debian's Chromium: each thing that people do there, in front of Apache's server and of ours.
-// All steps run with `--only console` or `--long`, on Apache's server only with `--long`. `--verbose` leaves a picture of every
-// page in tests/interop/.cache/console. STEPS=words runs only those whose titles match.
+// Tests the web console in Debian's Chromium. The data and operator tests run with `--only console` or `--long`.
+// `--verbose` saves a screenshot of each test in tests/interop/.cache/console.
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -19,7 +18,7 @@ import { dataSteps } from "./data-steps.mjs";
 import { nameAdministrators, operatorSteps, superUser } from "./operator-steps.mjs";
 import { steps } from "./steps.mjs";
 
-/** What a step may start for itself. Each leaves in `ends` what stops it. */
+/** Returns helpers that start resources for one test. Each adds its cleanup function to `cleanups`. */
 function toolsOf({ hostPort, dataDir }, ends) {
   const kept = (thing) => {
     ends.unshift(() => thing.stop());

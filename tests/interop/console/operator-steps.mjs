@@ -1,4 +1,4 @@
-// What operators do in the console, and who may do it.
+// Console tests for operator tasks and access control.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -9,7 +9,7 @@ import { put } from "../lib/gateway.mjs";
 import { until } from "../lib/net.mjs";
 import { as, ask, assertAccessible, button, confirm, edit, open, read, region, signIn, type } from "./hands.mjs";
 
-/** Makes "root" a super user. */
+/** Makes "root" a superuser. */
 export const superUser = {
   "zookeeper.DigestAuthenticationProvider.superDigest": `root:${createHash("sha1").update("root:pass").digest("base64")}`,
 };
@@ -28,9 +28,9 @@ async function sessionOf(gateway) {
   return { headers: { "zookeeper-session": id } };
 }
 
-/** These take a Vivarium. */
+/** These tests need a Vivarium server. */
 export const operatorSteps = {
-  async "a deadlock is shown, and ended with one of its sessions"({ page, gateway }) {
+  async "a deadlock is shown, and resolved by closing one of its sessions"({ page, gateway }) {
     const [anna, ben] = [await sessionOf(gateway), await sessionOf(gateway)];
     await ask(gateway, "PUT", "/nodes/annas?kind=ephemeral", anna);
     await ask(gateway, "POST", "/locks/dead/a?holder=anna", anna);
@@ -55,7 +55,7 @@ export const operatorSteps = {
     );
   },
 
-  async "who signs in with a token has its role, and is named in the audit log"({
+  async "a user who signs in with a token gets its role and appears in the audit log"({
     page,
     server,
     gateway,
@@ -83,7 +83,7 @@ export const operatorSteps = {
     await until("the audit log", () => line.test(readFileSync(join(server.dataDir, "audit.log"), "utf8")));
   },
 
-  async "a page of another site reads nothing and changes nothing, unless it is allowed"({
+  async "a cross-site page cannot read or write unless its origin is allowed"({
     page,
     gateway,
     startGateway,
@@ -108,7 +108,7 @@ export const operatorSteps = {
     assert.equal(await sent(`${allowing.base}/v1/nodes/forged/a`, { method: "PUT", headers: as("anna") }), 201);
   },
 
-  async "members leave, join and take the lead, and another ensemble is a click away"({
+  async "members can be removed, added and made leader, and the ensemble can be switched"({
     page,
     gateway,
     axe,
@@ -152,7 +152,7 @@ export const operatorSteps = {
     await page.getByText("standalone").waitFor();
   },
 
-  async "every view and dialog is accessible in the dark, and fits a telephone"({ page, gateway, axe }) {
+  async "every view and dialog is accessible in dark mode and fits a phone screen"({ page, gateway, axe }) {
     await put(gateway, "/small/child", "a: 1");
     await page.setViewportSize({ width: 400, height: 800 });
     await open(page, gateway, "/nodes/small");

@@ -1,4 +1,4 @@
-// What people do in the console, each beginning with a page of its own.
+// Basic console tests. Each gets a new browser page.
 
 import assert from "node:assert/strict";
 import { put, putMany } from "../lib/gateway.mjs";
@@ -6,7 +6,7 @@ import { until } from "../lib/net.mjs";
 import { assertAccessible, button, open, read, row, signIn, type } from "./hands.mjs";
 
 export const steps = {
-  async "the tree shows what others do, as it happens"({ page, gateway }) {
+  async "the tree shows other clients' changes live"({ page, gateway }) {
     await put(gateway, "/live/a", "1");
     await open(page, gateway, "/nodes/live/a");
     await row(page, "a").waitFor();
@@ -20,7 +20,7 @@ export const steps = {
     await page.getByText("There is no such node").waitFor();
   },
 
-  async "an edit is saved over what its author has seen, and nothing else"({ page, gateway }) {
+  async "an edit does not silently overwrite a concurrent change"({ page, gateway }) {
     await put(gateway, "/edit", '{"a":1}');
     await open(page, gateway, "/nodes/edit");
     const data = page.getByRole("region", { name: "Data" });
@@ -40,7 +40,7 @@ export const steps = {
     await until("the save", async () => (await read(gateway, "/edit")) === '{"a":3}');
   },
 
-  async "bytes that are no text are shown and changed as such"({ page, gateway }) {
+  async "binary data is shown and edited as hex"({ page, gateway }) {
     await put(gateway, "/bytes", Buffer.from([0, 255, 65]));
     await open(page, gateway, "/nodes/bytes");
     await page.getByText("00000000 00 ff 41").waitFor();
@@ -55,7 +55,7 @@ export const steps = {
     assert.deepEqual([...new Uint8Array(bytes)], [0, 254]);
   },
 
-  async "nodes are made, copied, moved and deleted with all below them"({ page, gateway }) {
+  async "subtrees are created, copied, moved and deleted"({ page, gateway }) {
     await put(gateway, "/plans");
     await open(page, gateway, "/nodes/plans");
     await button(page, "New child").click();
@@ -77,17 +77,17 @@ export const steps = {
     await page.getByLabel("Delete the original").check();
     await button(page, "Move").click();
     await until("the move", async () => (await read(gateway, "/plans/moved/two")) === "hello");
-    await until("the end of the original", async () => (await read(gateway, "/plans/copy")) === 404);
+    await until("the original to be deleted", async () => (await read(gateway, "/plans/copy")) === 404);
     await page.getByRole("navigation", { name: "Path" }).getByText("moved").waitFor();
 
     await open(page, gateway, "/nodes/plans");
     await button(page, "Delete").click();
     await page.getByText("5 nodes").waitFor();
     await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
-    await until("the end of all", async () => (await read(gateway, "/plans")) === 404);
+    await until("the subtree to be deleted", async () => (await read(gateway, "/plans")) === 404);
   },
 
-  async "several nodes are picked and deleted"({ page, gateway }) {
+  async "several nodes are selected and deleted"({ page, gateway }) {
     for (const name of ["a", "b", "c", "d"]) await put(gateway, `/many/${name}`);
     await open(page, gateway, "/nodes/many/a");
     await row(page, "b").click({ modifiers: ["Control"] });
@@ -103,7 +103,7 @@ export const steps = {
     );
   },
 
-  async "permissions are changed, and who signs in has those of that identity"({ page, gateway }) {
+  async "an ACL can be changed, and applies to the signed-in identity"({ page, gateway }) {
     await put(gateway, "/secret", "gold");
     await open(page, gateway, "/nodes/secret");
     await signIn(page, { User: "anna", Password: "pass" });
@@ -129,7 +129,7 @@ export const steps = {
     await page.getByRole("region", { name: "Data" }).getByText("here is a Needle").waitFor();
   },
 
-  async "an export comes back by an import"({ page, gateway }) {
+  async "an export can be imported"({ page, gateway }) {
     await put(gateway, "/tree/a", "1");
     await put(gateway, "/tree/b/c", Buffer.from([0, 1]));
     await open(page, gateway, "/nodes/tree");
@@ -147,7 +147,7 @@ export const steps = {
     assert.equal(await read(gateway, "/tree/b/c"), "\0\x01");
   },
 
-  async "clients are found by their nodes, and tell what they watch"({ page, gateway }) {
+  async "sessions are found by their ephemeral nodes, and locks are listed"({ page, gateway }) {
     const opened = await fetch(`${gateway.base}/v1/sessions`, { method: "POST", body: "{}" });
     const headers = { "zookeeper-session": (await opened.json()).id };
     await fetch(`${gateway.base}/v1/nodes/worker-7?kind=ephemeral`, { method: "PUT", headers });
@@ -161,7 +161,7 @@ export const steps = {
     await page.getByRole("region", { name: "/leader" }).getByText("nobody waits").waitFor();
   },
 
-  async "what was there is found in the history, and comes back"({ page, server, gateway }) {
+  async "old and deleted data is restored from the history"({ page, server, gateway }) {
     for (const data of ["first", "second", "third"]) await put(gateway, "/past", data);
     await open(page, gateway, "/nodes/past");
     await signIn(page, { User: "anna", Password: "pass" });
@@ -178,7 +178,7 @@ export const steps = {
     await until("the node", async () => (await read(gateway, "/past")) === "second");
   },
 
-  async "the server tells how it is, and what it counts"({ page, gateway }) {
+  async "the ensemble view shows the server's mode and metrics"({ page, gateway }) {
     await open(page, gateway, "/ensemble/");
     await page.getByText("standalone").waitFor();
     const nodes = page.getByRole("region", { name: "Nodes" });
@@ -186,23 +186,23 @@ export const steps = {
     assert.match(await nodes.textContent(), /\d/);
   },
 
-  async "names and data of others are text, never code"({ page, gateway }) {
+  async "node names and data are rendered as text, never as HTML"({ page, gateway }) {
     const evil = "<img src=x onerror=alert(1)>";
     await put(gateway, `/evil/${encodeURIComponent(evil)}`, `${evil}<script>alert(2)</script>`);
-    page.on("dialog", () => assert.fail("a script of somebody else's ran"));
+    page.on("dialog", () => assert.fail("an injected script ran"));
     await open(page, gateway, `/nodes/evil/${encodeURIComponent(evil)}`);
     await row(page, evil).waitFor();
     await page.getByRole("region", { name: "Data" }).getByText("alert(2)").waitFor();
     assert.equal(await page.locator("img").count(), 0);
   },
 
-  async "a directory of 100,000 nodes opens and is scrolled to its end"({ page, gateway }) {
+  async "a node with 100,000 children opens and scrolls to the end"({ page, gateway }) {
     await putMany(gateway, "/big", 100_000);
     await open(page, gateway, "/nodes/big/n000000");
     await row(page, "n000003").waitFor();
     await page.getByRole("tree").focus();
     await page.keyboard.press("End");
-    // The last row of the tree is another directory; one page up the big one ends.
+    // The last row of the tree is /zookeeper, which follows the children of /big.
     await row(page, "zookeeper").waitFor();
     await open(page, gateway, "/nodes/big/n099999");
     await row(page, "n099999").waitFor();
@@ -210,7 +210,7 @@ export const steps = {
     await fetch(`${gateway.base}/v1/nodes/big?recursive=true`, { method: "DELETE" });
   },
 
-  async "when the gateway goes away the page says so, and goes on when it is back"({ page, gateway }) {
+  async "the page reports an unreachable gateway and recovers when it returns"({ page, gateway }) {
     await put(gateway, "/cut", "before");
     await open(page, gateway, "/nodes/cut");
     await page.getByText("before").waitFor();
@@ -222,7 +222,7 @@ export const steps = {
     await page.getByText("The gateway does not answer").waitFor({ state: "detached" });
   },
 
-  async "a console that only looks offers no changes"({ page, gateway, startGateway }) {
+  async "a read-only console offers no changes"({ page, gateway, startGateway }) {
     await put(gateway, "/look", "at me");
     const readOnly = await startGateway({}, "--console", "read");
     await open(page, readOnly, "/nodes/look");
@@ -234,7 +234,7 @@ export const steps = {
     assert.equal(status, 403);
   },
 
-  async "keys alone are enough"({ page, gateway }) {
+  async "the tree can be navigated by keyboard"({ page, gateway }) {
     await put(gateway, "/keys/a/b", "found");
     await open(page, gateway, "/nodes/keys");
     await row(page, "keys").waitFor();
@@ -246,7 +246,7 @@ export const steps = {
     }
   },
 
-  async "nothing keeps those out who do not see the page"({ page, gateway, axe }) {
+  async "axe finds no accessibility violations"({ page, gateway, axe }) {
     await put(gateway, "/config/app.json", '{"a":1}');
     const places = ["/nodes/config/app.json", "/search/", "/locks/", "/clients/", "/ensemble/"];
     for (const [width, scheme, shown] of [

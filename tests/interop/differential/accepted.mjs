@@ -1,5 +1,5 @@
-// The differences from Apache ZooKeeper 3.9.6 that we mean. Each row is explained in docs/compatibility.md under the
-// same name; a row that nothing matches any more is to be removed there and here.
+// The intentional differences from Apache ZooKeeper 3.9.6. docs/compatibility.md explains each under the same name.
+// Remove an entry from both places when it no longer matches anything.
 
 import { isDeepStrictEqual } from "node:util";
 import { In } from "../lib/jute.mjs";
@@ -7,8 +7,8 @@ import { In } from "../lib/jute.mjs";
 /**
  * @typedef {object} AcceptedDifference
  * @property {string} name
- * @property {(step: object, apache: any, ours: any) => boolean} matches whether this row explains all that differs in
- *   one piece of what a step showed: an arrival, a node, a log record, a line
+ * @property {(step: object, apache: any, ours: any) => boolean} matches whether this entry explains every difference in
+ *   one item of a step's result: a message, a node, a log record or a line
  */
 
 /** @type {AcceptedDifference[]} */
@@ -69,12 +69,12 @@ export const accepted = [
 ];
 
 /**
- * Apache's server writes a character beyond U+FFFF as two surrogates of three bytes each, and reads a malformed
- * sequence as one replacement character where others read one for each byte. All these become one and the same sign.
+ * Normalizes the characters that the servers encode differently. Apache writes a character above U+FFFF as two
+ * three-byte surrogates, and decodes a malformed sequence as one replacement character instead of one per byte.
  */
 function plainText(value) {
   if (typeof value === "string") {
-    if (/^[0-9a-f]+$/.test(value) && /eda[0-9a-f]{3}edb|f09f9880|efbfbd/.test(value)) return "a log record with them";
+    if (/^[0-9a-f]+$/.test(value) && /eda[0-9a-f]{3}edb|f09f9880|efbfbd/.test(value)) return "a log record with such characters";
     const text = value.startsWith("bytes ") ? Buffer.from(value.slice(6), "hex").toString("utf8") : value;
     return text.replaceAll(/[\u{10000}-\u{10ffff}\ufffd]+/gu, "\ufffd");
   }
@@ -85,7 +85,10 @@ function plainText(value) {
 
 const without = (object, key) => Object.fromEntries(Object.entries(object ?? {}).filter(([each]) => each !== key));
 
-/** The body of a failed multi from the part that failed on: in front, Apache has what was undone, we an error 0. */
+/**
+ * Returns the body of a failed multi, starting at the failed operation. Before it, Apache logs the rolled-back
+ * operations and Vivarium logs error 0.
+ */
 function withoutUndone(body) {
   const input = new In(Buffer.from(body, "hex"));
   const parts = Array.from({ length: input.int() }, () => `${input.int()} ${input.buffer().toString("hex")}`);
@@ -99,8 +102,8 @@ const withoutEmpty = (lists) => Object.fromEntries(Object.entries(lists).filter(
 const letters = (text) => [...text].sort().join("");
 
 /**
- * The same with every ACL that names several digests in one order, and the bytes of log records likewise: "auth" in an
- * ACL stands for all identities of its connection, which Apache's server keeps in a hash table.
+ * Sorts ACLs that contain several digest IDs, and the bytes of log records. The "auth" scheme expands to all identities
+ * of the connection, which Apache keeps in a hash table.
  */
 function sortedAcls(value, key) {
   if (Array.isArray(value)) {

@@ -1,4 +1,4 @@
-// Compares what two servers let us see. A difference names the first field that is not the same.
+// Compares the results of two servers, and reports the first field that differs.
 
 import { accepted } from "./accepted.mjs";
 
@@ -17,12 +17,12 @@ export function firstDifference(left, right, at = "") {
   return undefined;
 }
 
-/** What a step is called in reports: `create`, `burst`, `connect`, `word srvr`, ... */
+/** The name of a step in reports, such as `create`, `burst` or `connect`. */
 export const stepName = ({ kind, name }) => (kind === "call" ? String(name) : name ? `${kind} ${name}` : kind);
 
 export class Comparer {
   #rows;
-  /** How often each accepted difference was met, by name. */
+  /** How often each accepted difference occurred, by name. */
   met = new Map();
 
   /** @param {{rows?: import("./accepted.mjs").AcceptedDifference[]}} [options] */
@@ -32,10 +32,11 @@ export class Comparer {
   }
 
   /**
-   * @param {object} step the operation, or another thing that was compared
-   * @param {any} left what Apache's server showed
-   * @param {any} right what the other server showed
-   * @returns {{at: string, left: any, right: any, signature: string} | undefined} the first difference not accepted
+   * @param {object} step the operation or final state that is compared
+   * @param {any} left the result from Apache
+   * @param {any} right the result from the other server
+   * @returns {{at: string, left: any, right: any, signature: string} | undefined} the first difference that is not
+   *   accepted
    */
   compare(step, left, right) {
     for (const [at, a, b] of pairs(left, right)) {
@@ -52,7 +53,10 @@ export class Comparer {
   }
 }
 
-/** The pieces that a row may explain one by one: arrivals, nodes, log records, lines; else the whole. */
+/**
+ * Pairs up the items of two results (messages, nodes, log records or lines), so that each is accepted or rejected
+ * separately.
+ */
 function pairs(left, right) {
   const plain = (value) => value !== null && typeof value === "object";
   if (!plain(left) || !plain(right) || Array.isArray(left) !== Array.isArray(right)) return [["", left, right]];

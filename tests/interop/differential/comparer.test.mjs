@@ -1,5 +1,5 @@
-// `node --test tests/interop/differential/*.test.mjs`, also a part of `npm test`: does the differential test see a difference
-// where there is one, and none where there is none? Needs only Node.
+// Checks that the differential test detects real differences and ignores irrelevant ones. It needs only Node.js and
+// runs in `npm test`.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -15,7 +15,7 @@ import { encodeCall } from "./requests.mjs";
 import { Translator } from "./translate.mjs";
 import { readers } from "./words.mjs";
 
-/** A server of our imagination: all that may differ between two right ones differs. */
+/** Two fake servers that differ in everything that correct servers may differ in. */
 const apache = { firstSession: 0x100_0001_0000_0000n, clockMs: 1_700_000_000_000n, children: ["x", "y"] };
 const ours = { firstSession: 0x100_0777_0000_0000n, clockMs: 1_800_000_000_123n, children: ["y", "x"] };
 
@@ -45,7 +45,7 @@ const connected = ({ firstSession }, change = {}) => {
   return { kind: "connect", payload: out.bytes() };
 };
 
-/** What a server sends; `change` plants something. */
+/** The messages that a fake server sends. `change` injects a difference. */
 function arrivals(server, change = {}) {
   const children = change.children ?? server.children;
   return [
@@ -71,7 +71,7 @@ function seen(server, change) {
 
 const compare = (left, right) => new Comparer({ rows: [] }).compare({ kind: "call", name: "getData" }, left, right);
 
-test("two servers that differ only in times, session ids and the order of children are the same", () => {
+test("times, session IDs and the order of children are not differences", () => {
   assert.equal(compare(seen(apache), seen(ours)), undefined);
 });
 
@@ -84,11 +84,11 @@ const planted = {
   "one zxid at two times": { stat: { mzxid: 5n } },
   "an owner": { stat: { ephemeralOwner: ours.firstSession + 2n } },
   "no owner": { stat: { ephemeralOwner: 0n } },
-  "a child too many": { children: ["x", "y", "z"] },
-  "a child twice": { children: ["x", "x"] },
-  "bytes nobody asked for": { rest: "!" },
+  "an extra child": { children: ["x", "y", "z"] },
+  "a duplicate child": { children: ["x", "x"] },
+  "trailing data": { rest: "!" },
   "a missing event": { events: [event(8n, 3, "/a")] },
-  "events in another order": { events: [event(9n, 4, "/"), event(8n, 3, "/a")] },
+  "a different event order": { events: [event(9n, 4, "/"), event(8n, 3, "/a")] },
   "an event's type": { events: [event(8n, 2, "/a"), event(9n, 4, "/")] },
   "an event's path": { events: [event(8n, 3, "/b"), event(9n, 4, "/")] },
   "an event's zxid": { events: [event(-1n, 3, "/a"), event(9n, 4, "/")] },
@@ -104,7 +104,7 @@ for (const [what, change] of Object.entries(planted)) {
   });
 }
 
-test("the first difference says where", () => {
+test("firstDifference reports the path of the difference", () => {
   assert.equal(firstDifference({ a: [1, { b: null }] }, { a: [1, { b: null }] }), undefined);
   assert.deepEqual(firstDifference({ a: [1, { b: null }] }, { a: [1, { b: 0 }] }), {
     at: "a.1.b",
@@ -115,7 +115,7 @@ test("the first difference says where", () => {
   assert.equal(firstDifference([1], [1, 2]).at, "1");
 });
 
-test("a row explains one piece, not its neighbours", () => {
+test("an accepted difference excuses only the item that it matches", () => {
   const rows = [{ name: "even", matches: (_step, left, right) => left % 2 === 0 && right % 2 === 0 }];
   const comparer = new Comparer({ rows });
   assert.equal(comparer.compare({ kind: "x" }, [2, 3, 4], [4, 3, 6]), undefined);
@@ -123,7 +123,7 @@ test("a row explains one piece, not its neighbours", () => {
   assert.equal(comparer.compare({ kind: "x" }, [2, 3], [4, 5]).at, "1");
 });
 
-test("events of a closing session may come in any order, all others may not", () => {
+test("only the events of a closing session may arrive in any order", () => {
   const e = (zxid, path) => ({ kind: "event", zxid, path });
   const [a, b] = [
     [e("1", "/b"), e("1", "/a"), e("2", "/c")],
@@ -133,12 +133,12 @@ test("events of a closing session may come in any order, all others may not", ()
   assert.notDeepEqual(sortUnordered(a, new Set(["2"])), sortUnordered(b, new Set(["2"])));
 });
 
-test("passwords of the protocol's description", () => {
+test("passwordOf matches known session passwords", () => {
   assert.equal(passwordOf(1n).toString("hex"), "054cc74a37327db215e702e20c73f005");
   assert.equal(passwordOf(0x1000abcdef00001n).toString("hex"), "f51765ae67a7260385ecb221bc63056c");
 });
 
-test("a seed is a list of operations: always the same, of the asked length, and plain JSON that can be sent", () => {
+test("a seed deterministically generates enough operations, as encodable JSON", () => {
   for (const seed of [1, 2, 3]) {
     const steps = generate({ seed, ops: 1500 });
     assert.deepEqual(steps, generate({ seed, ops: 1500 }));
@@ -151,7 +151,7 @@ test("a seed is a list of operations: always the same, of the asked length, and 
   assert.notDeepEqual(generate({ seed: 1, ops: 50 }), generate({ seed: 2, ops: 50 }));
 });
 
-test("a long list has every operation that clients know, and every kind of step", () => {
+test("a long run contains every client operation and every kind of step", () => {
   const steps = generate({ seed: 7, ops: 20_000 });
   const calls = steps.flatMap((step) => step.calls ?? (step.kind === "call" ? [step] : []));
   const names = new Set(calls.map(({ name }) => name));
@@ -171,7 +171,7 @@ test("a long list has every operation that clients know, and every kind of step"
   ]);
 });
 
-test("watches are read from the words whatever the order in which they are told", () => {
+test("wchp output is parsed independently of its order", () => {
   const [left, right] = [apache, ours].map((server) => {
     const translator = new Translator();
     translator.arrival(connected(server));
@@ -183,7 +183,7 @@ test("watches are read from the words whatever the order in which they are told"
   assert.deepEqual(right, left);
 });
 
-test("every accepted difference is explained in docs/compatibility.md, and nothing else is", () => {
+test("docs/compatibility.md lists exactly the accepted differences", () => {
   const page = readFileSync(new URL("../../../docs/compatibility.md", import.meta.url), "utf8");
   const [, section = ""] = /^## Differences we mean\n(.*?)^## /ms.exec(page) ?? [];
   const explained = [...section.matchAll(/^\| `([a-z0-9-]+)` /gm)].map(([, name]) => name);

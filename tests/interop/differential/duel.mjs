@@ -1,4 +1,4 @@
-// One list of operations on two fresh servers, compared after every step and once more as a whole at the end.
+// Runs a list of operations on two fresh servers. Compares the results after each step, and the final state at the end.
 
 import { Comparer } from "./compare.mjs";
 import { contents, logOf } from "./final-state.mjs";
@@ -7,7 +7,7 @@ import { Player } from "./player.mjs";
 import { epilogue } from "./scenarios.mjs";
 import { start } from "./servers.mjs";
 
-/** Starts both servers; the JVM takes its time, so that the next pair is best asked for early. */
+/** Starts both servers. The JVM starts slowly, so callers should request the next pair early. */
 export async function startPair(names, settings) {
   const servers = await Promise.all(names.map((name) => start(name, settings)));
   return {
@@ -17,7 +17,7 @@ export async function startPair(names, settings) {
   };
 }
 
-/** A list of operations under way. */
+/** One run of a list of operations on both servers. */
 class Duel {
   #servers;
   #settings;
@@ -42,18 +42,18 @@ class Duel {
     return this.#difference;
   }
 
-  /** Plays steps up to the first difference. */
+  /** Executes steps until the first difference. */
   async play(steps, firstIndex = 0) {
     for (const [i, step] of steps.entries()) {
       const index = firstIndex + i;
       this.#judge(index, step, await Promise.all(this.#players.map((player) => player.play(step))));
       this.operations += weightOf(step);
-      this.#judge(index, { kind: "server ended" }, this.#servers.map(endOf));
+      this.#judge(index, { kind: "server exited" }, this.#servers.map(endOf));
       if (this.#difference) return;
     }
   }
 
-  /** Compares all that is left when the steps are done; the servers stop. */
+  /** Compares the final state and stops the servers. */
   async finish(index) {
     this.#judge(index, { kind: "last events" }, await Promise.all(this.#players.map((player) => player.finish())));
     await this.#judgeEach(index, (server, { translator }) => contents(server, translator, this.#settings));
@@ -87,7 +87,7 @@ class Duel {
   }
 }
 
-/** Nothing while it runs, otherwise its last words. */
+/** Returns the end of a server's output if it has exited, or an empty string. */
 const endOf = (server) => (server.hasExited ? server.output.slice(-3000) : "");
 
 /**

@@ -1,4 +1,4 @@
-// What is left when all operations are done: the tree, what the four-letter words say of it, the transaction log.
+// Reads a server's final state: the tree, the four-letter word responses and the transaction log.
 
 import { readLogs } from "../lib/data-dir.mjs";
 import { dumpTree } from "../lib/dump-tree.mjs";
@@ -6,11 +6,11 @@ import { In } from "../lib/jute.mjs";
 import * as words from "./words.mjs";
 
 /**
- * What a running server shows.
+ * Reads the state of a running server.
  * @param {import("../lib/server-process.mjs").ServerProcess} server
  * @param {import("./translate.mjs").Translator} translator
  * @param {import("./servers.mjs").Settings} [settings]
- * @returns {Promise<Record<string, any>>} by the name of the piece
+ * @returns {Promise<Record<string, any>>} each part of the state, by name
  */
 export async function contents(server, translator, { role = "standalone" } = {}) {
   const state = { tree: await tree(server, translator, role) };
@@ -21,15 +21,17 @@ export async function contents(server, translator, { role = "standalone" } = {})
   return state;
 }
 
-/** Without a quorum Apache's server takes every request that it has refused for one still to be answered. */
+/**
+ * Drops the outstanding request counts. Without a quorum, Apache counts every rejected request as outstanding forever.
+ */
 function forgetOutstanding(state) {
   for (const word of ["srvr", "stat"]) delete state[`word ${word}`].Outstanding;
   delete state["word mntr"].outstanding_requests;
 }
 
 /**
- * What a stopped server has logged, up to a zxid. A record with the zxid of the one before is counted, not compared.
- * @returns {Record<string, any>} by the name of the piece
+ * Reads a stopped server's log up to a zxid. Records that repeat the previous zxid are counted instead of compared.
+ * @returns {Record<string, any>} each part of the state, by name
  */
 export function logOf(dataDir, translator, lastZxid) {
   const records = log(dataDir, translator).filter(({ zxid }) => BigInt(zxid) <= lastZxid);
@@ -37,7 +39,7 @@ export function logOf(dataDir, translator, lastZxid) {
   return { log: unique, "repeated log records": records.length - unique.length };
 }
 
-/** A member of an ensemble has its own ports in /zookeeper/config. */
+/** Dumps the tree. In an ensemble it skips /zookeeper/config, which contains the server's ports. */
 async function tree(server, translator, role) {
   const skip = (path) => role !== "standalone" && path === "/zookeeper/config";
   const nodes = await dumpTree(server.port, { skip, readOnly: role === "reader" });
@@ -46,7 +48,10 @@ async function tree(server, translator, role) {
   );
 }
 
-/** The version and the digest of the tree at the end of a record; digests differ with the times in them. */
+/**
+ * Size of the digest version and tree digest at the end of a record. Digests include timestamps, so they are not
+ * compared.
+ */
 const digestBytes = 12;
 
 /** Session ids appear only in the header and in the owner of an ephemeral, times only in the header. */
@@ -65,6 +70,6 @@ function log(dataDir, translator) {
   });
 }
 
-/** The paths a closeSession deletes, which come in no particular order. */
+/** Returns the paths that a closeSession deletes, sorted because their order is unspecified. */
 const closedPaths = (body) =>
   body.length === 0 ? [] : new In(body).vector((each) => each.string()).sort((a, b) => (a < b ? -1 : 1));

@@ -1,5 +1,5 @@
-// One seed, one list of operations. The list depends on nothing but the seed and its length, so that any part of it
-// can be played again, also with pieces left out.
+// Generates a list of operations from a seed. The list depends only on the seed and the length, so any subset of it can
+// be replayed.
 
 import { openAcl } from "../lib/records.mjs";
 import { SeededRandom } from "./random.mjs";
@@ -7,9 +7,9 @@ import * as word from "./vocabulary.mjs";
 
 const slots = 5;
 
-// ---- the records of single requests; `options.quota` is false where the quota's subtree must be left alone
+// ---- Request fields. `options.quota` is false where the subtree with a quota must not be touched.
 
-/** Apache's server stops for good when the text in a quota's nodes is not one: there it gets a right one. */
+/** Invalid text in a quota node crashes Apache, so those nodes always get valid data. */
 function pathAndData(random, path) {
   if (typeof path !== "string" || !/zookeeper_(limits|stats)/.test(path)) return { path, data: word.data(random) };
   return { path, data: random.pick(word.limits) };
@@ -36,13 +36,13 @@ const createFlags = (random) =>
   ]);
 
 const create = (random, options) => createFields(random, options, createFlags(random));
-/** While a container with ephemeral flags is under way, Apache's server takes it for an ephemeral: not in bursts. */
+/** Apache treats an in-flight container with ephemeral flags as an ephemeral node, so bursts avoid that combination. */
 function createContainer(random, options) {
   const flags = random.chance(0.8) ? 4 : createFlags(random);
   return createFields(random, options, options?.quota === false && (flags === 1 || flags === 3) ? 4 : flags);
 }
 
-/** Apache's server stops for good on a ttl below 0 that comes with flags of no TTL node. */
+/** A negative TTL combined with non-TTL flags crashes Apache, so that combination is avoided. */
 function createTTL(random, options) {
   const fields = createFields(random, options, random.chance(0.85) ? random.pick([5, 6]) : createFlags(random));
   const ttl = word.ttl(random);
@@ -55,7 +55,7 @@ const setData = (random, options) => ({
   version: word.version(random),
 });
 
-/** The root keeps its open ACL, for the sake of everything else. */
+/** The root keeps its open ACL, so that the other operations remain possible. */
 function setACL(random, options) {
   const fields = { path: word.anyPath(random, options), acl: word.acl(random), version: word.version(random) };
   return fields.path === "/" || fields.path === "" ? { ...fields, path: "/a" } : fields;
@@ -93,10 +93,10 @@ const subReads = [
   [0.05, -11, nothing],
 ].map(([weight, op, make]) => [weight, { op, make }]);
 
-/** A null ACL in a multi stops Apache's decoder half way, and no zxid is taken then: no client sends that. */
+/** Avoids a null ACL in a multi. It aborts Apache's decoder without consuming a zxid, and no client sends it. */
 const subFields = (fields) => (fields.acl === null ? { ...fields, acl: [] } : fields);
 
-/** Parts that go well one after the other, on a node that the first of them makes; what is left of it may be nothing. */
+/** Generates multi operations that succeed in sequence on a node that the first one creates. The list may be empty. */
 function chain(random) {
   const parent = random.pick(["/a", "/b", "/c", "/日本"]);
   const path = `${parent}/m${random.int(0, 3)}`;
@@ -113,11 +113,13 @@ function chain(random) {
     { op: "delete", path, version: -1 },
     { op: make, ...fresh },
   ];
-  // Mostly all that go together; sometimes with holes, so that later parts miss what earlier ones would have done.
+  // Randomly drop operations, so that later ones sometimes lack a precondition.
   return parts.filter((_part, i) => (i === 4 ? random.chance(0.2) : random.chance(i === 0 ? 0.95 : 0.75)));
 }
 
-/** Half of the other multis stay on a few neighbouring paths, so that their parts depend on each other. */
+/**
+ * Generates a multi. Half of those that are not a `chain` use a few related paths, so that their operations interact.
+ */
 function multi(random, options) {
   if (random.chance(0.35)) return { ops: chain(random) };
   const near = random.chance(0.5) ? word.path(random, options) : undefined;
@@ -138,12 +140,12 @@ const multiRead = (random) => ({
   }),
 });
 
-/** Where watches are set Apache takes null for a path, or stumbles over it half way: no client sends that. */
+/** Watch requests avoid null paths. Apache either accepts them or fails midway, and no client sends them. */
 const noNull = { nulls: false };
 const somePaths = (random) => random.list(random.int(0, 4), () => word.anyPath(random, noNull));
 const setWatches = (random) => ({
   relativeZxid: word.zxid(random),
-  // A later list that is missing stops Apache half way.
+  // Only the first list may be null, because Apache fails midway on a later one.
   data: random.chance(0.03) ? null : somePaths(random),
   exist: somePaths(random),
   child: somePaths(random),
@@ -153,7 +155,7 @@ const setWatches2 = (random) => ({
   persistent: somePaths(random),
   persistentRecursive: somePaths(random),
 });
-/** Few enough that watches meet those who look for them. */
+/** Prefers a few fixed paths, so that checkWatches and removeWatches often find a watch. */
 const watchedPath = (random, options) =>
   random.chance(0.6) ? random.pick(["/", "/a", "/b", "/c", "/a/x"]) : word.anyPath(random, options);
 const addWatch = (random) => ({
@@ -174,7 +176,7 @@ const reconfig = (random) => ({
   curConfigId: random.pick([-1, 0, 7]),
 });
 
-/** Requests that are answered in order, so that many may be under way. */
+/** Requests that get their responses in order, and can therefore be pipelined. */
 const inOrder = [
   [14, "create", create],
   [6, "create2", create],
@@ -208,13 +210,13 @@ function call(random, options) {
   return { name, fields: make(random, options) };
 }
 
-// ---- operations: lists of one or a few steps
+// ---- Operations: lists of one or more steps.
 
 const oneCall = (random, slot) => [{ kind: "call", slot, ...call(random) }];
 
 /**
- * Several requests in one write. Two things depend on timing in Apache's server and stay out: what a quota says while
- * writes are under way, and the ACL that writes behind a setACL are checked against.
+ * Pipelines several requests in one write. It avoids two cases that depend on timing in Apache: quota usage while
+ * writes are in flight, and which ACL applies to writes that follow a setACL.
  */
 function burst(random, slot) {
   const calls = random.list(random.int(2, 12), () => call(random, { quota: false }));
@@ -225,7 +227,7 @@ function burst(random, slot) {
   return [{ kind: "burst", slot, calls: timeless }];
 }
 
-/** A request whose record is cut short, has bytes behind it, or is written over. */
+/** Generates a request that is truncated, has trailing bytes or is partly overwritten. */
 function damaged(random, slot) {
   const step = { kind: "call", slot, mayClose: true, ...call(random) };
   const other = call(random);
@@ -294,7 +296,7 @@ const renewal = (random) => ({
 
 const timeOut = (random) => (random.chance(0.3) ? random.pick([60_001, 100_000, 2_147_483_647]) : 60_000);
 
-/** Connections: new sessions, resumed ones, taken from another connection, refused, and tried again after that. */
+/** Connects with a new or resumed session, takes over another connection's session, or is rejected and retries. */
 function connect(random, slot) {
   const base = { kind: "connect", slot, ...renewal(random), timeOut: timeOut(random) };
   const wrong = random.pick([null, { hex: "" }, { hex: "00".repeat(16) }, { hex: "01".repeat(16) }, { hex: "0102" }]);
@@ -316,7 +318,7 @@ const expire = (random, slot) => [{ kind: "expire", slot, path: `/dying-${random
 
 const quotaRoots = ["/q", "/q", "/q/x"];
 
-/** The nodes that make a quota, in the order in which the shell makes them, sometimes incomplete; then its removal. */
+/** Creates a quota's nodes in zkCli's order, or updates, deletes or exercises a quota. */
 function quota(random, slot) {
   const root = `/zookeeper/quota${random.pick(quotaRoots)}`;
   const write = (name, fields) => ({ kind: "call", slot, name, fields });
@@ -342,7 +344,7 @@ function quota(random, slot) {
   ]);
 }
 
-/** A watch that is looked for, taken away, and looked for again, with something else in between. */
+/** Sets, checks and removes a watch, then checks it again. Another request may come in between. */
 function watched(random, slot) {
   const path = watchedPath(random, noNull);
   const [name, fields, type] = random.pick([
@@ -380,7 +382,7 @@ const everything = [
   [5, quota],
 ];
 
-/** What an operation counts for: the requests of a burst are operations of their own. */
+/** The number of operations in a step. Each request of a burst counts as one. */
 export const weightOf = (step) => (step.kind === "burst" ? step.calls.length : 1);
 
 const multiParts = new Set(["create", "create2", "createContainer", "createTTL", "delete", "setData", "check"]);
@@ -389,7 +391,7 @@ const isReadablePart = ({ op, path, flags = 0 }) =>
 const isReadableCall = ({ name, fields }) =>
   name !== "multi" || (!fields.unfinished && fields.ops.every(isReadablePart));
 
-/** The step without writes whose record cannot be read; undefined when nothing is left. */
+/** Removes writes that cannot be decoded from a step. Returns undefined if nothing is left. */
 function readable(step) {
   if (step.kind === "burst") {
     const calls = step.calls.filter(isReadableCall);
@@ -400,8 +402,9 @@ function readable(step) {
 }
 
 /**
- * @param {{seed: number, ops: number, isReadable?: boolean}} options at least `ops` operations; fewer with `isReadable`,
- *   which leaves out writes whose record cannot be read: after one a leader of Apache's answers no write any more
+ * Generates at least `ops` operations. `isReadable` then removes the writes that cannot be decoded, because an Apache
+ * leader stops responding to writes after receiving one.
+ * @param {{seed: number, ops: number, isReadable?: boolean}} options
  * @returns {import("./player.mjs").Operation[]}
  */
 export function generate({ seed, ops, isReadable = false }) {

@@ -1,8 +1,8 @@
-// The 16 bytes that a server gives out with a session id: java.util.Random seeded with id XOR 0xB3415C00.
 
 const mask48 = (1n << 48n) - 1n;
 const multiplier = 0x5deece66dn;
 
+/** Computes a session's 16-byte password as Apache does: java.util.Random seeded with the session ID XOR 0xB3415C00. */
 export function passwordOf(sessionId) {
   const password = Buffer.alloc(16);
   let state = (BigInt.asUintN(64, sessionId) ^ 0xb3415c00n ^ multiplier) & mask48;

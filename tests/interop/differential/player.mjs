@@ -1,5 +1,5 @@
-// Plays operations on one server, one at a time, over a handful of sessions, and tells what came back.
-// It decides nothing by itself: the same operations on a server that answers the same give the same observations.
+// Executes operations on one server, one at a time over a few sessions, and returns what the server sent. It is
+// deterministic: servers that behave the same produce the same results.
 
 import { decodeConnectResponse, encodeConnect } from "../lib/records.mjs";
 import { passwordOf } from "./password.mjs";
@@ -7,7 +7,7 @@ import { encodeCall } from "./requests.mjs";
 import { Translator } from "./translate.mjs";
 import { Wire } from "./wire.mjs";
 
-/** A session that outlives every run; nothing may expire while operations are compared. */
+/** Longer than any run, because no session may expire unexpectedly during a comparison. */
 const longTimeOutMs = 60_000;
 
 class Slot {
@@ -27,11 +27,11 @@ export class Player {
   #readOnly;
   #slots = new Map();
   #lastZxid = 0n;
-  /** zxids of transactions that delete several nodes in an order of the server's own choice */
+  /** The zxids of transactions that delete several nodes in an unspecified order. */
   #unorderedZxids = new Set();
   translator = new Translator();
 
-  /** @param {{readOnly?: boolean}} [options] what clients say unless a step says otherwise */
+  /** @param {{readOnly?: boolean}} [options] the default read-only flag of connect requests */
   constructor(port, { readOnly = false } = {}) {
     this.#port = port;
     this.#readOnly = readOnly;
@@ -39,7 +39,7 @@ export class Player {
 
   /**
    * @param {Operation} operation
-   * @returns {Promise<object[]>} what arrived, in order, each with the number of its slot
+   * @returns {Promise<object[]>} the messages received, in order, each with its slot number
    */
   async play(operation) {
     const slot = this.#slot(operation.slot);
@@ -54,12 +54,12 @@ export class Player {
     else if (operation.kind === "drop") await slot.wire?.drop();
     else if (operation.kind === "expire") await this.#expire(slot, operation);
     else if (operation.kind === "deleted") seen.push(...(await this.#deleted(slot, operation)));
-    else throw new Error(`no such kind of operation: ${operation.kind}`);
+    else throw new Error(`unknown kind of operation: ${operation.kind}`);
     seen.push(...this.#take(operation.slot));
     return seen;
   }
 
-  /** Everything still on its way, and the end of all connections; sessions stay. */
+  /** Pings every open connection and returns the messages that were still in flight. */
   async finish() {
     const seen = [];
     for (const [number, { wire }] of this.#slots) {
@@ -119,7 +119,7 @@ export class Player {
     else if (mayClose) await this.#probe(slot, calls.at(-1));
   }
 
-  /** Finds out whether the server has closed the connection behind its last answer. */
+  /** Detects whether the server closed the connection after its last response. */
   async #probe(slot, { closes = false }) {
     if (closes) await slot.wire.closes();
     if (slot.wire.closed) return;
@@ -128,15 +128,16 @@ export class Player {
     await slot.wire.answered();
   }
 
-  /** Bytes that are no frame with a request in it: the server is expected to close the connection. */
+  /** Sends bytes that are not a valid request frame. The server is expected to close the connection. */
   async #bytes(slot, { hex }) {
     slot.wire.sendBytes(Buffer.from(hex, "hex"));
     await slot.wire.ended();
   }
 
   /**
-   * A connection for a slot. The slot's old connection, and any other of the same session, must go.
-   * @param {{session?: "new" | "own" | "unknown" | {of: number}, passwd?: "right" | null | {hex: string}, keep?: boolean,
+   * Opens a connection for a slot. The slot's old connection and other connections of the same session must close.
+   * @param {{session?: "new" | "own" | "unknown" | {of: number}, passwd?: "right" | null | {hex: string}, keep?:
+   *   boolean,
    *   zxid?: "seen" | "zero" | "ahead", old?: boolean, readOnly?: boolean, timeOut?: number}} how
    */
   async #connect(slot, number, how) {
@@ -148,7 +149,7 @@ export class Player {
     }
     const { sessionId, passwd } = this.#credentials(slot, how);
     const rivals = sessionId === 0n ? [] : this.#openWires(sessionId);
-    // Apache's server ends the connection of a session's owner for a stranger who knows no more than its id.
+    // Apache closes the owner's connection even if the new connection has the wrong password, so close it first.
     for (const rival of how.passwd === undefined || how.passwd === "right" ? [] : rivals.splice(0)) {
       await rival.wire.drop();
       seen.push(...this.#take(rival.number));
@@ -195,14 +196,14 @@ export class Player {
     return { sessionId, passwd: passwd === null ? null : Buffer.from(passwd.hex, "hex") };
   }
 
-  /** Connections of a session, all of which its resumption elsewhere must close. */
+  /** Returns the open connections of a session. Resuming the session elsewhere must close all of them. */
   #openWires(sessionId) {
     return [...this.#slots]
       .filter(([, slot]) => slot.sessionId === sessionId && slot.wire !== undefined && !slot.wire.closed)
       .map(([number, { wire }]) => ({ number, wire }));
   }
 
-  /** Watches a node, does what makes the server delete it, and waits until it has. */
+  /** Watches a node, runs the steps that make the server delete it, and waits for the deletion. */
   async #deleted(slot, { path, by }) {
     await this.#calls(slot, [{ name: "exists", fields: { path, watch: true } }], false);
     const seen = [];
@@ -212,12 +213,12 @@ export class Player {
     return seen;
   }
 
-  /** A transaction may be told in several events: an answer comes behind all of them. */
+  /** Waits for all events of a transaction by sending a ping, whose response follows them. */
   #allEvents(slot) {
     return this.#probe(slot, {});
   }
 
-  /** A session with an ephemeral falls silent; another one waits for the node to go. */
+  /** Lets a session with an ephemeral node expire, while another session waits for the node's deletion. */
   async #expire(slot, { path }) {
     const dying = new Slot();
     const number = "dying";
@@ -237,7 +238,7 @@ export class Player {
   }
 }
 
-/** Puts neighbouring events of one such transaction into an order of ours. */
+/** Sorts adjacent events that belong to the same transaction, if its zxid is in `zxids`. */
 export function sortUnordered(arrivals, zxids) {
   const result = [];
   for (let at = 0; at < arrivals.length; ) {

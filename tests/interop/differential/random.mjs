@@ -1,6 +1,5 @@
-// Seeded randomness: the same seed gives the same operations on every machine and every version of Node.
 
-/** Small and good enough to spread operations: mulberry32. */
+/** A mulberry32 generator. The same seed gives the same values on every machine and Node.js version. */
 export class SeededRandom {
   #state;
 
@@ -40,7 +39,7 @@ export class SeededRandom {
     return weighted[0][1];
   }
 
-  /** `count` items, each made by `make`. */
+  /** Returns `count` items created by `make`. */
   list(count, make) {
     return Array.from({ length: count }, make);
   }

@@ -1,4 +1,4 @@
-// What a person needs to see of a difference: the steps that led to it, both answers, and how to see it again.
+// Formats a difference for humans: the preceding steps, both results, and the command that reproduces it.
 
 const limit = 1500;
 
@@ -7,7 +7,7 @@ const brief = (value) => {
   return text.length > limit ? `${text.slice(0, limit)}... (${text.length} characters)` : text;
 };
 
-/** The arrivals around the first one that differs; other values whole. */
+/** Returns the messages around the first one that differs. Other values are returned unchanged. */
 function around(answer, at) {
   if (!Array.isArray(answer)) return answer;
   const index = Number(at.split(".")[0]);
@@ -28,6 +28,6 @@ export function describe({ play: { name, steps, again }, names, difference, cont
   lines.push(`  at ${at}: ${names[0]} ${brief(left ?? null)}`, `  at ${at}: ${names[1]} ${brief(right ?? null)}`);
   lines.push(`  ${names[0]}: ${brief(around(answers[0], at))}`, `  ${names[1]}: ${brief(around(answers[1], at))}`);
   const command = `node tests/interop/differential/run.mjs ${again} --against ${names.join(",")}`;
-  lines.push(`  again:  ${command}`, `  shrink: ${command} --shrink`);
+  lines.push(`  replay: ${command}`, `  shrink: ${command} --shrink`);
   return lines.join("\n");
 }

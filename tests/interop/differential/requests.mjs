@@ -1,18 +1,18 @@
-// From an operation as plain JSON to the bytes of its frame. What JSON cannot say is written as an object: `{hex: "ff"}`
-// is a string or buffer of any bytes, `{repeat: "x", times: 9}` a long one, `{zxidBack: 5}` the last zxid seen minus 5.
-// 64-bit numbers beyond 2^53 are decimal strings.
+// Encodes an operation from its JSON form. Placeholders stand for values that JSON cannot hold: `{hex: "ff"}` is raw
+// bytes, `{repeat: "x", times: 9}` is a long string, and `{zxidBack: 5}` is the last seen zxid minus 5. Numbers above
+// 2^53 are decimal strings.
 
 import { Out } from "../lib/jute.mjs";
 import { op as opCodes, requests } from "../lib/records.mjs";
 
-/** Strings may be raw bytes here, because a bad string is a thing to test. */
+/** Accepts raw bytes as a string, so that invalid UTF-8 can be sent. */
 class AnyOut extends Out {
   string(value) {
     return Buffer.isBuffer(value) ? this.buffer(value) : super.string(value);
   }
 }
 
-/** Replaces the objects that stand for what JSON cannot hold. */
+/** Replaces the placeholders with their values. */
 function revive(value, lastZxid) {
   if (Array.isArray(value)) return value.map((each) => revive(each, lastZxid));
   if (value === null || typeof value !== "object") return value;
@@ -37,18 +37,18 @@ function writeBody(out, name, fields) {
   else requests[name]?.(out, fields);
 }
 
-/** What xid a call goes out with when the operation does not say. */
+/** The reserved xids, used unless the operation specifies one. */
 const specialXids = { ping: -2, auth: -4, setWatches: -8, setWatches2: -8 };
 
 /**
  * @typedef {object} Call
- * @property {string | number} name an op name, or a bare op code
- * @property {string | number} [as] whose record the body is, when not the op's own
+ * @property {string | number} name an op name or a numeric op code
+ * @property {string | number} [as] encode the body as this op instead
  * @property {object} [fields]
  * @property {number} [xid]
- * @property {number} [cut] this many bytes are missing at the end of the frame
- * @property {string} [extra] hex of bytes behind the record
- * @property {{at: number, hex: string}} [patch] bytes written over the body, `at` counted from behind the header
+ * @property {number} [cut] number of bytes to remove from the end of the frame
+ * @property {string} [extra] bytes to append, in hex
+ * @property {{at: number, hex: string}} [patch] bytes to overwrite, at an offset from the start of the body
  */
 
 /**

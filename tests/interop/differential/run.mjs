@@ -1,5 +1,6 @@
-// `node tests/interop/differential/run.mjs --seeds 50 --ops 2000`: the same operations to Apache's server and to ours, and
-// every answer, event, node, four-letter word and log record compared. Exit code 0 if all differences are accepted.
+// The differential test: `node tests/interop/differential/run.mjs --seeds 50 --ops 2000`. Sends the same operations to
+// Apache and Vivarium, and compares every response, event, node, four-letter word and log record. Exits with 0 if all
+// differences are accepted ones.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,15 +15,15 @@ import { serverNames } from "./servers.mjs";
 import { shrink } from "./shrink.mjs";
 
 const usage = `usage: node tests/interop/differential/run.mjs [--seeds N] [--seed N] [--ops N] [--against A,B] [--shrink]
-  --seeds N      how many seeds, from --seed on (default 50 and the scenarios; 1 with --seed)
-  --seed N       the first seed (default 1)
-  --ops N        operations of each seed (default 2000)
-  --against A,B  which servers, of ${serverNames.join(", ")} (default apache,vivarium)
-  --scenario S   only one list written by hand: ${scenarios.map(({ name }) => name).join(", ")}
-  --steps FILE   play a list of steps that --shrink has written instead
-  --shrink       leave out steps while the first difference persists, and write the rest to a file
-  --verbose      a line for every list
-  --strict       also fail when an accepted difference was never met`;
+  --seeds N      number of seeds (default: 50 plus the scenarios, or 1 with --seed)
+  --seed N       first seed (default: 1)
+  --ops N        operations per seed (default: 2000)
+  --against A,B  two servers out of ${serverNames.join(", ")} (default: apache,vivarium)
+  --scenario S   run one hand-written scenario: ${scenarios.map(({ name }) => name).join(", ")}
+  --steps FILE   replay the steps that --shrink wrote
+  --shrink       minimize the steps that reproduce the first difference, and write them to a file
+  --verbose      print a line for each seed and scenario
+  --strict       also fail if an accepted difference never occurred`;
 
 const { values } = parseArgs({
   options: {
@@ -45,13 +46,12 @@ if (values.help) {
 
 const names = values.against.split(",");
 if (names.length !== 2 || names.some((name) => !serverNames.includes(name))) {
-  throw new Error(`--against ${values.against}: write two of ${serverNames.join(", ")}`);
+  throw new Error(`--against ${values.against}: expected two of ${serverNames.join(", ")}`);
 }
 
 /**
- * On every fifth seed the servers have only the features that are on by default, on every other fifth they lead an
- * ensemble of one whose sessions are local until they have an ephemeral, and on every tenth they have no quorum and serve
- * who only reads.
+ * Varies the server mode by seed. One seed in five uses only the default features. One in five runs the leader of a
+ * one-server ensemble with upgradable local sessions. One in ten runs a read-only server without a quorum.
  */
 function settingsOf(seed) {
   if (seed % 5 === 3) return { role: "leader", config: upgrading };
@@ -60,8 +60,9 @@ function settingsOf(seed) {
 }
 
 /**
- * Without a quorum Apache's server answers a refused write before the reads in front of it, and does not count it as a
- * connection's last request: there one comes at a time, and a read is the last.
+ * Generates the steps of a seed. For a read-only server, bursts are split up and each connection ends with a read.
+ * Apache responds to a rejected write ahead of earlier reads there, and does not record it as the connection's last
+ * request.
  */
 function stepsOf(seed, ops) {
   const { role } = settingsOf(seed);
@@ -74,7 +75,7 @@ function stepsOf(seed, ops) {
 }
 
 /**
- * What is to be played: the scenarios and the seeds, or what the options pick.
+ * Returns the workloads that the options select. The default is all scenarios and seeds.
  * @returns {{name: string, steps: object[], settings?: object, retries?: number, again: string}[]}
  */
 function plays() {
@@ -120,7 +121,7 @@ async function failed(play, difference) {
 }
 
 async function playAgain({ name, steps, settings }) {
-  console.log(`${name}: a difference, which may be one of timing; once more`);
+  console.log(`${name}: found a difference that may depend on timing; retrying`);
   const pair = await startPair(names, settings);
   try {
     return await duel({ steps, pair, comparer });
@@ -150,7 +151,7 @@ for (const [i, play] of list.entries()) {
 const seconds = ((Date.now() - startedMs) / 1000).toFixed(0);
 const unmet = [...comparer.met].filter(([, count]) => count === 0).map(([name]) => name);
 for (const [name, count] of comparer.met) if (count > 0) console.log(`  accepted: ${name} ${count} times`);
-if (unmet.length > 0) console.log(`  never met: ${unmet.join(", ")}`);
+if (unmet.length > 0) console.log(`  never occurred: ${unmet.join(", ")}`);
 for (const [signature, count] of differences) console.log(`  DIFFERENT in ${count}: ${signature}`);
 const verdict = differences.size === 0 ? "no unexplained difference" : `${differences.size} kinds of difference`;
 console.log(

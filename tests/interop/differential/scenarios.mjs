@@ -1,13 +1,14 @@
-// Written by hand: what a random list cannot wait for, or what would set the zxids of the two servers apart.
+// Hand-written scenarios for cases that random operations cannot cover, because they need waiting or would make the
+// servers' zxids diverge.
 
 import { openAcl } from "../lib/records.mjs";
 
 const call = (slot, name, fields, more = {}) => ({ kind: "call", slot, name, fields, ...more });
 
 /**
- * The server's own deletion of containers and TTL nodes; a node is watched before it becomes one to be deleted. On a
- * busy machine Apache's timer catches up with several rounds at once, which ask twice for one deletion and take a zxid
- * each: hence the retries.
+ * The server deletes empty containers and expired TTL nodes. Each node is watched before it becomes eligible. The
+ * scenario is retried because, on a busy machine, Apache's timer can fire several times in a row and spend two zxids on
+ * one deletion.
  */
 const reaper = {
   name: "reaper",
@@ -36,7 +37,7 @@ const reaper = {
   ],
 };
 
-/** What a session's end does to everything that hangs on it, with several watchers. */
+/** Sessions with ephemeral nodes close or expire while several other sessions watch. */
 const endings = {
   name: "endings",
   steps: [
@@ -53,12 +54,12 @@ const endings = {
 };
 
 const part = (path, flags) => ({ op: "create", path, data: null, flags });
-/** Before the first transaction of an epoch the zxids in a leader's answers differ. */
+/** An initial write, because the leaders report different zxids until the first transaction of an epoch. */
 export const beginning = [call(0, "create", { path: "/beginning" })];
 
 export const upgrading = { localSessionsEnabled: true, localSessionsUpgradingEnabled: true };
 
-/** What a session may do that only its server knows, and what it may not. */
+/** Operations that a local session may and may not perform. */
 const localSteps = [
   call(0, "create", { path: "/a" }),
   call(0, "setData", { path: "/a", data: "x" }),
@@ -93,10 +94,10 @@ const sessionUpgrades = {
   config: upgrading,
   steps: [...localSteps, { kind: "expire", slot: 0, path: "/dying" }],
 };
-/** There they change nothing. */
+/** The local session settings have no effect on a standalone server. */
 const localStandalone = { name: "local-standalone", config: upgrading, steps: localSteps };
 
-/** A server without a quorum: for readers, and for nobody else. Apache's begins no session there without local ones. */
+/** A read-only server without a quorum. Apache creates sessions in that state only if local sessions are enabled. */
 export const readOnly = {
   role: "reader",
   config: { localSessionsEnabled: true },
@@ -143,7 +144,10 @@ const reader = {
 
 export const scenarios = [reaper, endings, localSessions, sessionUpgrades, localStandalone, reader];
 
-/** Sent last, each by a connection of its own: Apache's server carries these out, and from here on the zxids differ. */
+/**
+ * Internal requests that Apache executes and Vivarium rejects. They go last, on separate connections, because the zxids
+ * diverge afterwards.
+ */
 export const epilogue = [
   call("epilogue 1", "deleteContainer", { path: "/none" }, { mayClose: true, closes: true }),
   call("epilogue 2", "createSession", { timeOut: 60_000 }, { xid: 0, mayClose: true, closes: true }),

@@ -1,4 +1,4 @@
-// The two servers, each in an empty directory in memory and with the same settings.
+// Starts the two servers with identical settings, each in an empty directory on tmpfs.
 
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,19 +21,19 @@ const config = {
   preAllocSize: 64,
 };
 
-/** Nothing that happens by itself, except the expiry of sessions that ask for it. */
+/** Disables background writes, except for session expiry. */
 const plain = { ...superProperties, "zookeeper.forceSync": "no", "znode.container.checkIntervalMs": 3_600_000 };
 
 const features = { "zookeeper.extendedTypesEnabled": "true", "zookeeper.enforceQuota": "true" };
 
-/** What a member of an ensemble has beyond that; only the first of its `members` ever starts. */
+/** Returns the zoo.cfg settings of an ensemble. Only the first of its `members` is ever started. */
 async function ensembleConfig(members) {
   const lines = {};
   for (let id = 1; id <= members; id++) lines[`server.${id}`] = `127.0.0.1:${await freePort()}:${await freePort()}`;
   return { standaloneEnabled: false, initLimit: 20, syncLimit: 10, ...lines };
 }
 
-/** A data directory with a little in it, the same for both servers; made once. */
+/** A small data directory that is created once and copied for both servers. */
 let known;
 
 async function knownData() {
@@ -70,11 +70,11 @@ async function launch(name, { config: more = {}, properties = {}, data }) {
 
 /**
  * @typedef {object} Settings
- * @property {boolean} [isPlain] features that are off by default stay off
+ * @property {boolean} [isPlain] enable only the default features
  * @property {Record<string, string | number>} [properties]
- * @property {Record<string, string | number | boolean>} [config] further lines of zoo.cfg
- * @property {"standalone" | "leader" | "reader"} [role] a leader has no followers; a reader has found no leader, and
- *   serves what `knownData` holds to clients that only read. Default standalone.
+ * @property {Record<string, string | number | boolean>} [config] additional zoo.cfg settings
+ * @property {"standalone" | "leader" | "reader"} [role] A leader has no followers. A reader has no quorum and serves
+ *   `knownData` to read-only clients. The default is standalone.
  */
 
 /**

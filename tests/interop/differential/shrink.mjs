@@ -1,10 +1,11 @@
-// Leaves out steps while the difference persists, so that a person has few to read.
+// Minimizes a failing list of steps by removing steps for as long as the difference still occurs.
 
 import { duel, startPair } from "./duel.mjs";
 
 /**
- * @param {{steps: object[], names: string[], settings?: object, difference: {index: number, signature: string}, trials?: number,
- *   log?: (line: string) => void}} options `trials` bounds how often both servers are started
+ * @param {{steps: object[], names: string[], settings?: object, difference: {index: number, signature: string},
+ *   maxRuns?: number,
+ *   log?: (line: string) => void}} options `maxRuns` limits how often the servers are started
  * @returns {Promise<{steps: object[], difference: any}>}
  */
 export async function shrink({ steps, names, settings, difference, trials = 60, log = () => {} }) {
@@ -40,7 +41,7 @@ export async function shrink({ steps, names, settings, difference, trials = 60, 
   return best;
 }
 
-/** The same kind of difference; numbers in it may move when steps are left out. */
+/** Whether two differences are of the same kind. Numbers are ignored, because they shift when steps are removed. */
 const similar = (a, b) =>
   a.step.kind === b.step.kind && a.step.name === b.step.name && withoutNumbers(a.at) === withoutNumbers(b.at);
 const withoutNumbers = (text) => text.replaceAll(/\d+/g, "n");

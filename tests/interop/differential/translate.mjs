@@ -1,14 +1,14 @@
-// What two right servers may answer differently is translated here into what must be equal:
-//  - session ids become their distance from the server's first one, passwords whether they belong to their session;
-//  - clock times become whether a time is there, after checking that one zxid always comes with one time;
-//  - children, ephemerals and the identities of whoAmI are sorted, because their order has no meaning;
-// All the rest stays as it came, down to bytes that nobody asked for.
+// Normalizes the values in which two correct servers may differ:
+// - A session ID becomes its offset from the server's first one. A password becomes whether it matches its session.
+// - A timestamp becomes whether it is set, after a check that each zxid always has the same timestamp.
+// - Children, ephemeral nodes and whoAmI identities are sorted, because their order is unspecified.
+// Everything else is compared unchanged, including trailing bytes.
 
 import { In } from "../lib/jute.mjs";
 import { readWatcherEvent, responses } from "../lib/records.mjs";
 import { passwordOf } from "./password.mjs";
 
-/** Keeps a string that is not UTF-8 apart from the one that would replace it. */
+/** Keeps invalid UTF-8 distinguishable from replacement characters. */
 class ExactIn extends In {
   string() {
     const bytes = this.buffer();
@@ -18,9 +18,9 @@ class ExactIn extends In {
   }
 }
 
-/** Lists in which order has no meaning. */
+/** Lists whose order is unspecified. */
 const unordered = new Set(["children", "ephemerals", "clientInfo"]);
-/** In /zookeeper/config; each server has its own. */
+/** Matches the ports in /zookeeper/config, which differ between the servers. */
 const quorumPorts = /^(server\.\d=[\d.]+):\d+:\d+/gm;
 const asText = (value) => (typeof value === "string" ? value : JSON.stringify(value));
 const byText = (a, b) => (asText(a) < asText(b) ? -1 : 1);
@@ -29,7 +29,7 @@ export class Translator {
   #firstSession;
   #timeOfZxid = new Map([["0", "0"]]);
 
-  /** The name of a session that is the same on both servers. */
+  /** Returns a name for a session that is the same on both servers. */
   session(id) {
     const value = BigInt.asIntN(64, BigInt(id));
     if (value === 0n) return "none";
@@ -38,7 +38,7 @@ export class Translator {
     return `0x${BigInt.asUintN(64, value).toString(16)}`;
   }
 
-  /** The id of a session that was never given out. */
+  /** Returns a session ID that the server has never issued. */
   unknownSession() {
     return (this.#firstSession ?? 1n) + 500_000n;
   }
@@ -57,7 +57,7 @@ export class Translator {
 
   #time(zxid, time) {
     const [key, value] = [String(zxid), String(time)];
-    // A member of an ensemble writes /zookeeper/config by itself when it begins to serve.
+    // An ensemble member writes /zookeeper/config without a transaction when it starts serving.
     if (key === "0" && value !== "0") return "at the start";
     const known = this.#timeOfZxid.get(key);
     if (known === undefined) this.#timeOfZxid.set(key, value);
@@ -65,7 +65,7 @@ export class Translator {
     return value === "0" ? "never" : "then";
   }
 
-  /** Any decoded value. */
+  /** Normalizes any decoded value. */
   value(value, key) {
     if (typeof value === "bigint") return String(value);
     if (Buffer.isBuffer(value)) {
@@ -82,7 +82,7 @@ export class Translator {
     );
   }
 
-  /** One arrival of a `Wire`. */
+  /** Normalizes a message received by a `Connection`. */
   arrival({ kind, name, payload }) {
     if (kind === "connect") return { kind, ...this.#connectResponse(payload) };
     if (kind === "reply") return { kind, name, ...this.#reply(name, payload) };
@@ -94,7 +94,7 @@ export class Translator {
   #reply(name, payload) {
     const input = new ExactIn(payload);
     const header = { xid: input.int(), zxid: String(input.long()), err: input.int() };
-    // A refused multiRead comes with the results that it had until then.
+    // A rejected multiRead includes the results computed before the error.
     if (input.left === 0 && header.err !== 0) return header;
     if (responses[name] === undefined) return { ...header, body: input.bytes.toString("hex", 16) };
     try {

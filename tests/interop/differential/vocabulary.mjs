@@ -1,4 +1,5 @@
-// The words operations are made of: few paths, so that operations meet, and every kind of wrong one.
+// Generators for request arguments. There are few valid paths, so that operations interact, and many kinds of invalid
+// value.
 
 import { digestId, superUser } from "../lib/dump-tree.mjs";
 import { openAcl } from "../lib/records.mjs";
@@ -18,7 +19,7 @@ function name(random) {
   return random.chance(0.05) ? random.pick(["ż", "e", "long-name-".repeat(8)]) : random.pick(letters);
 }
 
-/** Paths that some operation or other has to refuse; `{hex}` is a string that is not UTF-8. */
+/** Paths that at least one operation must reject. `{hex}` is a string that is not valid UTF-8. */
 const strangePaths = [
   "",
   "a",
@@ -64,14 +65,14 @@ export const specialPaths = [
   "/zookeeper/quota/q/zookeeper_stats",
 ];
 
-/** A path for a request: mostly a good one, else a strange or a special one. */
+/** Returns a path that is usually valid, and occasionally invalid or reserved. */
 export function anyPath(random, { nulls = true, ...options } = {}) {
   if (random.chance(0.04)) return random.pick(strangePaths) ?? (nulls ? null : "");
   if (random.chance(0.05)) return random.pick(specialPaths);
   return path(random, options);
 }
 
-/** The path of a sequential node: often a prefix, sometimes a directory with its slash. */
+/** Returns a path for a sequential node: usually a prefix, sometimes a parent with a trailing slash. */
 export function sequentialPath(random, options) {
   const base = anyPath(random, options);
   if (typeof base !== "string" || random.chance(0.3)) return base;
@@ -81,7 +82,7 @@ export function sequentialPath(random, options) {
 const alice = "alice:secret";
 const bob = "bob:wonder";
 
-/** What `auth` is given: scheme, data, and whether a server may refuse it. */
+/** Valid arguments for `auth`. */
 export const credentials = [
   { scheme: "digest", auth: alice },
   { scheme: "digest", auth: alice },
@@ -176,7 +177,7 @@ const badAcls = [
   [...openAcl, { perms: 31, scheme: "nothing", id: "x" }],
 ];
 
-/** Most nodes are open, or the test would soon see nothing but NOAUTH. */
+/** Returns the open ACL most of the time. Otherwise nearly every request would soon fail with NOAUTH. */
 export function acl(random) {
   if (random.chance(0.78)) return openAcl;
   return random.pick(random.chance(0.75) ? someAcls : badAcls);
@@ -204,7 +205,7 @@ export const zxid = (random) =>
     [1, Number.MAX_SAFE_INTEGER],
   ]);
 
-/** Texts of a quota's limits, as clients of different ages write them. */
+/** Quota limits in the formats of old and new clients. */
 export const limits = [
   "count=5,bytes=-1",
   "count=-1,bytes=40",

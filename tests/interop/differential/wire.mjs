@@ -1,12 +1,12 @@
-// One connection that keeps everything in the order in which it arrived. It understands frames and nothing more.
 
 import { connect } from "node:net";
 
 const silenceMs = 10_000;
 
 /**
- * What arrives: `{kind: "connect", payload}`, `{kind: "event", payload}`, `{kind: "reply", xid, name, payload}`,
- * `{kind: "stray", payload}` (a reply nobody waits for), `{kind: "closed"}` and `{kind: "silence"}`.
+ * A client connection that records frames in arrival order without decoding their bodies. A message is one of `{kind:
+ * "connect", payload}`, `{kind: "event", payload}`, `{kind: "reply", xid, name, payload}`, `{kind: "stray", payload}`
+ * (an unexpected reply), `{kind: "closed"}` and `{kind: "silence"}` (a timeout).
  */
 export class Wire {
   #socket;
@@ -25,7 +25,9 @@ export class Wire {
     this.#socket.on("close", () => this.#close());
   }
 
-  /** Writes frames with one write. `expected` has one entry per reply to wait for; name "connect" has no header. */
+  /**
+   * Sends frames in a single write. `expected` has one entry per reply to wait for. A "connect" reply has no header.
+   */
   send(payloads, expected) {
     this.#pending.push(...expected);
     const frames = payloads.flatMap((payload) => {
@@ -40,12 +42,12 @@ export class Wire {
     if (!this.closed) this.#socket.write(bytes);
   }
 
-  /** Resolves when every expected reply is there, or the connection has ended, or nothing came for a long time. */
+  /** Resolves when all expected replies have arrived, the connection closes, or the wait times out. */
   answered() {
     return this.#wait(() => this.#pending.length === 0);
   }
 
-  /** Gives the server a moment to close a connection, if that is what it is about to do. */
+  /** Waits briefly in case the server is about to close the connection. */
   closes(timeoutMs = 300) {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, timeoutMs);
@@ -58,19 +60,21 @@ export class Wire {
     });
   }
 
-  /** Resolves when the server has closed the connection, or nothing came for a long time. */
+  /** Resolves when the server closes the connection or the wait times out. */
   ended(timeoutMs = silenceMs) {
     return this.#wait(() => false, timeoutMs);
   }
 
-  /** The first event that matches, which stays among the arrivals; undefined if the connection ends or nothing comes. */
+  /**
+   * Waits for a matching event without consuming it. Returns undefined if the connection closes or the wait times out.
+   */
   async event(matches) {
     const find = () => this.#arrivals.find(({ kind, payload }) => kind === "event" && matches(payload))?.payload;
     await this.#wait(() => find() !== undefined);
     return find();
   }
 
-  /** Says goodbye without words, and waits until the server has noticed. */
+  /** Half-closes the connection without closing the session, and waits for the server to close its side. */
   async drop() {
     this.#socket.end();
     await this.ended();
@@ -80,7 +84,7 @@ export class Wire {
     this.#socket.destroy();
   }
 
-  /** Everything that arrived since the last time. */
+  /** Returns the messages received since the last call. */
   take() {
     return this.#arrivals.splice(0);
   }

@@ -1,10 +1,10 @@
-// The four-letter words, read into what two right servers agree on: identities of sessions and watches, counts of
-// nodes and connections, settings, and the shape of everything else. Times, sizes and speeds are left out.
+// Parses four-letter word responses into what two correct servers agree on: sessions, watches, node and connection
+// counts, settings, and the format of the rest. Times, sizes and rates are dropped.
 
 const lines = (text) => text.split("\n").filter((line) => line !== "");
 const sorted = (list) => [...list].sort((a, b) => (a < b ? -1 : 1));
 
-/** `key<separator>value` lines; those whose key matches `vague` keep only their key. */
+/** Parses `key<separator>value` lines. The values of keys that match `ignored` are dropped. */
 function pairs(text, separator, vague = /^$/) {
   return Object.fromEntries(
     lines(text).map((line) => {
@@ -19,14 +19,14 @@ function pairs(text, separator, vague = /^$/) {
 const withControlCharacters = (text) =>
   text.replace(/\\u([0-9a-f]{4})/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
 
-/** Lines without indent, each with the indented ones behind it. */
+/** Parses unindented heading lines, each followed by indented items. */
 function blocks(text, nameOfHead, nameOfItem) {
   const result = {};
   let items = [];
   const all = withControlCharacters(text).split("\n");
   for (const [i, line] of all.entries()) {
     if (line.startsWith("\t")) items.push(nameOfItem(line.slice(1)));
-    // An empty line is the end, or a path: "" can be watched.
+    // An empty line either ends the output or is the path "", which can be watched.
     else if (line !== "" || all[i + 1]?.startsWith("\t")) {
       items = [];
       result[nameOfHead(line)] = items;
@@ -42,7 +42,7 @@ function srvr(text) {
   return pairs(text, ": ", /^(Zookeeper version|Latency min\/avg\/max|Received|Sent)$/);
 }
 
-/** Sessions, their ephemerals, and connections by session; the times are left out, and with them the grouping. */
+/** Parses sessions, their ephemeral nodes and connections. Expiry times and the grouping by them are dropped. */
 function dump(text, translator) {
   const [sessions, ephemerals, connections] = text.split(/^ephemeral nodes dump:\n|^Connections dump:\n/m);
   const shape = lines(text).map((line) =>
@@ -65,7 +65,7 @@ const dated = (line) =>
 const hexIds = (text, translator) => [...text.matchAll(/0x[0-9a-f]+/g)].map(([id]) => translator.session(BigInt(id)));
 const idOf = (text, translator) => translator.session(BigInt(text.replace(":", "")));
 
-/** One line per connection; the one that asks has no session. */
+/** Parses one line per connection. The connection that sent `cons` has no session. */
 function cons(text, translator) {
   const result = lines(text).map((line) => {
     const fields = pairs(
@@ -82,7 +82,7 @@ function cons(text, translator) {
   return result.sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
 }
 
-/** The figures of `mntr` that say what is in the server; Apache has some two hundred more about its inner life. */
+/** Parses the `mntr` metrics that describe the server's state. Apache's roughly 200 internal metrics are ignored. */
 function mntr(text) {
   const all = pairs(text, "\t");
   const names = [

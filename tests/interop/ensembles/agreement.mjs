@@ -1,4 +1,4 @@
-// Whether all members of an ensemble at rest show the same: trees with every Stat, digests, sessions, ephemeral nodes.
+// Checks that all members of an idle ensemble have the same tree, Stats, digests, sessions and ephemeral nodes.
 
 import { compareTrees, dumpTree } from "../lib/dump-tree.mjs";
 import { until } from "../lib/net.mjs";
@@ -6,13 +6,13 @@ import { RawClient } from "../lib/raw-client.mjs";
 
 const DIGEST_INTERVAL = 128;
 
-/** Each server makes this node for itself, with its own time in it; only the text is the ensemble's. */
+/** Each server creates this node locally with its own timestamps, so only the data is compared. */
 const configPath = "/zookeeper/config";
 
-/** Resolves when all have processed what `port`'s server had when it was asked. */
+/** Resolves when all members have caught up with the server at `port`. */
 async function caughtUp(members, port) {
   const client = await RawClient.connect({ port, timeOut: 10_000 });
-  // Digests are remembered at every 128th zxid: so many writes make every member remember one from now.
+  // Servers record a digest every 128 zxids, so this many writes make every member record a new one.
   const writes = Array.from({ length: DIGEST_INTERVAL + 1 }, () =>
     client.ask("setData", { path: "/", data: "settled" }),
   );
@@ -62,7 +62,7 @@ async function compareDigests(members, since) {
 
 const figure = (text, name) => new RegExp(`^${name}\\t(.*)$`, "m").exec(text)?.[1];
 
-/** Owners and paths of the ephemeral nodes, from `dump`. */
+/** Parses the owners and paths of the ephemeral nodes from `dump`. */
 function ephemeralsOf(text) {
   const [, part = ""] = /^Sessions with Ephemerals[^\n]*\n([\s\S]*?)^Connections dump/m.exec(text) ?? [];
   const byOwner = part.split(/^(?=0x)/m).map((entry) => entry.trim().split(/\s+/).sort().join(" "));
@@ -95,8 +95,9 @@ async function mismatches(members) {
 }
 
 /**
- * @param {import("../lib/ensemble.mjs").Ensemble} ensemble nobody writes to it now
- * @returns {Promise<{tree: object, wrong: Record<string, string[]>}>} the tree of all, and by what was looked at, what is not alike
+ * @param {import("../lib/ensemble.mjs").Ensemble} ensemble must not be receiving writes
+ * @returns {Promise<{tree: object, problems: Record<string, string[]>}>} the first member's tree, and the differences
+ *   by category
  */
 export async function compareMembers(ensemble) {
   const { members } = ensemble;

@@ -1,5 +1,5 @@
-// Real cables cut between real servers of both kinds, each in a network namespace of its own, under load. Clients still
-// reach every server: one that has lost the others must serve nobody, and must not have answered from the past.
+// Network partitions in a mixed ensemble under load, with each server in its own network namespace. Clients can still
+// reach every server. A partitioned server must stop serving, and must not return stale data after a sync.
 
 import { Namespaces, whyNoNamespaces } from "../lib/namespaces.mjs";
 import { until } from "../lib/net.mjs";
@@ -7,7 +7,7 @@ import { ran, Trial } from "./trial.mjs";
 
 const kinds = ["vivarium", "vivarium", "apache"];
 const sids = [1, 2, 3];
-/** Silence is noticed within a second; a server that was elected and cannot be reached is given up within four. */
+/** A silent peer is detected within one second, and an unreachable new leader is abandoned within four. */
 const config = { tickTime: 250, syncLimit: 4, initLimit: 16, clientPortAddress: "0.0.0.0" };
 
 const both = (action) => (net, leader, others) => Promise.all(others.map((other) => action(net, leader, other)));
@@ -17,42 +17,42 @@ const isolated = {
 };
 
 /**
- * What is done to whom; who then serves nobody: the leader, or a follower while the leader stays.
+ * The partitions. `loses` is the server that must stop serving: the leader, or a follower while the leader stays.
  * @type {{title: string, leader: string, loses: "leader" | "follower", cut: Function, heal: Function}[]}
  */
 const cuts = [
-  { title: "the leader is cut off", leader: "vivarium", loses: "leader", ...isolated },
-  { title: "the leader is cut off", leader: "apache", loses: "leader", ...isolated },
+  { title: "the leader is isolated", leader: "vivarium", loses: "leader", ...isolated },
+  { title: "the leader is isolated", leader: "apache", loses: "leader", ...isolated },
   {
-    title: "nothing the leader sends arrives",
+    title: "packets from the leader are dropped",
     leader: "vivarium",
     loses: "leader",
     cut: both((net, leader, other) => net.block(leader.sid, other.sid)),
     heal: both((net, leader, other) => net.unblock(leader.sid, other.sid)),
   },
   {
-    title: "nothing arrives at the leader",
+    title: "packets to the leader are dropped",
     leader: "apache",
     loses: "leader",
     cut: both((net, leader, other) => net.block(other.sid, leader.sid)),
     heal: both((net, leader, other) => net.unblock(other.sid, leader.sid)),
   },
   {
-    title: "nothing arrives at the leader",
+    title: "packets to the leader are dropped",
     leader: "vivarium",
     loses: "leader",
     cut: both((net, leader, other) => net.block(other.sid, leader.sid)),
     heal: both((net, leader, other) => net.unblock(other.sid, leader.sid)),
   },
   {
-    title: "a follower is cut off",
+    title: "a follower is isolated",
     leader: "vivarium",
     loses: "follower",
     cut: (net, _, [follower]) => isolated.cut(net, follower),
     heal: (net, _, [follower]) => isolated.heal(net, follower),
   },
   {
-    title: "the leader reaches only one of two",
+    title: "the leader reaches only one follower",
     leader: "vivarium",
     loses: "follower",
     cut: (net, { sid }, [{ sid: other }]) => Promise.all([net.block(sid, other), net.block(other, sid)]),
@@ -67,9 +67,9 @@ async function cutAndHeal(trial, net, { loses, cut, heal }) {
   trial.mayBeDeposed = leader;
   await cut(net, leader, others);
   try {
-    await until(`server ${loser.sid} to serve nobody`, async () => (await loser.mode()) === undefined);
+    await until(`server ${loser.sid} to stop serving`, async () => (await loser.mode()) === undefined);
     const leads = async (member) => member !== loser && (await member.mode()) === "leader";
-    await until("a leader of the others", async () =>
+    await until("a leader in the majority", async () =>
       (await Promise.all([leader, ...others].map(leads))).includes(true),
     );
     await trial.load.progress();
@@ -81,14 +81,14 @@ async function cutAndHeal(trial, net, { loses, cut, heal }) {
   trial.mayBeDeposed = undefined;
 }
 
-/** One server has a bad line: it is slow, and copies everything from the leader over it. */
+/** A wiped follower synchronizes with the leader over a slow link. */
 async function slowLine(trial, net) {
   const follower = await trial.follower("vivarium");
   const how = await net.slowDown(follower.sid).catch((error) => {
-    console.log(`cut links: SKIPPED slow lines, which this kernel cannot do: ${error.message}`);
+    console.log(`skipped the slow link, which this kernel does not support: ${error.message}`);
   });
   if (how === undefined) return;
-  await trial.step(`led by ${(await trial.ensemble.leader()).kind}: a follower's line is slow (${how})`, async () => {
+  await trial.step(`led by ${(await trial.ensemble.leader()).kind}: a follower has a slow link (${how})`, async () => {
     await trial.load.progress();
     await trial.wipeAndRestart(follower);
     await net.speedUp(follower.sid);
@@ -108,7 +108,7 @@ async function perform(options, net) {
 }
 
 export const cutLinks = {
-  title: "cut links: two Vivarium, one Apache",
+  title: "network partitions: two Vivarium, one Apache",
   async run(options) {
     const problem = await whyNoNamespaces();
     if (problem !== undefined) return { ok: [], failures: [], seconds: 0, skipped: problem };

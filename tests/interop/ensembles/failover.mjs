@@ -1,5 +1,5 @@
-// How long nobody can write when a leader gets SIGKILL: three servers of Apache's, then three of ours, with the same
-// single writer. A command of its own, because it measures and judges nothing:
+// Measures how long writes are unavailable after the leader gets SIGKILL, for three Apache servers and then three
+// Vivarium servers. This is a benchmark without assertions:
 //
 //   node tests/interop/ensembles/failover.mjs [--rounds 20]
 
@@ -13,7 +13,7 @@ import { RawClient } from "../lib/raw-client.mjs";
 const config = { tickTime: 2000, initLimit: 10, syncLimit: 5, maxClientCnxns: 0 };
 const RETRY_MS = 2;
 
-/** One write at a time over one session, at whatever server gives service. */
+/** Sends one write at a time in a single session, through any server that is available. */
 class Writer {
   lastMs = 0;
   #next = [];

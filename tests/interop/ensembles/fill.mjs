@@ -1,10 +1,10 @@
-// A tree of a given size, made quickly: folders of a thousand children, a hundred bytes each.
 
 import { RawClient } from "../lib/raw-client.mjs";
 
 const CHILDREN = 1000;
 const WINDOW = 2000;
 
+/** Creates a tree of `znodes` nodes, with 1,000 children per parent and 100 bytes per node. */
 export async function fillTree(port, znodes) {
   const client = await RawClient.connect({ port, timeOut: 30_000 });
   const paths = ["/tree"];

@@ -1,4 +1,4 @@
-// The load of our own client. Arguments: servers, root. See load.mjs for what is said and obeyed.
+// The load generator for @vivarium/client. Arguments: servers, root path. load.mjs describes the protocol.
 
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,7 +16,7 @@ function listen(zk, name) {
   });
 }
 
-/** Calls that the connection's end has cut off are made again; every other refusal is a failure. */
+/** Retries a call after a connection loss. Any other error is a failure. */
 async function retried(action) {
   for (;;) {
     try {

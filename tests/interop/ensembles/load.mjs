@@ -1,12 +1,12 @@
-// Programs that write and read through an ensemble for as long as a trial lasts: ours, kazoo's, and Java's (Curator and
-// the plain client). Each has one session that writes and one that reads. A turn of theirs:
+// Load generators that write and read throughout a scenario, using @vivarium/client, kazoo and Java (Curator and the
+// plain client). Each has a writing session and a reading session. Iteration <i> does this:
 //
-//   every fifth time create <root>/n-<i>;  set <root>/last to <i>;  say "ack <i>"
-//   read <root>/last, which must not go back;  sync and read it, which must be at least <i>
+//   1. Create <root>/n-<i> on every fifth iteration, set <root>/last to <i>, and print "ack <i>".
+//   2. Read <root>/last, which must not decrease. Sync and read it again, which must return at least <i>.
 //
-// They hear "pause", "resume" and "end", and say "session <id>", "ack <i>", "paused <i>", "retry" (a call cut off by
-// the loss of its connection is made again), "lost" (a connection), "stale <why>", "unsynced <port> <why>" and
-// "fail <why>".
+// A generator reads "pause", "resume" and "end" from stdin. It prints "session <id>", "ack <i>", "paused <i>", "retry"
+// (a call is repeated after a connection loss), "lost" (a connection was lost), "stale <reason>", "unsynced <port>
+// <reason>" and "fail <reason>".
 
 import { spawn } from "node:child_process";
 import { join } from "node:path";
@@ -60,7 +60,7 @@ class Program {
     process.once("exit", killed);
     child.on("close", (code) => {
       process.off("exit", killed);
-      if (!this.hasEnded) this.failures.push(`ended with ${code}: ${stderr.trim().split("\n").slice(-3).join(" | ")}`);
+      if (!this.hasEnded) this.failures.push(`exited with ${code}: ${stderr.trim().split("\n").slice(-3).join(" | ")}`);
       this.hasEnded = true;
     });
   }
@@ -100,11 +100,11 @@ class Program {
     this.#child.stdin.write(`${word}\n`);
   }
 
-  /** Resolves when it has nothing under way. */
+  /** Resolves when the generator has no request in flight. */
   async pause() {
     this.#pausedAt = undefined;
     this.#say("pause");
-    await until(`${this.name}'s pause`, () => this.#pausedAt !== undefined || this.hasEnded, { timeoutMs: 40_000 });
+    await until(`${this.name} to pause`, () => this.#pausedAt !== undefined || this.hasEnded, { timeoutMs: 40_000 });
   }
 
   resume() {
@@ -114,7 +114,7 @@ class Program {
 
   async end() {
     this.#say("end");
-    await until(`${this.name}'s end`, () => this.hasEnded, { timeoutMs: 40_000 });
+    await until(`${this.name} to exit`, () => this.hasEnded, { timeoutMs: 40_000 });
   }
 
   kill() {
@@ -128,10 +128,12 @@ export class Load {
   programs = [];
 
   /**
-   * Resolves when all of them write.
+   * Starts the generators and resolves when all of them are writing.
    * @param {string} servers
-   * @param {(port: number) => Promise<boolean>} mayBeUnsynced whether that server may answer a sync too early
-   * @param {(string | [name: string, servers: string])[]} names some of them, with servers of their own if they are told others
+   * @param {(port: number) => Promise<boolean>} mayBeUnsynced whether the server at a port may respond to a sync too
+   *   early
+   * @param {(string | [name: string, servers: string])[]} names the generators to start, optionally with their own
+   *   connect string
    */
   static async start(servers, mayBeUnsynced, names = Object.keys(programs)) {
     const load = new Load();
@@ -148,7 +150,7 @@ export class Load {
     return load;
   }
 
-  /** What went wrong in the programs so far. */
+  /** The failures that the generators have reported so far. */
   get failures() {
     return this.programs.flatMap(({ name, failures }) => failures.map((line) => `${name}: ${line}`));
   }
@@ -157,7 +159,7 @@ export class Load {
     return this.programs.reduce((sum, { acked }) => sum + acked, 0);
   }
 
-  /** Per program, the longest time without an acknowledged write since this was last asked. */
+  /** Returns each generator's longest time without an acknowledged write since the last call. */
   takeGaps() {
     return this.programs.map((program) => `${program.name} ${program.takeGap().toFixed(0)} ms`).join(", ");
   }
@@ -166,7 +168,7 @@ export class Load {
     return Math.max(0, ...this.programs.map(({ longestGapMs }) => longestGapMs));
   }
 
-  /** Resolves when each has got some more writes acknowledged. */
+  /** Resolves when each generator has had `writes` more writes acknowledged. */
   async progress({ writes = 3, timeoutMs = 30_000 } = {}) {
     const wanted = this.programs.map(({ acked }) => acked + writes);
     const isThere = () => this.programs.every(({ acked, hasEnded }, at) => hasEnded || acked >= wanted[at]);

@@ -1,5 +1,5 @@
-// A rolling migration: three Apache servers with a tree and live clients become Vivarium one at a time on their own
-// directories, and go back. What is done here is what docs/migrate.md tells an operator to do.
+// Tests the rolling migration in docs/migrate.md. Three Apache servers under load are replaced by Vivarium one at a
+// time, on the same data directories, and then rolled back.
 
 import { fillTree } from "./fill.mjs";
 import { ran, Trial } from "./trial.mjs";
@@ -7,12 +7,12 @@ import { ran, Trial } from "./trial.mjs";
 const SMALL = 2000;
 const LARGE = 100_000;
 
-/** Followers first, the leader last, so that leadership moves once. */
+/** Restarts each member as `kind`. The leader goes last, so that leadership moves only once. */
 async function become(trial, kind) {
   const leader = await trial.ensemble.leader();
   const order = [...trial.ensemble.members.filter((member) => member !== leader), leader];
   for (const member of order) {
-    await trial.step(`server ${member.sid} becomes ${kind}${member === leader ? " (it led)" : ""}`, async () => {
+    await trial.step(`server ${member.sid} becomes ${kind}${member === leader ? " (the leader)" : ""}`, async () => {
       await member.stop();
       await trial.start(member, { kind });
     });
@@ -21,7 +21,7 @@ async function become(trial, kind) {
 }
 
 export const migration = {
-  title: "rolling migration, there and back",
+  title: "rolling migration and rollback",
   async run(options) {
     const trial = new Trial({ kinds: ["apache", "apache", "apache"], ...options });
     return ran(trial, async () => {

@@ -1,5 +1,5 @@
-// Ensembles of Apache's servers and ours, each kind leading in turn, under load, with servers killed, wiped, left
-// behind and cut back. Every row is one ensemble.
+// Mixed ensembles of Apache and Vivarium servers under load. Each implementation leads in turn, while members are
+// killed, wiped, left behind and made to truncate their logs.
 
 import { PREVIOUS_APACHE_VERSION } from "../lib/apache.mjs";
 import { until } from "../lib/net.mjs";
@@ -10,14 +10,14 @@ import { ran, Trial } from "./trial.mjs";
 const title = (what) => `mixed: ${what}`;
 const other = (kind) => (kind === "apache" ? "vivarium" : "apache");
 
-/** What is done while one kind leads. */
+/** The steps to run while one implementation leads. */
 async function underLeader(trial, kind, { long }) {
   const led = `led by ${kind}`;
-  await trial.step(`${led}: a follower is killed and comes back`, async () =>
+  await trial.step(`${led}: a follower is killed and restarted`, async () =>
     trial.killAndRestart(await trial.follower(other(kind))),
   );
   await trial.step(`${led}: sessions move`, () => trial.moveSession());
-  await trial.step(`${led}: a wiped follower comes back`, async () =>
+  await trial.step(`${led}: a wiped follower rejoins`, async () =>
     trial.wipeAndRestart(await trial.follower(other(kind))),
   );
   await trial.step(`${led}: a follower is left behind`, async () =>
@@ -33,7 +33,7 @@ async function underLeader(trial, kind, { long }) {
   );
 }
 
-/** Both kinds lead: first the one that was made to, then the other. */
+/** Runs the steps under the initial leader, then under a leader of the other implementation. */
 function threeServers(what, kinds, version) {
   return {
     title: title(what),
@@ -43,9 +43,9 @@ function threeServers(what, kinds, version) {
         await trial.begin([1, 2, 3]);
         const first = (await trial.ensemble.leader()).kind;
         for (const kind of [first, other(first)]) {
-          await trial.step(`the leader dies until ${kind} leads`, () => trial.lead(kind));
+          await trial.step(`the leader is killed until ${kind} leads`, () => trial.lead(kind));
           await underLeader(trial, kind, options);
-          await trial.step(`led by ${kind}: the leader's uncommitted tail is cut off`, () => trial.uncommittedTail());
+          await trial.step(`led by ${kind}: the leader's uncommitted proposals are truncated`, () => trial.uncommittedTail());
         }
       });
     },
@@ -67,7 +67,7 @@ const observers = {
         await trial.step(`${kind} leads, the observers stay`, () => trial.lead(kind));
         for (const observer of watching) {
           const who = `led by ${kind}: the ${observer.kind} observer`;
-          await trial.step(`${who} is killed and comes back`, () => trial.killAndRestart(observer));
+          await trial.step(`${who} is killed and restarted`, () => trial.killAndRestart(observer));
           await trial.step(`${who} is wiped`, () => trial.wipeAndRestart(observer));
           await trial.step(`${who} is left behind`, () => trial.leaveBehind(observer));
           await trial.step(`${who}'s sessions expire`, () => trial.expireSession(observer));
@@ -78,9 +78,11 @@ const observers = {
   },
 };
 
-/** Both followers of a leader are of the other kind than it and the observer: so that one must serve this observer. */
+/**
+ * Tests observerMasterPort. Both followers run `kind`, while the leader and the observer run the other implementation.
+ */
 const behindFollowers = (kind) => ({
-  title: title(`an observer behind followers that are ${kind}`),
+  title: title(`an observer served by ${kind} followers`),
   isLong: true,
   async run(options) {
     const leading = other(kind);
@@ -99,35 +101,35 @@ const behindFollowers = (kind) => ({
         if ((await observersOf(leader)) !== 0) throw new Error("the leader serves an observer");
         await masterOf(trial);
       });
-      await trial.step("the observer is killed and comes back", () => trial.killAndRestart(observer));
+      await trial.step("the observer is killed and restarted", () => trial.killAndRestart(observer));
       await trial.step("the observer is wiped", () => trial.wipeAndRestart(observer));
       await trial.step("the observer is left behind", () => trial.leaveBehind(observer));
       await trial.step("its sessions move", () => trial.moveSession());
       await trial.step("its sessions expire", () => trial.expireSession(observer));
-      await trial.step("its follower is killed, and the other one takes it", async () => {
+      await trial.step("its follower is killed, and the other follower takes over", async () => {
         const before = await masterOf(trial);
         await before.kill();
         await observer.serving();
-        if ((await masterOf(trial)) === before) throw new Error("nobody else serves it");
+        if ((await masterOf(trial)) === before) throw new Error("no other follower serves the observer");
         await trial.start(before);
       });
     });
   },
 });
 
-/** Each server says both of its addresses when it dials for an election, and is dialled at both. */
+/** Each server announces two addresses when it connects for an election, and accepts connections on both. */
 const severalAddresses = {
   title: title("two addresses per server"),
   isLong: true,
   async run(options) {
-    // In zoo.cfg alone it is not heeded by Apache's reader of server lines.
+    // Apache's parser for server lines reads this only as a system property, not from zoo.cfg.
     const properties = { "zookeeper.multiAddress.enabled": true };
     const trial = new Trial({ kinds: ["vivarium", "apache", "vivarium"], loopbacks: 2, properties, ...options });
     return ran(trial, async () => {
       await trial.begin([1, 2]);
       for (const kind of ["apache", "vivarium"]) {
-        await trial.step(`the leader dies until ${kind} leads`, () => trial.lead(kind));
-        await trial.step(`led by ${kind}: a follower is killed and comes back`, async () =>
+        await trial.step(`the leader is killed until ${kind} leads`, () => trial.lead(kind));
+        await trial.step(`led by ${kind}: a follower is killed and restarted`, async () =>
           trial.killAndRestart(await trial.follower(other(kind))),
         );
       }

@@ -1,4 +1,4 @@
-// One of ours and one of Apache's, and an oracle that lets one of them go on when the other is gone: each kind in turn.
+// One Vivarium and one Apache server, with an oracle that lets either continue alone when the other is down.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,16 +18,16 @@ export const oracle = {
       for (let turn = 0; turn < 2; turn++) {
         const leader = await trial.ensemble.leader();
         const follower = trial.ensemble.members.find((member) => member !== leader);
-        await trial.step(`${leader.kind} leads on alone, and is followed again`, async () => {
+        await trial.step(`${leader.kind} keeps leading alone, and the follower rejoins`, async () => {
           says(leader, "1");
           says(follower, "0");
           await trial.killAndRestart(follower);
         });
-        await trial.step(`${follower.kind} takes over alone, and is followed`, async () => {
+        await trial.step(`${follower.kind} takes over alone, and the old leader rejoins`, async () => {
           says(leader, "0");
           says(follower, "1");
           await trial.killAndRestart(leader);
-          if ((await trial.ensemble.leader()) !== follower) throw new Error("the one that came back leads");
+          if ((await trial.ensemble.leader()) !== follower) throw new Error("expected the restarted server to follow");
         });
       }
     });

@@ -1,4 +1,5 @@
-// Repair from peers and joinExistingCluster under an Apache leader, which knows nothing of either and counts by server ID.
+// Tests repair from peers and joinExistingCluster under an Apache leader, which supports neither and counts votes by
+// server ID.
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +23,7 @@ function corruptSnapshots({ dataDir }) {
 async function expectRepaired(trial, member, quarantines) {
   await member.serving();
   if ((await trial.ensemble.leader()).kind !== "apache") throw new Error("expected an Apache leader");
-  if (existsSync(markerOf(member))) throw new Error("it serves, but the repair marker is still there");
+  if (existsSync(markerOf(member))) throw new Error("the member serves, but its repair marker still exists");
   const found = readdirSync(join(member.dataDir, "quarantine")).length;
   if (found !== quarantines) throw new Error(`expected ${quarantines} quarantine directories, found ${found}`);
 }
@@ -46,7 +47,7 @@ const underLoad = {
         await trial.start(member, { config: { joinExistingCluster: true } });
         await expectRepaired(trial, member, 1);
       });
-      await trial.step("it votes again: the Apache leader dies", async () =>
+      await trial.step("the member votes again after the Apache leader is killed", async () =>
         trial.killAndRestart(await trial.ensemble.leader()),
       );
     });
@@ -62,7 +63,7 @@ const withoutQuorum = {
       await trial.begin([1, 2], []);
       const member = trial.ensemble.member(3);
       for (const absent of ["leader", "follower"]) {
-        await trial.step(`without the Apache ${absent}, a member under repair makes no quorum`, async () => {
+        await trial.step(`without the Apache ${absent}, a member under repair does not count toward a quorum`, async () => {
           const leader = await trial.ensemble.leader();
           const follower = await trial.follower("apache");
           const [gone, left] = absent === "leader" ? [leader, follower] : [follower, leader];
@@ -74,7 +75,7 @@ const withoutQuorum = {
           await until("the Apache server to lose its quorum", async () => (await left.mode()) === undefined);
           await sleep(WITHOUT_QUORUM_MS);
           if ((await left.mode()) !== undefined) throw new Error("the remaining Apache server serves");
-          if (!existsSync(markerOf(member))) throw new Error("the repair has ended without a quorum");
+          if (!existsSync(markerOf(member))) throw new Error("the repair finished without a quorum");
           await trial.start(gone);
           await expectRepaired(trial, member, absent === "leader" ? 1 : 2);
         });

@@ -1,5 +1,3 @@
-// One trial: an ensemble of both kinds of servers, programs that write and read through it all the time, things done to
-// its members, and in the end what must be true whatever was done.
 
 import { rmSync } from "node:fs";
 import { superProperties } from "../lib/dump-tree.mjs";
@@ -9,9 +7,13 @@ import { RawClient } from "../lib/raw-client.mjs";
 import { compareMembers } from "./agreement.mjs";
 import { Load } from "./load.mjs";
 
-/** Ends of a process that nobody asked for are told apart by their code: 12 and 13 are Apache's for a bad leader. */
+/** Exit codes of a server that the test stopped or killed. Apache exits with 12 or 13 when it rejects its leader. */
 const ordered = new Set([null, 0, 143]);
 
+/**
+ * A mixed ensemble under continuous load. Each step injects a fault and is reported as a subtest. At the end, `verify`
+ * checks the invariants that must hold after any sequence of faults.
+ */
 export class Trial {
   /** @type {import("../lib/ensemble.mjs").Ensemble} */
   ensemble;
@@ -25,12 +27,14 @@ export class Trial {
   #seconds = Date.now();
   #ephemeralChecks = 0;
 
-  /** The leader that is being cut off from the others, and does not know. */
+  /** The leader that is being partitioned and may not have noticed yet. */
   mayBeDeposed;
 
   /**
-   * @param {{kinds: string[], observers?: string[], verbose?: boolean, config?: object,
-   *   configOf?: (member: object) => object, loopbacks?: number, vivarium?: (sid: number) => object, namespaces?: import("../lib/namespaces.mjs").Namespaces}} options kinds by sid, observers last
+   * @param {{t: import("node:test").TestContext, kinds: string[], observers?: string[], verbose?: boolean, config?:
+   *   object,
+   *   configOf?: (member: object) => object, loopbacks?: number, vivarium?: (sid: number) => object,
+   *   namespaces?: import("../lib/namespaces.mjs").Namespaces}} options `kinds` and `observers` list each server's implementation
    */
   constructor({
     kinds,
@@ -51,7 +55,10 @@ export class Trial {
     this.options = { dir, properties, config, configOf, loopbacks, namespaces, vivarium, version };
   }
 
-  /** Starts the members in an order that makes the second one named lead, and then the load. */
+  /**
+   * Starts the first two servers in `order`, so that the second becomes leader. Then starts the other servers and the
+   * load.
+   */
   async begin(order, loads) {
     const { kinds, observers } = this;
     const { dir, properties, config, configOf, loopbacks, namespaces, vivarium, version } = this.options;
@@ -78,9 +85,9 @@ export class Trial {
   }
 
   /**
-   * Apache's leader answers a sync of its own clients like a read, maybe before it has applied what it has committed
-   * and a quicker follower has answered already; and while it does not know that it was deposed. That is Apache's;
-   * nobody else may do it.
+   * Whether a stale read after a sync is tolerated at this port. An Apache leader treats a sync from its own clients as
+   * a local read. It can respond before applying a commit that a follower has already acknowledged to a client, or
+   * before noticing that it was deposed. No other server may do this.
    */
   async #isApacheLeader(port) {
     const member = this.ensemble.members.find((each) => each.port === port);
@@ -97,7 +104,7 @@ export class Trial {
     process.exited.then(({ code }) => {
       if (!ordered.has(code)) {
         const said = process.output.trim().split("\n").slice(-5).join(" | ");
-        this.#ends.push(`${member.kind} ${member.sid} ended with code ${code}: ${said}`);
+        this.#ends.push(`${member.kind} ${member.sid} exited with code ${code}: ${said}`);
       }
     });
   }
@@ -128,7 +135,7 @@ export class Trial {
     return (Date.now() - this.#seconds) / 1000;
   }
 
-  /** Until one of that kind leads, the leader is killed and comes back. */
+  /** Kills and restarts the leader until a server of this kind leads. */
   async lead(kind) {
     for (let attempt = 0; attempt < 6; attempt++) {
       const leader = await this.ensemble.leader();
@@ -137,10 +144,10 @@ export class Trial {
       await this.ensemble.leader();
       await this.start(leader);
     }
-    throw new Error(`no ${kind} server would lead`);
+    throw new Error(`no ${kind} server became leader`);
   }
 
-  /** One member after the other, the leader last, is stopped and comes back with these lines of its own. */
+  /** Performs a rolling restart with new zoo.cfg settings, the leader last. */
   async restartAll(config) {
     const leader = await this.ensemble.leader();
     const followers = this.ensemble.members.filter((member) => member !== leader);
@@ -151,7 +158,7 @@ export class Trial {
     }
   }
 
-  /** Some follower, of that kind if there is one. */
+  /** Returns a follower, of the given kind if possible. */
   async follower(kind) {
     const followers = await this.ensemble.followers();
     return followers.find((member) => member.kind === kind) ?? followers[0];
@@ -163,7 +170,7 @@ export class Trial {
     await this.start(member);
   }
 
-  /** It comes back knowing nothing, and gets a snapshot. */
+  /** Restarts a member with an empty data directory, which forces a snapshot sync. */
   async wipeAndRestart(member) {
     await member.kill();
     member.wipe();
@@ -171,7 +178,10 @@ export class Trial {
     await this.start(member);
   }
 
-  /** It misses more than a leader keeps in memory: it is served from the log on disk, or gets a snapshot. */
+  /**
+   * Makes a member miss more writes than the leader keeps in memory, which forces a sync from the on-disk log or a
+   * snapshot.
+   */
   async leaveBehind(member, writes = 800) {
     await member.kill();
     const { port } = await this.ensemble.leader();
@@ -185,8 +195,8 @@ export class Trial {
   }
 
   /**
-   * The leader logs writes that nobody else ever sees, and dies; the others go on without them, and it must forget them.
-   * The followers are stopped before the writes and killed before they could read them.
+   * Makes the leader log writes that no follower receives, then kills it. The followers are suspended before the writes
+   * and killed before they can read them. When the old leader rejoins, it must truncate those writes.
    */
   async uncommittedTail() {
     await this.load.pause();
@@ -205,7 +215,7 @@ export class Trial {
     const left = await this.#childrenEverywhere(`/tail-${leader.sid}`);
     this.load.resume();
     if (left.some((names) => names.length > 0))
-      throw new Error(`writes without a quorum are there: ${left.join(" / ")}`);
+      throw new Error(`uncommitted writes survived: ${left.join(" / ")}`);
   }
 
   async #childrenEverywhere(path) {
@@ -220,7 +230,7 @@ export class Trial {
     );
   }
 
-  /** A session goes from server to server, keeps what it owns, and takes it along when it ends. */
+  /** Moves a session across all servers. It must keep its ephemeral node until it is closed. */
   async moveSession() {
     const path = `/moving-${this.#ephemeralChecks++}`;
     let client = await RawClient.connect({ port: this.ensemble.members[0].port, timeOut: 8000 });
@@ -232,14 +242,14 @@ export class Trial {
       if (client.sessionId !== sessionId) throw new Error(`member ${sid} does not know the session`);
       await client.ask("sync", { path });
       const { stat } = await client.ask("exists", { path });
-      if (stat.ephemeralOwner !== sessionId) throw new Error(`${path} is not the session's at member ${sid}`);
+      if (stat.ephemeralOwner !== sessionId) throw new Error(`the session does not own ${path} on member ${sid}`);
       await client.ask("setData", { path, data: `at ${sid}` });
     }
     await client.close();
     await this.goneEverywhere(path, "the session was closed");
   }
 
-  /** A client that says nothing any more: its ephemeral node goes, on all members. */
+  /** Lets a session expire. Its ephemeral node must be deleted on all members. */
   async expireSession(member) {
     const path = `/expiring-${this.#ephemeralChecks++}`;
     const client = await RawClient.connect({ port: member.port, timeOut: 1500 });
@@ -253,39 +263,41 @@ export class Trial {
       const client = await RawClient.connect({ port, timeOut: 10_000 });
       client.keepAlive(1000);
       const isGone = async () => (await client.call("exists", { path })).err === -101;
-      await until(`${path} to go from member ${sid} after ${why}`, isGone, { timeoutMs: 10_000 });
+      await until(`${path} to be deleted on member ${sid} after ${why}`, isGone, { timeoutMs: 10_000 });
       await client.close();
     }
   }
 
-  /** What must be true in the end: nothing acknowledged is lost, all members are alike, ephemerals end with sessions. */
+  /**
+   * Checks that no acknowledged write is lost, all members agree, and ephemeral nodes are deleted with their sessions.
+   */
   async settle() {
     await this.load.pause();
     await Promise.all(this.ensemble.members.map((member) => member.serving()));
     const { tree, wrong } = await compareMembers(this.ensemble);
     for (const [what, lines] of Object.entries(wrong)) this.check(`the same ${what} on all members`, lines);
-    this.check("nothing acknowledged is lost", this.#lost(tree));
+    this.check("no acknowledged write is lost", this.#lost(tree));
     await this.load.end();
     const owners = this.load.programs.map(({ root }) => `${root}/alive`);
     const outlived = [];
     for (const path of owners) {
-      await this.goneEverywhere(path, "the client's end").catch((error) => outlived.push(error.message));
+      await this.goneEverywhere(path, "the client exited").catch((error) => outlived.push(error.message));
     }
-    this.check("ephemeral nodes end with their sessions", outlived);
-    this.check("the clients saw nothing stale, and no failure", this.load.failures);
-    this.check("no server ended by itself", this.#ends);
+    this.check("ephemeral nodes are deleted with their sessions", outlived);
+    this.check("the clients saw no stale reads and no failures", this.load.failures);
+    this.check("no server exited unexpectedly", this.#ends);
   }
 
   #lost(tree) {
     const wrong = [];
     for (const { root, acked, session } of this.load.programs) {
       const last = Buffer.from(tree[`${root}/last`]?.data ?? "", "hex").toString();
-      if (last !== String(acked)) wrong.push(`${root}/last is ${last}, acknowledged was ${acked}`);
+      if (last !== String(acked)) wrong.push(`${root}/last is ${last}, expected the acknowledged ${acked}`);
       for (let i = 5; i <= acked; i += 5)
         if (tree[`${root}/n-${i}`] === undefined) wrong.push(`${root}/n-${i} is missing`);
       const owner = tree[`${root}/alive`]?.stat.ephemeralOwner;
       const expected = String(BigInt.asIntN(64, BigInt(`0x${session}`)));
-      if (owner !== expected) wrong.push(`${root}/alive is of ${owner}, expected ${expected}`);
+      if (owner !== expected) wrong.push(`${root}/alive is owned by ${owner}, expected ${expected}`);
     }
     return wrong;
   }
@@ -296,7 +308,7 @@ export class Trial {
     if (!keep && this.ensemble) rmSync(this.ensemble.dir, { recursive: true, force: true });
   }
 
-  /** The last lines of every member, for a failure. */
+  /** The last lines of each member's output, for diagnosing a failure. */
   get lastWords() {
     const words = ({ kind, sid, process }) =>
       `--- ${kind} ${sid}\n${process?.output.trim().split("\n").slice(-12).join("\n")}`;

@@ -52,7 +52,7 @@ async function roll(trial, { to, kind, leaderFirst = false, prepare = () => {} }
   const leader = await trial.ensemble.leader();
   const followers = trial.ensemble.members.filter((member) => member !== leader);
   for (const member of leaderFirst ? [leader, ...followers] : [...followers, leader]) {
-    await trial.step(`server ${member.sid} becomes ${to}`, async () => {
+    await trial.step(`server ${member.sid} is restarted as ${to}`, async () => {
       await member.stop();
       prepare(member);
       await trial.start(member, { kind });

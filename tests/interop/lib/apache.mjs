@@ -1,4 +1,4 @@
-// Apache ZooKeeper, fetched by Maven and started as a standalone server.
+// Fetches Apache ZooKeeper with Maven and starts it.
 
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ export const quickJvm = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare
 
 /** The release that every suite compares Vivarium with. */
 export const APACHE_VERSION = "3.9.6";
-/** The release before it, which one mixed ensemble still runs. */
+/** The previous release, used by one mixed ensemble. */
 export const PREVIOUS_APACHE_VERSION = "3.9.5";
 
 /** The directory whose `lib` holds the jars of a release. Each release has its own, so that jars never mix. */
@@ -43,7 +43,7 @@ async function fetchJars(version) {
 
 export const asFlags = (properties = {}) => Object.entries(properties).map(([name, value]) => `-D${name}=${value}`);
 
-/** Arguments of `java` that run a main class of Apache's with quiet logs. */
+/** Returns the `java` arguments that run a main class with Apache's jars and little logging. */
 export async function javaArgs(
   mainClass,
   args,

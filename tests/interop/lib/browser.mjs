@@ -1,4 +1,4 @@
-// Debian's Chromium, with what drives it and what judges a page for those who do not see it.
+// Starts Debian's Chromium with playwright-core, and loads axe-core for accessibility checks.
 
 import { copyFileSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { must, needPrograms, which } from "./command.mjs";
 import { cached, interopDir } from "./paths.mjs";
 
-/** Without these Chromium looks for hosts of its maker's, again and again. */
+/** Without these flags, Chromium keeps trying to reach Google's servers. */
 const quiet = [
   "--disable-gpu",
   "--disable-background-networking",
@@ -15,7 +15,7 @@ const quiet = [
   "--disable-dev-shm-usage",
 ];
 
-/** `axe` is the text of its script. */
+/** Returns the browser, and the source code of axe-core as `axe`. */
 export async function openBrowser() {
   await needPrograms(["chromium"], ["chromium", "fonts-dejavu"]);
   const home = cached("console");

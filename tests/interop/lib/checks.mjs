@@ -1,8 +1,11 @@
-// For client programs written in JavaScript: one line per check, and orders to the proxy.
 
 import { connect } from "node:net";
 import { sleep } from "./net.mjs";
 
+/**
+ * Prints check results in the line format described in clients.mjs, and controls the proxy. It is used by the
+ * JavaScript client programs, which run as child processes like those in other languages.
+ */
 export class Checks {
   #controlPort;
   #passed = 0;
@@ -15,7 +18,7 @@ export class Checks {
   async check(name, action, { timeoutMs = 30_000 } = {}) {
     this.#total++;
     const late = sleep(timeoutMs).then(() => {
-      throw new Error(`not done in ${timeoutMs} ms`);
+      throw new Error(`timed out after ${timeoutMs} ms`);
     });
     try {
       await Promise.race([action(), late]);
@@ -27,7 +30,7 @@ export class Checks {
     late.catch(() => {});
   }
 
-  /** Prints the summary and ends the program. */
+  /** Prints the summary and exits. */
   summary() {
     console.log(`passed ${this.#passed} of ${this.#total}`);
     process.exit(this.#passed === this.#total ? 0 : 1);
@@ -52,7 +55,7 @@ export function same(expected, actual) {
   if (want !== have) throw new Error(`expected ${want}, got ${have}`);
 }
 
-/** Things that arrive, to be awaited one after the other. */
+/** A queue whose `next` waits for an item. */
 export class Inbox {
   #items = [];
   #waiters = [];

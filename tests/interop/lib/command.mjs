@@ -1,4 +1,4 @@
-// Runs other people's tools, and installs them when the machine has none.
+// Runs external tools, and installs them if they are missing.
 
 import { spawn } from "node:child_process";
 import { accessSync, constants, existsSync, mkdirSync, writeFileSync } from "node:fs";
@@ -40,12 +40,12 @@ export function run(file, args, { cwd, env, input, timeoutMs = 300_000 } = {}) {
   });
 }
 
-/** Like `run`, but anything except exit code 0 is an error that carries the program's last words. */
+/** Like `run`, but throws an error with the end of the program's output unless it exits with 0. */
 export async function must(file, args, options) {
   const result = await run(file, args, options);
   if (result.code !== 0) {
     const words = `${result.stdout}\n${result.stderr}`.trim().split("\n").slice(-25).join("\n");
-    throw new Error(`${file} ${args.join(" ")} ended with ${result.code ?? result.signal}:\n${words}`);
+    throw new Error(`${file} ${args.join(" ")} exited with ${result.code ?? result.signal}:\n${words}`);
   }
   return result;
 }
@@ -58,7 +58,7 @@ export function which(name) {
       accessSync(file, constants.X_OK);
       return file;
     } catch {
-      // Not here; look further.
+      // Try the next directory.
     }
   }
   return undefined;
@@ -66,7 +66,7 @@ export function which(name) {
 
 let aptUpdated = false;
 
-/** Installs Debian packages. Needs root; says what to install by hand where that is impossible. */
+/** Installs Debian packages. Without root or apt-get, it throws an error that lists the packages to install. */
 export async function aptInstall(packages) {
   if (which("apt-get") === undefined || process.getuid?.() !== 0) {
     throw new Error(`missing ${packages.join(", ")}: install them by hand (this needs root and apt-get)`);
@@ -80,9 +80,9 @@ export async function aptInstall(packages) {
   await must("apt-get", ["install", "-y", "-q", "--no-install-recommends", ...packages], { env });
 }
 
-/** Fetches a package's source as Debian has it into a directory, whatever this machine's own lists of packages hold. */
+/** Downloads a Debian source package into a directory, independently of this machine's apt sources. */
 export async function aptSource(name, dir) {
-  if (which("apt-get") === undefined) throw new Error(`the source of ${name} comes from Debian, by apt-get`);
+  if (which("apt-get") === undefined) throw new Error(`apt-get is required to download the source of ${name}`);
   mkdirSync(join(dir, "lists", "partial"), { recursive: true });
   const list = join(dir, "sources.list");
   writeFileSync(list, "deb-src http://deb.debian.org/debian bookworm main\n");
@@ -96,7 +96,7 @@ export async function aptSource(name, dir) {
   await must("apt-get", [...options, "source", "--download-only", name], { cwd: dir });
 }
 
-/** Makes sure that programs exist, installing the packages that hold them if one does not. */
+/** Installs `packages` if any of `programs` is missing. */
 export async function needPrograms(programs, packages) {
   const missing = programs.filter((name) => which(name) === undefined);
   if (missing.length > 0) await aptInstall(packages);
@@ -105,14 +105,17 @@ export async function needPrograms(programs, packages) {
   }
 }
 
-/** Makes sure that files exist (headers, libraries), installing the packages that hold them if one does not. */
+/** Installs `packages` if any of `files`, such as headers and libraries, is missing. */
 export async function needFiles(files, packages) {
   if (!files.every((file) => existsSync(file))) await aptInstall(packages);
 }
 
-/** Like `needPrograms`, for one that has the name of its Debian package, and whose version a result names. */
+/**
+ * Installs the Debian package named `program` if needed, and checks that it has the version that the results will
+ * report.
+ */
 export async function needVersion(program, version) {
   await needPrograms([program], [program]);
   const said = (await must("dpkg-query", ["--show", program])).stdout.trim();
-  if (!said.includes(version)) throw new Error(`found ${said}: install ${version}, or leave it out by --only`);
+  if (!said.includes(version)) throw new Error(`found ${said}: install ${version}, or exclude this system with --only`);
 }

@@ -1,5 +1,4 @@
-// Looks into a data directory without any code of ours or of Apache's: which files there are, the headers and
-// digests of the log's records, the digest section of a plain snapshot.
+// Reads the logs and snapshots in a data directory, independently of Vivarium's and Apache's code.
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +7,7 @@ import { In } from "./jute.mjs";
 
 const zxidOf = (name) => BigInt(`0x${name.split(".")[1]}`);
 
-/** Names in `version-2` that start with a word, oldest zxid first. */
+/** Lists the files in `version-2` with a prefix such as "log" or "snapshot", in zxid order. */
 export function filesOf(dir, word) {
   const version2 = join(dir, "version-2");
   if (!existsSync(version2)) return [];
@@ -19,9 +18,9 @@ export function filesOf(dir, word) {
 }
 
 /**
- * The whole records of one log file; none if its writer was killed before the header was on disk.
+ * Reads the complete records of a log file. Returns none if the writer was killed before the header reached the disk.
  * @returns {{zxid: bigint, clientId: bigint, cxid: number, time: bigint, type: number, digest?: bigint, entry: Buffer,
- *   end: number}[]} `end` is the offset just behind the record
+ *   end: number}[]} `end` is the offset just after the record
  */
 export function readLog(file) {
   const bytes = readFileSync(file);
@@ -57,8 +56,8 @@ export function readLog(file) {
 export const readLogs = (dir) => filesOf(dir, "log").flatMap(readLog);
 
 /**
- * The digest section of a snapshot that is plain or gz; undefined if it has none, or is unfinished: Apache gives a
- * snapshot its name before it is whole, and a kill can leave it at any length.
+ * Reads the digest section of a plain or gzip snapshot. Returns undefined if there is none or the file is incomplete.
+ * Apache writes snapshots under their final name, so a kill can leave one at any length.
  */
 export function snapshotDigest(file) {
   if (file.endsWith(".snappy")) return undefined;
@@ -85,8 +84,8 @@ function wholeGzip(raw) {
 }
 
 /**
- * A plain or gzip snapshot, read to its first seal: sessions and nodes with what is stored of their Stat, which shows
- * what the client port hides (owners of TTL nodes and containers, the counter behind sequential names).
+ * Reads the sessions and nodes of a plain or gzip snapshot. The stored Stats show what the client port hides: the
+ * owners of TTL nodes and containers, and the counter for sequential names.
  */
 export function readSnapshot(file) {
   const raw = readFileSync(file);

@@ -1,5 +1,5 @@
-// `node --test tests/interop/lib/*.test.mjs`, also a part of `npm test`: a killed server leaves files of any length behind,
-// and what looks at a data directory afterwards must see their whole records and not fall over the rest. Needs only Node.
+// A killed server can leave files of any length, so the readers must tolerate truncation. This test needs only Node.js
+// and runs in `npm test`.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -12,7 +12,7 @@ import { filesOf, readLog, snapshotDigest } from "./data-dir.mjs";
 const recorded = new URL("../../../packages/server/src/storage/testdata/apache-3.9.5/rolled/", import.meta.url)
   .pathname;
 
-/** Calls back with a file that holds the bytes. */
+/** Writes the bytes to a temporary file and returns its path. */
 function withFile(t, bytes, name) {
   const dir = mkdtempSync(join(tmpdir(), "data-dir-"));
   t.after(() => rmSync(dir, { recursive: true }));
@@ -21,7 +21,7 @@ function withFile(t, bytes, name) {
   return file;
 }
 
-test("a log cut at any length gives its whole records", (t) => {
+test("a log truncated at any length yields its complete records", (t) => {
   const whole = filesOf(recorded, "log")[0];
   const bytes = readFileSync(whole);
   const ends = readLog(whole).map(({ end }) => end);
@@ -32,7 +32,7 @@ test("a log cut at any length gives its whole records", (t) => {
   }
 });
 
-test("an unfinished snapshot has no digest, a whole one has", (t) => {
+test("only a complete snapshot has a digest", (t) => {
   const bytes = readFileSync(filesOf(recorded, "snapshot").at(-1));
   const zipped = gzipSync(bytes);
   assert.notEqual(snapshotDigest(withFile(t, bytes, "snapshot.1")), undefined);

@@ -1,9 +1,9 @@
-// Reads a whole tree through the client port, as the super user: data, ACLs and every field of Stat of every node.
+// Reads the data, ACL and Stat of every node through the client port, as the superuser.
 
 import { createHash } from "node:crypto";
 import { RawClient } from "./raw-client.mjs";
 
-/** The id that scheme `digest` makes of a user and a password. */
+/** Returns the `digest` scheme's ID for "user:password". */
 export const digestId = (userAndPassword) => {
   const hash = createHash("sha1").update(userAndPassword).digest("base64");
   return `${userAndPassword.split(":")[0]}:${hash}`;
@@ -11,10 +11,10 @@ export const digestId = (userAndPassword) => {
 
 export const superUser = "super:interop";
 
-/** Properties with which a server, Apache's or ours, lets the dumper see everything. */
+/** Server properties that make `superUser` a superuser, on Apache and on Vivarium. */
 export const superProperties = { "zookeeper.DigestAuthenticationProvider.superDigest": digestId(superUser) };
 
-/** Nodes asked for at a time. */
+/** The number of nodes to read concurrently. */
 const WINDOW = 500;
 
 const text = (value) => (typeof value === "bigint" ? String(value) : value);
@@ -22,10 +22,10 @@ const plainStat = (stat) => Object.fromEntries(Object.entries(stat).map(([key, v
 
 /**
  * @param {number} port
- * @param {{skip?: (path: string) => boolean, readOnly?: boolean}} [options] `skip` leaves out a node and what is below
- *   it; with `readOnly` a server without a quorum will do
+ * @param {{skip?: (path: string) => boolean, readOnly?: boolean}} [options] `skip` excludes a subtree. `readOnly`
+ *   allows a server without a quorum.
  * @returns {Promise<Record<string, {data: string | null, acl: object[], children: string[], stat: object}>>}
- *   by path, sorted; data is hex; 64-bit numbers are decimal strings
+ *   the nodes, sorted by path, with data in hex and 64-bit numbers as decimal strings
  */
 export async function dumpTree(port, { skip = () => false, readOnly = false } = {}) {
   const client = await RawClient.connect({ port, timeOut: 30_000, readOnly });

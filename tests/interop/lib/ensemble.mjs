@@ -1,5 +1,5 @@
-// A whole ensemble of server processes on loopback: Apache's, ours, or a mixture. Members are started, killed, frozen,
-// wiped and restarted one at a time; the roles are asked of the servers themselves (srvr).
+// Runs an ensemble of Apache and Vivarium server processes on loopback. Members can be started, killed, suspended,
+// wiped and restarted individually. Their roles are read with `srvr`.
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,28 +12,28 @@ const launchers = { apache: startApache, vivarium: startVivarium };
 
 /**
  * @typedef {object} EnsembleOptions
- * @property {number} [servers] participants, sids 1.. (default 3)
- * @property {number} [observers] observers, sids after the participants' (default 0)
- * @property {number} [joiners] servers that only their own zoo.cfg lists beside the others, sids after those (default 0)
- * @property {(sid: number) => "apache" | "vivarium"} [kind] default apache for all
- * @property {Record<string, string | number | boolean>} [config] further lines of every zoo.cfg
- * @property {Record<string, string | number | boolean>} [properties] of every server
- * @property {number} [loopbacks] loopback addresses of each server's own: for ports that are the same on all of them, and for
- *   servers with several addresses (default 0: all are at 127.0.0.1)
- * @property {import("./links.mjs").Links} [links] cables to run everything between servers through (Apache only)
- * @property {import("./namespaces.mjs").Namespaces} [namespaces] in which the servers run, one each
+ * @property {number} [servers] number of participants, with IDs from 1 (default 3)
+ * @property {number} [observers] number of observers, with IDs after the participants (default 0)
+ * @property {number} [joiners] number of servers that only their own zoo.cfg lists, with the highest IDs (default 0)
+ * @property {(sid: number) => "apache" | "vivarium"} [kind] each server's implementation (default apache)
+ * @property {Record<string, string | number | boolean>} [config] additional zoo.cfg settings for every server
+ * @property {Record<string, string | number | boolean>} [properties] system properties for every server
+ * @property {number} [loopbacks] number of dedicated loopback addresses per server, for multi-address tests and for
+ *   ports that are the same on all servers (default 0: all use 127.0.0.1)
+ * @property {import("./links.mjs").Links} [links] proxies for all traffic between servers (Apache only)
+ * @property {import("./namespaces.mjs").Namespaces} [namespaces] runs each server in its own network namespace
  * @property {string} [dir] parent of the members' directories
  * @property {boolean} [inheritOutput]
- * @property {string} [version] the release of Apache's servers (default APACHE_VERSION)
- * @property {string[]} [jvm] options of Apache's JVMs
- * @property {(sid: number) => object} [vivarium] further options of startVivarium
+ * @property {string} [version] the Apache release (default APACHE_VERSION)
+ * @property {string[]} [jvm] JVM options for Apache servers
+ * @property {(sid: number) => object} [vivarium] additional options for startVivarium
  * @property {boolean} [start] whether to start all members and wait until they serve (default true)
  */
 
 class Member {
   /** @type {import("./server-process.mjs").ServerProcess | undefined} */
   process;
-  /** Lines of zoo.cfg that are its own. */
+  /** The zoo.cfg settings specific to this member. */
   config = {};
   #ensemble;
 
@@ -46,13 +46,16 @@ class Member {
     return this.process !== undefined && !this.process.hasExited;
   }
 
-  /** Starts it; resolves when it serves unless told not to wait. `kind` and `config` say what it is from now on. */
+  /**
+   * Starts the member and, unless `wait` is false, waits until it serves. `kind` and `config` also apply to later
+   * restarts.
+   */
   async start({ wait = true, kind = this.kind, config = this.config, properties = {} } = {}) {
     if (this.isRunning) throw new Error(`member ${this.sid} is running already`);
     Object.assign(this, { kind, config });
     writeFileSync(join(this.dataDir, "myid"), `${this.sid}\n`);
     const options = this.#ensemble.optionsFor(this);
-    // A server whose members change has written into its zoo.cfg what it is to start with.
+    // With reconfig enabled, the server rewrites its zoo.cfg, so a restart must keep that file.
     options.keepsConfig = options.config.reconfigEnabled === true && this.process !== undefined;
     Object.assign(options.config, config);
     Object.assign(options.properties, properties);
@@ -78,7 +81,7 @@ class Member {
     return this.start(options);
   }
 
-  /** Loses everything but its sid. It must not be running. */
+  /** Deletes all data except the server ID. The member must not be running. */
   wipe() {
     if (this.isRunning) throw new Error(`member ${this.sid} is running: kill it before its directory is wiped`);
     for (const name of ["version-2", "zookeeper_server.pid"])
@@ -86,15 +89,15 @@ class Member {
   }
 
   /**
-   * SIGSTOP: alive for the network, silent for its peers. Resolves when every thread stands still: on a busy machine
-   * some go on for a while after the signal, and could still log and acknowledge what comes.
+   * Suspends the process with SIGSTOP, which keeps its connections open. Resolves when every thread has stopped. On a
+   * busy machine, threads can run briefly after the signal, and could still log and acknowledge proposals.
    */
   async freeze() {
     const { pid } = this.process;
     process.kill(pid, "SIGSTOP");
     const tasks = `/proc/${pid}/task`;
     const stands = (task) => /\) T [^)]*$/.test(readFileSync(join(tasks, task, "stat"), "utf8"));
-    await until(`process ${pid} to stand still`, () => readdirSync(tasks).every(stands), { everyMs: 2 });
+    await until(`process ${pid} to stop`, () => readdirSync(tasks).every(stands), { everyMs: 2 });
   }
 
   thaw() {
@@ -166,7 +169,7 @@ export class Ensemble {
     return this.members.map(({ port }) => `127.0.0.1:${port}`).join(",");
   }
 
-  /** Where the other servers reach this one, unless a network is given. */
+  /** Returns a server's quorum and election addresses when neither links nor namespaces are used. */
   #addressOf(sid) {
     const { loopbacks = 0 } = this.#options;
     const { quorum, election } = this.#ports.get(sid);
@@ -174,12 +177,12 @@ export class Ensemble {
     return (loopbacks === 0 ? ["127.0.0.1"] : hosts).map((host) => `${host}:${quorum}:${election}`).join("|");
   }
 
-  /** A server as a reconfig request names it. */
+  /** Returns a server's line for a reconfig request. */
   lineOf({ sid, port }, role = "participant") {
     return `server.${sid}=${this.#addressOf(sid)}:${role};127.0.0.1:${port}`;
   }
 
-  /** The `server.N` lines, the same for everyone but joiners. */
+  /** Returns the `server.N` lines. They are the same for all members, except that a joiner also lists itself. */
   serverLines(own) {
     const { links, namespaces, joiners = 0 } = this.#options;
     const network = links ?? namespaces;
@@ -214,7 +217,7 @@ export class Ensemble {
     };
   }
 
-  /** Starts all that do not run; resolves when all serve. */
+  /** Starts the members that are not running, and waits until they serve. */
   async start() {
     const started = this.members.filter((member) => !member.isRunning);
     for (const member of started) await member.start({ wait: false });
@@ -222,7 +225,7 @@ export class Ensemble {
     return this;
   }
 
-  /** The member that leads, once there is exactly one. */
+  /** Waits until exactly one member is the leader, and returns it. */
   leader(options) {
     return until(
       "one leader",
@@ -241,7 +244,7 @@ export class Ensemble {
     return this.running.filter((_, at) => modes[at] === "follower");
   }
 
-  /** Kills everything; the directories stay. */
+  /** Kills all members and keeps their directories. */
   async kill() {
     await Promise.all(this.members.map((member) => member.kill()));
   }

@@ -1,4 +1,4 @@
-// `vivarium gateway` as a process in front of a server, which can be taken away and come back.
+// Runs `vivarium gateway` in front of a server, as a process that can be stopped and restarted.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { freePort } from "./net.mjs";
 import { repoDir } from "./paths.mjs";
 import { ServerProcess } from "./server-process.mjs";
 
-/** @param {string[]} words further ones of the command */
+/** @param {string[]} extraArgs additional command-line arguments */
 export async function startGateway(server, words = []) {
   const port = await freePort();
   const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
@@ -29,7 +29,7 @@ export async function startGateway(server, words = []) {
   return { base, start, stop: () => running.stop() };
 }
 
-/** Sets a node through a gateway, and makes what is missing. */
+/** Sets a node's data through a gateway, creating the node and its parents if needed. */
 export async function put({ base }, path, body = "") {
   const answer = await fetch(`${base}/v1/nodes${path}?parents=true`, { method: "PUT", body });
   assert.ok(answer.ok, `PUT ${path}: ${await answer.text()}`);
@@ -37,7 +37,7 @@ export async function put({ base }, path, body = "") {
 
 const BATCH = 1000;
 
-/** Makes a node with so many thousands of children: n000000, n000001 and so on. */
+/** Creates a node with `count` children named n000000, n000001 and so on. `count` must be a multiple of 1,000. */
 export async function putMany(gateway, path, count) {
   await put(gateway, path);
   for (let from = 0; from < count; from += BATCH) {

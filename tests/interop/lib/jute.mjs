@@ -1,5 +1,5 @@
-// The smallest jute: enough to write requests and read replies without any code of ours, so that what is
-// compared is never compared with itself. 64-bit numbers are bigint here.
+// A minimal jute codec. It shares no code with Vivarium, so the tests never compare an implementation with itself.
+// 64-bit numbers are bigints.
 
 export class Out {
   #parts = [];

@@ -1,7 +1,7 @@
-// Every cable between the servers of an ensemble, one proxy per ordered pair and port, so that what crosses it can be
-// recorded, held back and cut. Each server knows the others as `member-N`; a hosts file of its own (the JVM's
-// jdk.net.hosts.file) makes that name mean the cable from it to them, while configuration and election messages are the
-// same as without cables. Addresses: member N listens on 127.S.0.N, the cable from M to N on 127.S.M.N.
+// Proxies the traffic between the servers of an ensemble, so that it can be recorded, delayed and cut. There is one
+// proxy per ordered pair of servers and port. Servers address each other as `member-N`, and a per-server hosts file
+// (the JVM's jdk.net.hosts.file) resolves that name to a proxy. Configuration and election messages are therefore the
+// same as without proxies. Member N listens on 127.S.0.N, and the proxy from M to N on 127.S.M.N.
 
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -10,7 +10,7 @@ import { join } from "node:path";
 
 /**
  * @typedef {{port: "quorum" | "election", dialer: number, acceptor: number}} Link one object per connection
- * @typedef {(link: Link, from: number, chunk: Buffer | null) => void} OnChunk null: that side sends no more
+ * @typedef {(link: Link, from: number, chunk: Buffer | null) => void} OnChunk `chunk` is null at the end of the stream
  */
 
 export class Links {
@@ -46,7 +46,7 @@ export class Links {
     return `127.${this.#subnet}.${dialer === acceptor ? 0 : dialer}.${acceptor}`;
   }
 
-  /** The file that tells one server's JVM where the members are. */
+  /** Writes the hosts file for one server's JVM and returns its path. */
   hostsFile(sid) {
     const path = join(this.#dir, `hosts-${sid}`);
     const lines = [`127.0.0.1 localhost ${hostname()}`];
@@ -55,18 +55,18 @@ export class Links {
     return path;
   }
 
-  /** What `from` sends to `to` waits here. */
+  /** Buffers the traffic from `from` to `to` instead of delivering it. */
   hold(from, to) {
     this.#held.add(`${from} ${to}`);
   }
 
-  /** What was held back is delivered, on connections that still exist. */
+  /** Delivers the buffered traffic on the connections that are still open. */
   release(from, to) {
     this.#held.delete(`${from} ${to}`);
     for (const wire of this.#wires) if (wire.from === from && wire.to === to) wire.flush();
   }
 
-  /** Breaks all connections between two servers; what was held back is lost. */
+  /** Closes all connections between two servers and discards their buffered traffic. */
   cut(a, b) {
     for (const wire of [...this.#wires]) {
       if ((wire.from === a && wire.to === b) || (wire.from === b && wire.to === a)) wire.destroy();
@@ -124,7 +124,7 @@ export class Links {
     source.on("end", () => accept(null));
     source.on("error", () => {});
     source.on("close", () => {
-      // What is held back may still be delivered: until then the other side does not hear of this.
+      // Buffered traffic may still be delivered, so the other side stays open until then.
       if (this.#held.has(`${from} ${to}`)) return;
       this.#wires.delete(wire);
       target.destroySoon();

@@ -1,24 +1,23 @@
-// Network namespaces: every server gets a machine of its own as far as the network goes, so that real cables between
-// real processes can be cut. Linux and root only.
+// Runs each server in its own network namespace, to create real network partitions. It needs Linux and root.
 //
-//   server 1 ──┐                 the cables to the bridge are cut, one way too; a second cable from each server leads
-//   server 2 ──┤ bridge          to the clients and is never cut, so that they go on asking a server that has lost
-//   server 3 ──┘                 the others
+//   server 1 ──┐           The links to the bridge can be cut, in one or both directions.
+//   server 2 ──┤ bridge    Each server has a second link for clients, which is never cut,
+//   server 3 ──┘           so that clients can still reach a partitioned server.
 //
-// To its clients every server is at 127.0.0.1 and its port, as without namespaces.
+// Clients reach every server at 127.0.0.1 and its port, as they do without namespaces.
 
 import { spawnSync } from "node:child_process";
 import { connect, createServer } from "node:net";
 import { must, needPrograms, run } from "./command.mjs";
 
-/** Addresses for trials of networks (RFC 2544), which nobody has. */
+/** Addresses from the range reserved for network testing (RFC 2544). */
 const peerAddress = (sid) => `198.18.0.${sid}`;
 const clientsAddress = (sid, end) => `198.19.${sid}.${end}`;
 const nobody = "02:00:00:00:00:ff";
 
 const ip = (...args) => must("ip", args);
 
-/** Why there can be no namespaces here; undefined if there can. */
+/** Returns the reason why network namespaces are unavailable, or undefined if they work. */
 export async function whyNoNamespaces() {
   if (process.platform !== "linux") return "only Linux has network namespaces";
   const name = `probe-${process.pid}`;
@@ -41,7 +40,7 @@ export class Namespaces {
   #sids;
   #forwarders = [];
   #orphaned = () => this.#delete();
-  /** A program that is told to end does so in order: what it has started ends with it. */
+  /** Exits normally on a signal, so that the exit handlers remove the servers and namespaces. */
   #interrupted = () => process.exit(1);
 
   /** @param {number[]} sids */
@@ -89,17 +88,17 @@ export class Namespaces {
     return `io${process.pid}-${sid}`;
   }
 
-  /** Where the other servers find it. */
+  /** Returns the address at which the other servers reach a server. */
   host(sid) {
     return peerAddress(sid);
   }
 
-  /** What a command must begin with to run there. */
+  /** Returns the command prefix that runs a program in a server's namespace. */
   enter(sid) {
     return ["ip", "netns", "exec", this.#name(sid)];
   }
 
-  /** From now on 127.0.0.1 and `port` lead to that port of the server. */
+  /** Forwards 127.0.0.1:`port` to the same port in the server's namespace. */
   forward(sid, port) {
     const server = createServer({ noDelay: true, pauseOnConnect: true }, (near) => {
       const far = connect({ port, host: clientsAddress(sid, 2), noDelay: true });
@@ -115,7 +114,7 @@ export class Namespaces {
     });
   }
 
-  /** Nothing passes between this server and the others. */
+  /** Isolates a server from all other servers. */
   unplug(sid) {
     return ip("-n", this.#name("hub"), "link", "set", `to${sid}`, "down");
   }
@@ -124,7 +123,7 @@ export class Namespaces {
     return ip("-n", this.#name("hub"), "link", "set", `to${sid}`, "up");
   }
 
-  /** What `from` sends to `to` is lost, and nobody is told; the other way all passes. */
+  /** Silently drops the packets from `from` to `to`. The opposite direction is unaffected. */
   block(from, to) {
     const neighbour = ["neighbour", "replace", peerAddress(to), "lladdr", nobody, "nud", "permanent"];
     return ip("-n", this.#name(from), ...neighbour, "dev", "peers");
@@ -134,14 +133,17 @@ export class Namespaces {
     return ip("-n", this.#name(from), "neighbour", "delete", peerAddress(to), "dev", "peers");
   }
 
-  /** Makes the cable of a server slow both ways. @returns {Promise<string>} how; rejects if this kernel cannot */
+  /**
+   * Slows down a server's link in both directions. Rejects if the kernel does not support it.
+   * @returns {Promise<string>} a description of the slowdown
+   */
   async slowDown(sid) {
     await needPrograms(["tc"], ["iproute2"]);
     const ends = [
       [this.#name(sid), "peers"],
       [this.#name("hub"), `to${sid}`],
     ];
-    const kinds = { "40 ms late": "netem delay 40ms 10ms", "1 Mbit/s": "tbf rate 1mbit burst 32kbit latency 400ms" };
+    const kinds = { "40 ms delay": "netem delay 40ms 10ms", "1 Mbit/s": "tbf rate 1mbit burst 32kbit latency 400ms" };
     let problem = "";
     for (const [how, discipline] of Object.entries(kinds)) {
       const add = ([namespace, device]) =>
@@ -161,7 +163,7 @@ export class Namespaces {
     await must("tc", ["-n", this.#name("hub"), "qdisc", "delete", "dev", `to${sid}`, "root"]);
   }
 
-  /** Everything is as it was before; the servers must have ended. */
+  /** Removes the namespaces and links. The servers must have exited. */
   remove() {
     process.off("exit", this.#orphaned);
     for (const signal of ["SIGINT", "SIGTERM"]) process.off(signal, this.#interrupted);
@@ -169,10 +171,10 @@ export class Namespaces {
     this.#delete();
   }
 
-  /** In one go, because a program that ends cannot wait. The cables go with their ends. */
+  /** Deletes the namespaces synchronously, because it also runs in an exit handler. */
   #delete() {
     for (const which of ["hub", ...this.#sids]) spawnSync("ip", ["netns", "delete", this.#name(which)]);
-    // A namespace lives on for as long as a process in it is dying.
+    // A namespace survives while a process in it is still exiting, so delete the client links explicitly.
     for (const sid of this.#sids) spawnSync("ip", ["link", "delete", this.#clientsCable(sid)]);
   }
 }

@@ -2,7 +2,7 @@
 
 import { connect, createServer } from "node:net";
 
-/** A TCP port on 127.0.0.1 that was free a moment ago. */
+/** Returns a free TCP port on 127.0.0.1 that this function has not returned recently. */
 export async function freePort() {
   for (;;) {
     const port = await unboundPort();
@@ -12,7 +12,9 @@ export async function freePort() {
   }
 }
 
-/** The system offers a port again as long as nobody has bound it: among thirty, two are the same in one run of twenty. */
+/**
+ * Recently returned ports. The OS can offer an unbound port twice: among 30 ports, that happens in about 5% of runs.
+ */
 const given = [];
 const REMEMBERED_PORTS = 1000;
 
@@ -28,7 +30,7 @@ function unboundPort() {
 }
 
 /**
- * Sends a four-letter word and returns the whole answer.
+ * Sends a four-letter word and returns the response.
  * @param {number} port
  * @param {string} word
  * @returns {Promise<string>}
@@ -37,7 +39,7 @@ export function fourLetterWord(port, word, timeoutMs = 5000) {
   return new Promise((resolve, reject) => {
     const socket = connect(port, "127.0.0.1");
     let text = "";
-    socket.setTimeout(timeoutMs, () => socket.destroy(new Error(`${word}: no answer in ${timeoutMs} ms`)));
+    socket.setTimeout(timeoutMs, () => socket.destroy(new Error(`${word}: no response within ${timeoutMs} ms`)));
     socket.setEncoding("utf8");
     socket.on("connect", () => socket.write(word));
     socket.on("data", (chunk) => {
@@ -51,7 +53,7 @@ export function fourLetterWord(port, word, timeoutMs = 5000) {
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /**
- * Waits until `probe` gives a truthy value; rejects with `what` when the time is over.
+ * Polls `probe` until it returns a truthy value. On timeout, rejects with an error that names `what`.
  * @template T
  * @param {string} what
  * @param {() => T | Promise<T>} probe

@@ -1,4 +1,4 @@
-// Where interop keeps things. Everything fetched or built lives under the cache, which git ignores.
+// Directories of the interop tests. All downloads and build outputs go into the cache, which git ignores.
 
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -14,7 +14,7 @@ export function cliPackageIn(checkout) {
   return existsSync(join(older, "package.json")) ? older : join(checkout, "packages", "cli");
 }
 
-/** A directory inside the cache, made if missing. */
+/** Returns a directory inside the cache, creating it if needed. */
 export function cached(...parts) {
   const dir = join(cacheDir, ...parts);
   mkdirSync(dir, { recursive: true });

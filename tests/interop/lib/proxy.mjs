@@ -1,8 +1,8 @@
-// A TCP proxy between a foreign client and a server, with a control port the client's program commands, so that
-// every language loses its connection in the same way. Commands, one per line, each answered with `ok`:
-//   cut    close every connection now (new ones are accepted)
-//   down   close every connection and refuse new ones
-//   up     accept again
+// A TCP proxy between a client and a server. Client programs drive it through a control port, so that every language
+// tests connection loss in the same way. Each command is one line and gets the response `ok`:
+//   cut    close all connections, and accept new ones
+//   down   close all connections, and reject new ones
+//   up     accept connections again
 
 import { connect, createServer } from "node:net";
 

@@ -1,4 +1,4 @@
-// Takes the streams between servers apart, message by message, in the words of the protocol. Independent of packages/.
+// Decodes the election and quorum streams between servers into messages. It shares no code with packages/.
 
 import { In } from "./jute.mjs";
 
@@ -58,7 +58,7 @@ const readId = (input) => ({ scheme: input.string(), id: input.string() });
 /** One QuorumPacket as `{kind, value}`. */
 function readPacket(input) {
   const type = input.int();
-  if (packetNames[type] === undefined) throw new Error(`packet type ${type}`);
+  if (packetNames[type] === undefined) throw new Error(`unknown packet type ${type}`);
   const zxid = input.long();
   const data = input.buffer();
   const authinfo = input.vector(readId);
@@ -102,7 +102,7 @@ function readNotification(input) {
   return { kind: "notification", value };
 }
 
-/** Messages of one direction of one connection. */
+/** Decodes one direction of a connection. */
 export class DirectionDecoder {
   #bytes = Buffer.alloc(0);
   #next;
@@ -113,7 +113,7 @@ export class DirectionDecoder {
     this.#next = port === "quorum" ? readPacket : fromDialer ? readInitialMessage : readNotification;
   }
 
-  /** Bytes that belong to no whole message yet. */
+  /** The bytes of an incomplete trailing message. */
   get rest() {
     return this.#bytes;
   }

@@ -1,5 +1,5 @@
-// A ZooKeeper client that hides nothing: every frame can be recorded, any byte can be sent, nothing is retried.
-// Used to capture fixtures, to dump trees and to compare servers; not a client to build programs on.
+// A low-level ZooKeeper client for capturing fixtures, dumping trees and comparing servers. It can record every frame
+// and send arbitrary bytes, and it never retries.
 
 import { connect } from "node:net";
 import { In } from "./jute.mjs";
@@ -19,9 +19,9 @@ export class RawClient {
   #eventWaiters = [];
   #lastXid = 0;
   #pinger;
-  /** @type {WatchEvent[]} every event not yet taken */
+  /** @type {WatchEvent[]} events that `nextEvent` has not returned yet */
   events = [];
-  /** Everything that arrived, in order: `{event}` and `{reply, name}`; for checks of ordering. */
+  /** All `{event}` and `{reply, name}` messages in arrival order, for checks of ordering. */
   arrivals = [];
   closed = false;
   sessionId = 0n;
@@ -48,7 +48,7 @@ export class RawClient {
     });
   }
 
-  /** Connects and establishes (or resumes) a session. Resolves with the client once the server has answered. */
+  /** Connects and creates or resumes a session. Resolves with the client once the server has responded. */
   static async connect(options) {
     const client = new RawClient(options);
     await client.establish(options);
@@ -96,7 +96,7 @@ export class RawClient {
     });
   }
 
-  /** Like `call`, but an error code is an exception and the reply's value is returned. */
+  /** Like `call`, but returns the reply's value and throws on an error code. */
   async ask(name, fields, options) {
     const reply = await this.call(name, fields, options);
     if (reply.err !== 0) throw new Error(`${name} ${JSON.stringify(fields?.path ?? "")}: error ${reply.err}`);
@@ -130,7 +130,7 @@ export class RawClient {
     this.destroy();
   }
 
-  /** Drops the connection and leaves the session alone. */
+  /** Closes the connection without closing the session. */
   destroy() {
     clearInterval(this.#pinger);
     this.#socket.destroy();

@@ -1,5 +1,4 @@
-// The client wire in ZooKeeper's words: op codes, request writers and response readers.
-// Written from the protocol's description alone and independent of packages/core.
+// ZooKeeper's client protocol: op codes, request encoders and response decoders. It shares no code with packages/core.
 
 import { In, Out } from "./jute.mjs";
 
@@ -170,14 +169,14 @@ function readMulti(input) {
   }
 }
 
-/** A whole request packet without its length. */
+/** Encodes a request without its length prefix. */
 export function encodeRequest(xid, name, fields = {}) {
   const type = typeof name === "number" ? name : op[name];
   const out = new Out().int(xid).int(type);
   return (requests[name]?.(out, fields) ?? out).bytes();
 }
 
-/** The body of a reply of op `name` with err 0; `rest` says how many bytes nobody asked for. */
+/** Decodes the body of a successful reply. `rest` is the number of trailing bytes. */
 export function decodeResponse(name, body) {
   const input = new In(body);
   const value = responses[name]?.(input) ?? {};

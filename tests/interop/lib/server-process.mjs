@@ -1,5 +1,5 @@
-// One server as a child process: started from a zoo.cfg, awaited until it serves, stopped or killed.
-// Apache's and ours are driven by the same code, so that a difference seen is a difference of the servers.
+// Runs a server as a child process. Apache and Vivarium are driven by the same code, so any observed difference comes
+// from the servers.
 
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
@@ -9,18 +9,19 @@ import { fourLetterWord, freePort, until } from "./net.mjs";
 
 /**
  * @typedef {object} ServerOptions
- * @property {string} [dataDir] made in the temporary directory if absent
+ * @property {string} [dataDir] defaults to a new temporary directory
  * @property {string} [dataLogDir]
- * @property {number} [port] a free one if absent
- * @property {Record<string, string | number | boolean>} [config] further lines of zoo.cfg
- * @property {Record<string, string | number | boolean>} [properties] Java system properties (`zookeeper.*`, `jute.maxbuffer`)
- * @property {boolean} [keepsConfig] start with the zoo.cfg that is there
- * @property {boolean} [inheritOutput] show the server's own output
- * @property {string[]} [enter] what its command begins with, such as the way into a namespace
- * @property {boolean} [wait] whether to wait until it serves (default true)
+ * @property {number} [port] defaults to a free port
+ * @property {Record<string, string | number | boolean>} [config] additional zoo.cfg settings
+ * @property {Record<string, string | number | boolean>} [properties] Java system properties (`zookeeper.*`,
+ *   `jute.maxbuffer`)
+ * @property {boolean} [keepsConfig] use the existing zoo.cfg
+ * @property {boolean} [inheritOutput] show the server's output
+ * @property {string[]} [enter] a command prefix, for example to enter a network namespace
+ * @property {boolean} [wait] whether to wait until the server serves (default true)
  */
 
-/** Fills in the defaults and writes zoo.cfg beside the data. */
+/** Fills in the defaults and writes zoo.cfg into the data directory. */
 export async function prepareServer(options) {
   const dataDir = options.dataDir ?? mkdtempSync(join(tmpdir(), "interop-"));
   mkdirSync(dataDir, { recursive: true });
@@ -45,7 +46,7 @@ export async function prepareServer(options) {
   return { dataDir, port, configFile };
 }
 
-/** A program that ends without stopping its servers must not leave them behind. */
+/** Running servers. They are killed when this process exits. */
 const running = new Set();
 process.once("exit", () => {
   for (const child of running) child.kill("SIGKILL");
@@ -92,12 +93,12 @@ export class ServerProcess {
     return this.#child.pid;
   }
 
-  /** What the server printed, last 200 000 characters. */
+  /** The last 200,000 characters of the server's output. */
   get output() {
     return this.#output;
   }
 
-  /** Resolves with how the process ended. */
+  /** Resolves with the exit code and signal. */
   get exited() {
     return this.#exited;
   }
@@ -116,7 +117,7 @@ export class ServerProcess {
       await this.kill();
       throw new Error(`${error.message}\n${this.#output.slice(-4000)}`);
     }
-    if (this.hasExited) throw new Error(`${this.name} ended before it served:\n${this.#output.slice(-4000)}`);
+    if (this.hasExited) throw new Error(`${this.name} exited during startup:\n${this.#output.slice(-4000)}`);
     return this;
   }
 
@@ -124,7 +125,7 @@ export class ServerProcess {
     return fourLetterWord(this.port, name);
   }
 
-  /** SIGTERM, and SIGKILL if that is not enough. */
+  /** Sends SIGTERM, and SIGKILL after the grace period. */
   async stop({ graceMs = 10_000 } = {}) {
     if (this.hasExited) return this.#exited;
     this.#child.kill("SIGTERM");
@@ -134,7 +135,7 @@ export class ServerProcess {
     return result;
   }
 
-  /** SIGKILL: the crash. */
+  /** Simulates a crash with SIGKILL. */
   async kill() {
     if (!this.hasExited) this.#child.kill("SIGKILL");
     return this.#exited;

@@ -1,11 +1,11 @@
-// Drives an interactive command line: types a command, waits for what it has to print.
 
 import { spawn } from "node:child_process";
 import { until } from "./net.mjs";
 
-/** zkCli has a connection. On a slow machine its prompt comes before that, and no other one after it. */
+/** Matches once zkCli is connected. On a slow machine its only prompt appears before that, so the event also counts. */
 export const zkCliConnected = /CONNECTED\) \d+\] $|state:SyncConnected/;
 
+/** Drives an interactive shell: types commands and waits for their output. */
 export class Shell {
   #child;
   #text = "";
@@ -21,7 +21,7 @@ export class Shell {
     this.exited = new Promise((resolve) => this.#child.on("close", resolve));
   }
 
-  /** Types a command and waits until its output matches; the output is forgotten before each command. */
+  /** Clears the recorded output, types a command, and waits until the output matches. */
   async type(command, expected, { timeoutMs = 10_000 } = {}) {
     this.#text = "";
     this.#child.stdin.write(`${command}\n`);
@@ -36,7 +36,7 @@ export class Shell {
     }
   }
 
-  /** What it has printed since the last command. */
+  /** The output since the last command. */
   get text() {
     return this.#text;
   }

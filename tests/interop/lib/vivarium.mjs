@@ -1,4 +1,3 @@
-// Our own server, started through its real entry point with the same options as Apache's.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -6,9 +5,11 @@ import { cliPackageIn, repoDir } from "./paths.mjs";
 import { prepareServer, ServerProcess } from "./server-process.mjs";
 
 /**
- * Starts Vivarium and waits until it serves.
- * @param {import("./server-process.mjs").ServerOptions & {checkout?: string, nodeFlags?: string[], env?: NodeJS.ProcessEnv}} [options]
- *   `checkout`: where the sources are, if not here; `nodeFlags` come before the program, `env` goes beside this process's own
+ * Starts Vivarium through its command-line entry point, with the same options as `startApache`, and waits until it
+ * serves.
+ * @param {import("./server-process.mjs").ServerOptions & {checkout?: string, nodeFlags?: string[], env?:
+ *   NodeJS.ProcessEnv}} [options]
+ *   `checkout` is another source tree to run, `nodeFlags` are passed to Node.js, and `env` is added to the environment
  */
 export async function startVivarium(options = {}) {
   const { checkout = repoDir, nodeFlags = [], env = {}, inheritOutput, enter } = options;

@@ -1,12 +1,11 @@
-// One of every transaction, written through the client port, so that a data directory holds them all:
-// used for the disk fixtures and for moving directories between Apache and Vivarium.
+// Writes every transaction type through the client port. The disk fixtures and the data directory tests use it.
 
 import { superUser } from "./dump-tree.mjs";
 import { until } from "./net.mjs";
 import { RawClient } from "./raw-client.mjs";
 import { openAcl } from "./records.mjs";
 
-/** Properties under which every transaction type can be had, and quickly. */
+/** Server properties that enable all transaction types and make container deletion fast. */
 export const everythingProperties = {
   "zookeeper.extendedTypesEnabled": "true",
   "znode.container.checkIntervalMs": 200,
@@ -15,7 +14,7 @@ export const everythingProperties = {
 const bobAcl = [{ perms: 31, scheme: "digest", id: "bob:iUnL3cVsuiT3jpPP1j1E6U6uaaU=" }];
 const c = (op, path, more = {}) => ({ op, path, ...more });
 
-/** Repeats and does not: what a compressor has to get right over several of its blocks. */
+/** Returns a mix of repeating and random bytes, to exercise a compressor across several blocks. */
 export function compressibleData(sizeBytes) {
   let seed = 42;
   const bytes = Buffer.alloc(sizeBytes);
@@ -29,9 +28,9 @@ export function compressibleData(sizeBytes) {
 /**
  * @param {{port: number}} server
  * @param {{root?: string, withDeletions?: boolean, bigDataBytes?: number}} [options] `withDeletions` waits for the
- *   server's own deletion of a container and of a TTL node
- * @returns {Promise<{sessions: {sessionId: bigint, passwd: Buffer, timeOut: number}[]}>} the sessions left open; their
- *   connections are cut, not closed
+ *   server to delete a container and a TTL node
+ * @returns {Promise<{sessions: {sessionId: bigint, passwd: Buffer, timeOut: number}[]}>} the sessions that remain open,
+ *   without a connection
  */
 export async function writeEverything({ port }, { root = "/all", withDeletions = true, bigDataBytes = 0 } = {}) {
   const stays = await RawClient.connect({ port, timeOut: 30_000 });
@@ -107,7 +106,7 @@ async function deletions(client, root) {
   await client.ask("createTTL", { path: `${root}/expired`, flags: 5, ttl: 1n });
   for (const path of [`${root}/emptied`, `${root}/expired`]) {
     await until(
-      `the server's own deletion of ${path}`,
+      `the server to delete ${path}`,
       async () => (await client.call("exists", { path })).err === -101,
     );
   }

@@ -1,5 +1,5 @@
-// One server grows to three and to five, all are replaced, and one stays alone, while clients write and read. Members are
-// Apache's, ours, or both, and a server of each kind leads.
+// Grows an ensemble from one server to three and five, replaces the original members, and shrinks it to one, all under
+// load.
 
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -26,14 +26,17 @@ const configOf = async ({ port }) => {
 const votersIn = (text) =>
   [...text.matchAll(/^server\.(\d+)=\S*:participant/gm)].map(([, sid]) => Number(sid)).sort((a, b) => a - b);
 
-/** The dynamic files of a member: the one that its zoo.cfg names, its text, and whether a proposal is left over. */
+/**
+ * Describes a member's dynamic configuration: the file that zoo.cfg names, its contents, and whether a `.next` file
+ * remains.
+ */
 function filesOf({ dataDir }) {
   const name = /^dynamicConfigFile=(.*)$/m.exec(readFileSync(join(dataDir, "zoo.cfg"), "utf8"))?.[1];
   const hasNext = readdirSync(dataDir).includes("zoo.cfg.dynamic.next");
   return `${name?.split("/").at(-1)}\n${name && readFileSync(name, "utf8")}${hasNext ? "\nand a proposal" : ""}`;
 }
 
-/** Until all that run go by these voters, with the same text and the same files. */
+/** Waits until all running members have these voters, the same configuration and the same files. */
 async function agreed(ensemble, voters) {
   let seen = "";
   const isSo = async () => {
@@ -47,10 +50,14 @@ async function agreed(ensemble, voters) {
   });
 }
 
-/** The step that only long runs take. */
-const moving = "leadership goes to another server, by vivarium member";
+/** This step runs only with `--long`. */
+const moving = "vivarium member transfers leadership";
 
-/** @param {{kinds: ("apache" | "vivarium")[], verbose?: boolean}} options six kinds, by sid */
+/**
+ * @param {{t: import("node:test").TestContext, kinds: ("apache" | "vivarium")[], verbose?: boolean, long?: boolean}}
+ *   options
+ *   `kinds` lists the implementations of the six servers
+ */
 export async function grow({ kinds, verbose = false, long = false }) {
   const startedAt = performance.now();
   const result = { ok: [], failures: [], seconds: 0 };
@@ -63,7 +70,7 @@ export async function grow({ kinds, verbose = false, long = false }) {
     properties: superProperties,
   });
   const [one, two, three, four, five, six] = ensemble.members;
-  // What changes a line has to know where its clients are served.
+  // A reconfig needs the client address in the server's line.
   one.config = { "server.1": ensemble.lineOf(one).replace(/^.*?=/, "") };
   let load;
   const step = async (title, action) => {
@@ -79,12 +86,12 @@ export async function grow({ kinds, verbose = false, long = false }) {
   };
   const changed = async (tool, by, change, voters) => {
     await tools[tool](by.port, change).catch((error) => {
-      // Where the leader changes, Apache's servers let all their clients go, and the answer with them.
+      // When the leader changes, Apache closes all client connections, so the response can be lost.
       if (!/Connection.?Loss/i.test(error.message)) throw error;
     });
     await agreed(ensemble, voters);
   };
-  /** While nobody writes, all that run show the same trees, digests, sessions and ephemeral nodes. */
+  /** Pauses the load and checks that all running members have the same tree, digests, sessions and ephemeral nodes. */
   const alike = async () => {
     await load.pause();
     const { wrong } = await compareMembers({ members: ensemble.running, leader: () => ensemble.leader() });
@@ -104,21 +111,22 @@ export async function grow({ kinds, verbose = false, long = false }) {
     load = await Load.start(
       ensemble.connectString,
       async (port) => kinds[ensemble.members.findIndex((each) => each.port === port)] === "apache",
-      // Who follows Curator's EnsembleTracker is told of one server, which goes.
+      // The Java client gets only the first server, which is later removed. It must find the others through Curator's
+      // EnsembleTracker.
       ["vivarium", "kazoo", ["java", `127.0.0.1:${one.port}`]],
     );
     const steps = {
-      "one becomes two, by zkCli": async () => {
+      "zkCli grows the ensemble from one to two": async () => {
         await started(two, three);
         await changed("zkCli", one, { joining: [line(two)] }, [1, 2]);
       },
-      "two become three, by kazoo": () => changed("kazoo", two, { joining: [line(three)] }, [1, 2, 3]),
-      "three become five, by our client": async () => {
+      "kazoo grows it to three": () => changed("kazoo", two, { joining: [line(three)] }, [1, 2, 3]),
+      "@vivarium/client grows it to five": async () => {
         await started(four, five);
         await changed("vivarium", three, { joining: [line(four), line(five)] }, [1, 2, 3, 4, 5]);
         await alike();
       },
-      "the leader becomes an observer, and leads no more": async () => {
+      "the leader becomes an observer and stops leading": async () => {
         const leader = await ensemble.leader();
         voters = voters.filter((sid) => sid !== leader.sid);
         await changed("vivarium", leader, { joining: [line(leader, "observer")] }, voters);
@@ -126,7 +134,8 @@ export async function grow({ kinds, verbose = false, long = false }) {
       },
       [moving]: async () => {
         const leader = await ensemble.leader();
-        // Ours hand over to whom they are told, also to one of Apache's; those choose by themselves.
+        // A Vivarium leader hands over to a given server, even an Apache one. An Apache leader cannot choose its
+        // successor.
         const next = voters.map((sid) => ensemble.member(sid)).find(({ kind }) => kind !== leader.kind);
         const to = leader.kind === "vivarium" && next ? [next.sid] : [];
         const words = ["member", "move-leader", ...to, "--server", ensemble.connectString];
@@ -136,17 +145,17 @@ export async function grow({ kinds, verbose = false, long = false }) {
         if (now === leader || (to.length > 0 && now !== next)) throw new Error(`server ${now.sid} leads`);
         await agreed(ensemble, voters);
       },
-      "all that were there first are replaced, by zkCli": async () => {
+      "zkCli replaces the original members": async () => {
         await started(six);
         await changed("zkCli", six, { members: [four, five, six].map((member) => line(member)) }, [4, 5, 6]);
         for (const member of [one, two, three]) await member.stop();
         await alike();
       },
-      "one stays alone, by kazoo": async () => {
+      "kazoo shrinks the ensemble to one": async () => {
         await changed("kazoo", four, { leaving: [4, 5] }, [6]);
         for (const member of [four, five]) await member.stop();
       },
-      "it starts again from its files": async () => {
+      "the last server restarts from its configuration files": async () => {
         await six.restart();
         await agreed(ensemble, [6]);
       },

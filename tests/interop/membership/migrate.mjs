@@ -1,5 +1,5 @@
-// `vivarium migrate`: three servers of Apache's, each started and stopped by a script as by zkServer.sh, become ours one after
-// the other, and go back, while clients write and read.
+// Tests `vivarium migrate` under load. Three Apache servers, managed by a script like zkServer.sh, are migrated to
+// Vivarium one at a time and then rolled back.
 
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ import { prepareServer } from "../lib/server-process.mjs";
 const bin = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 const quote = (words) => words.map((word) => `'${word}'`).join(" ");
 
-/** Writes what zkServer.sh is to its server: start returns at once, stop ends the process that a file names. */
+/** Writes a minimal zkServer.sh: `start` returns immediately, and `stop` kills the process in the PID file. */
 async function scriptFor({ dataDir }, configFile) {
   const java = quote(["java", ...(await javaArgs("org.apache.zookeeper.server.quorum.QuorumPeerMain", [configFile]))]);
   const pidFile = join(dataDir, "zookeeper_server.pid");
@@ -53,7 +53,7 @@ export async function migrate() {
     if (load.failures.length > 0) throw new Error(`${title}: ${load.failures.join("; ")}`);
     result.ok.push(title);
   };
-  /** The leader last, as docs/migrate.md says. */
+  /** Returns the members with the leader last, as docs/migrate.md recommends. */
   const inOrder = async () => {
     const leader = await ensemble.leader({ timeoutMs: 60_000 });
     return [...members.filter((member) => member !== leader), leader];
@@ -61,24 +61,24 @@ export async function migrate() {
   try {
     for (const member of members) {
       const options = ensemble.optionsFor(member);
-      // Each line says where clients are served: here all members share a machine.
+      // Each line includes the client address, because all members share one machine.
       const lines = Object.fromEntries(members.map((other) => ensemble.lineOf(other).split(/=(.*)/)));
       const { configFile } = await prepareServer({ ...options, config: { ...options.config, ...lines } });
       writeFileSync(join(member.dataDir, "myid"), `${member.sid}\n`);
       scripts.set(member, await scriptFor(member, configFile));
       await run(scripts.get(member), ["start"]);
-      // The process is nobody's child: what it says of itself is all that is to be had.
+      // The server is not a child process, so it can be observed only through four-letter words.
       member.process = { hasExited: false, word: (name) => fourLetterWord(member.port, name) };
     }
     const serve = async () => (await Promise.all(members.map((member) => member.mode()))).every(Boolean);
-    await until("all serve", serve, { timeoutMs: 90_000 });
+    await until("all servers to serve", serve, { timeoutMs: 90_000 });
     load = await Load.start(ensemble.connectString, async () => true, ["vivarium", "kazoo"]);
 
     const [first] = await inOrder();
-    await step("what cannot start is taken back", async () => {
+    await step("a migration is rolled back if Vivarium fails to start", async () => {
       const { code, said } = await command(first, "--vivarium", "false {}");
-      if (code !== 1 || !said.includes("The old server is running")) throw new Error(`ended with ${code}: ${said}`);
-      if ((await versionAt(first)).includes("vivarium")) throw new Error("it is not Apache's that runs");
+      if (code !== 1 || !said.includes("The server runs as before")) throw new Error(`exited with ${code}: ${said}`);
+      if ((await versionAt(first)).includes("vivarium")) throw new Error("expected Apache to be running");
     });
     for (const [to, words] of [
       ["Vivarium", []],
@@ -87,9 +87,9 @@ export async function migrate() {
       for (const member of await inOrder()) {
         await step(`server ${member.sid} becomes ${to}`, async () => {
           const { code, said } = await command(member, ...words);
-          if (code !== 0) throw new Error(`ended with ${code}: ${said}`);
+          if (code !== 0) throw new Error(`exited with ${code}: ${said}`);
           if ((await versionAt(member)).includes("vivarium") !== (to === "Vivarium"))
-            throw new Error(`not it: ${said}`);
+            throw new Error(`expected ${to} to be running: ${said}`);
         });
       }
     }

@@ -1,5 +1,5 @@
-// What a reconfig is refused with: the same requests to Apache's leader and to ours, wrong in one way or in several, so
-// that the order of the checks shows too.
+// Compares the errors that Apache and Vivarium leaders return for invalid reconfig requests. Some requests have several
+// faults, which also tests the order of validation.
 
 import { rmSync } from "node:fs";
 import { superProperties, superUser } from "../lib/dump-tree.mjs";
@@ -9,7 +9,7 @@ import { RawClient } from "../lib/raw-client.mjs";
 
 const server = (sid, rest = "") => `server.${sid}=10.1.1.${sid}:2888:3888${rest}`;
 
-/** By a stranger, whom both refuse in the end. */
+/** Requests from an unauthenticated client. Both servers reject even the valid ones. */
 const requests = [
   {},
   { curConfigId: 3n },
@@ -52,7 +52,7 @@ const requests = [
   { joining: server(7, ";2181"), leaving: "x" },
 ];
 
-/** What changes nothing, for the super user. */
+/** Requests from the superuser that do not change the membership. */
 const harmless = [{}, { leaving: "" }, { leaving: "77" }, { joining: "" }, { curConfigId: 3n }];
 
 const text = (request) => JSON.stringify(request, (_, value) => (typeof value === "bigint" ? `${value}` : value));
@@ -60,7 +60,7 @@ const text = (request) => JSON.stringify(request, (_, value) => (typeof value ==
 async function answers(kind, { servers, standaloneEnabled }) {
   const config = { reconfigEnabled: true, standaloneEnabled, maxClientCnxns: 0 };
   const start = () => startEnsemble({ servers, kind: () => kind, config, properties: superProperties });
-  // Two of Apache's servers that give their first membership a version at the same time may wait for each other for ever.
+  // Retry once: two Apache servers can deadlock if both assign a version to their initial membership at the same time.
   const ensemble = await start().catch(start);
   const seen = new Map();
   try {
@@ -70,7 +70,7 @@ async function answers(kind, { servers, standaloneEnabled }) {
       [superUser, harmless],
     ]) {
       for (const request of asked) {
-        // A request that is carried out may begin a new term.
+        // A successful reconfig can trigger an election.
         const client = await until("a session", () => RawClient.connect({ port, timeOut: 10_000 }));
         if (user) await client.ask("auth", { scheme: "digest", auth: user });
         const answer = await client.call("reconfig", request).catch(() => ({ err: "a closed connection" }));

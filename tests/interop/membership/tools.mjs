@@ -1,5 +1,5 @@
-// How operators change the members of an ensemble: Apache's shell, kazoo, and our client. Each resolves with the text of
-// the new configuration, or rejects with what the tool said.
+// Runs reconfig with zkCli, kazoo or @vivarium/client. Each function resolves with the new configuration, or rejects
+// with the tool's error.
 
 import { join } from "node:path";
 import { javaArgs } from "../lib/apache.mjs";
@@ -45,7 +45,6 @@ async function kazoo(port, { joining = [], leaving = [], members = [] }) {
 }
 
 async function vivarium(port, { joining = [], leaving = [], members = [] }) {
-  // Not at the top: in a fresh clone it is built only after this file was loaded.
   const { connect } = await import("../../../packages/client/dist/index.js");
   const zk = await connect(`127.0.0.1:${port}`, { auth: [{ scheme: "digest", auth: superUser }] });
   try {

@@ -13,7 +13,7 @@ const root = "/node-zookeeper-client";
 const checks = new Checks(Number(controlPort));
 const options = { sessionTimeout: 8000, spinDelay: 100, retries: 0 };
 
-/** Turns the client's callbacks into promises of all their arguments. */
+/** Calls a client method and resolves with all the arguments of its callback. */
 const ask = (client, method, ...args) =>
   new Promise((resolve, reject) => {
     client[method](...args, (error, ...values) => (error ? reject(error) : resolve(values)));

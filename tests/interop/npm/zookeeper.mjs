@@ -29,7 +29,7 @@ async function refused(code, promise) {
     () => undefined,
     (problem) => problem,
   );
-  // This package says the code only in its message: "-101 no node".
+  // This package reports the error code only in the message: "-101 no node".
   same(code, Number.parseInt(error?.message, 10));
 }
 

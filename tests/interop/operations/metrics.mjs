@@ -1,4 +1,5 @@
-// Our metrics beside those of a live Apache server, and as Apache's own monitoring script reads them.
+// Compares Vivarium's Prometheus metrics with those of a live Apache server, and runs Apache's monitoring script
+// against Vivarium.
 
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -12,7 +13,7 @@ import { startVivarium } from "../lib/vivarium.mjs";
 
 export const className = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
 
-/** `name kind label,label`, as the page tells it. */
+/** Parses a Prometheus page into one `name type label,label` line per metric. */
 export function metricsOf(page) {
   const kinds = new Map([...page.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name, kind]) => [name, kind]));
   return [...kinds].map(([name, kind]) => {
@@ -23,7 +24,10 @@ export function metricsOf(page) {
   });
 }
 
-/** The page after a few requests, by a client that traces them all: Apache's server would close its connection for a span. */
+/**
+ * Returns the metrics page after a few requests. The client traces them all, which also checks that it sends no trace
+ * context to Apache: Apache would close the connection.
+ */
 async function pageOf(start, dataDir) {
   const { connect } = await import("../../../packages/client/dist/index.js");
   const port = await freePort();
@@ -64,7 +68,7 @@ export async function besideApache(dir) {
   const { notHere } = await import("../../../packages/server/dist/metrics/not-here.js");
   const excused = notHere.flatMap(({ names }) => names);
   const [wanted, given] = [metricsOf(theirs), metricsOf(ours)];
-  assert.ok(wanted.length > 100, "Apache's server tells its metrics");
+  assert.ok(wanted.length > 100, "expected Apache to export more than 100 metrics");
   const isGiven = (metric) => given.some((one) => one === metric || one.startsWith(`${metric} `));
   assert.deepEqual(
     wanted.filter((metric) => !isGiven(metric) && !excused.includes(metric.split(" ")[0])),
@@ -78,7 +82,9 @@ export async function besideApache(dir) {
   assert.deepEqual(sums(ours), sums(theirs));
 }
 
-/** Apache's script and its checks for Nagios, from Debian's source. It is written for Python 2, and is made fit for 3. */
+/**
+ * Fetches Apache's monitoring script and Nagios checks from Debian's source package, and ports the script to Python 3.
+ */
 async function contrib() {
   const dir = cached("monitoring");
   const script = join(dir, "check.py");

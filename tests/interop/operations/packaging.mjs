@@ -1,4 +1,4 @@
-// What is under deploy/, and the Dockerfile, in the hands of the tools that they are written for.
+// Tests the Dockerfile and the files under deploy/ with the tools that consume them.
 
 import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
@@ -13,11 +13,11 @@ const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 export async function unit() {
   await needPrograms(["systemd-analyze"], ["systemd"]);
   const { stderr } = await must("systemd-analyze", ["verify", join(deploy, "vivarium.service")]);
-  // What it does not understand is only a warning.
+  // systemd-analyze only warns about unknown directives.
   assert.doesNotMatch(stderr, /vivarium/);
 }
 
-/** Two members as a Compose file for the official image has them, without a container around. */
+/** Starts two members with the environment variables of the official Docker image, without a container. */
 export async function entrypoint(dir) {
   symlinkSync(program, join(dir, "vivarium"));
   const ports = [await freePort(), await freePort()];
@@ -96,7 +96,10 @@ export async function chart(dir) {
   }
 }
 
-/** What stands for the image `node`, so that no registry of images is needed: Debian, and this machine's Node.js and npm. */
+/**
+ * Builds a substitute for the `node` base image from Debian and this machine's Node.js and npm, so that no registry is
+ * needed.
+ */
 async function baseFolder() {
   const root = cached("image-base");
   const local = join(root, "usr", "local");
@@ -115,7 +118,7 @@ export async function image(dir) {
   const buildah = async (...words) => (await must("buildah", [...store, ...words], options)).stdout.trim();
   const base = await buildah("from", "scratch");
   await buildah("add", base, await baseFolder(), "/");
-  // Packages come from what this machine's npm has fetched for the checkout.
+  // Install packages offline, from this machine's npm cache.
   const npm = async (key) => (await must("npm", ["config", "get", key])).stdout.trim();
   const variables = [
     "PATH=/usr/local/bin:/usr/sbin:/usr/bin",

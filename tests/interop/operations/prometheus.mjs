@@ -1,4 +1,5 @@
-// Prometheus itself: it scrapes an ensemble, evaluates the rules of examples/monitoring, and answers what the dashboard asks.
+// Runs Prometheus: it scrapes an ensemble, evaluates the rules in examples/monitoring, and executes the dashboard's
+// queries.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -16,7 +17,7 @@ const rules = join(repoDir, "examples", "monitoring", "alerts.yml");
 const dashboard = join(repoDir, "examples", "monitoring", "grafana.json");
 const needPrometheus = () => needPrograms(["prometheus", "promtool"], ["prometheus"]);
 
-/** What makes each alert fire, and no other: series as `start+growth in a minute`. */
+/** For each alert, the series that fire only that alert, as `start+increase per minute`. */
 const troubles = {
   Down: { 'up{job="zookeeper"}': "0+0" },
   WithoutLeader: { quorum_size: "3+0" },
@@ -91,7 +92,7 @@ export async function scraping(dir) {
         expr.replaceAll("$job", "zookeeper").replaceAll("$instance", ".*").replaceAll("$__rate_interval", "1m"),
       );
     }
-    // The machine that runs this may be slow indeed.
+    // Latency alerts may fire on a slow test machine.
     await untilAnswered('absent(ALERTS{alertname!~".*Slow.*"})');
     await (await ensemble.followers())[0].kill();
     for (const name of ["Down", "FollowerMissing"]) await untilAnswered(`ALERTS{alertname="ZooKeeper${name}"}`);

@@ -1,7 +1,9 @@
-// Who keeps their sessions? Sixty of each client, with timeouts of 4, 8 and 10 s, lose all their servers for 60 % of it.
+// Tests whether sessions survive an outage. Each client opens 60 sessions with timeouts of 4, 8 and 10 s, and loses its
+// connection for 60% of the timeout. The server keeps running and counting, so the test measures how quickly a client
+// reconnects.
 //
-// The servers run on: what is measured is how soon a client is back, and they count each session's time meanwhile. Each
-// client's program says "ready", is told when all is over, and answers `kept <timeoutMs> <how many of 20>`.
+// Each client program prints "ready" and waits for a line on stdin. It then prints `kept <timeoutMs> <sessions out of
+// 20>`.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
@@ -32,7 +34,7 @@ const programs = {
   ],
 };
 
-/** One client's program, its own proxies before it. */
+/** A running client program, with one proxy per session timeout. */
 class Sufferer {
   kept = {};
   #child;
@@ -56,7 +58,7 @@ class Sufferer {
 
   #ready() {
     return new Promise((resolve, reject) => {
-      const fail = () => reject(new Error(`the program is not ready, and said: ${this.#lines}`));
+      const fail = () => reject(new Error(`the program did not become ready; it printed: ${this.#lines}`));
       const timer = setTimeout(fail, 60_000);
       this.#child.once("exit", fail);
       this.#heard = () => {
@@ -97,7 +99,7 @@ async function runAgainst(kind) {
   try {
     for (const program of Object.values(programs)) sufferers.push(await Sufferer.start(program, server));
     await Promise.all(sufferers.map((each) => each.loseServers()));
-    // By now a session that is not back has expired.
+    // Wait until every session that has not reconnected has expired.
     await sleep(Math.max(...TIMEOUTS_MS) * (1 - AWAY) + 1000);
     return await Promise.all(sufferers.map((each) => each.ask()));
   } finally {

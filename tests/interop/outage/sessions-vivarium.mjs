@@ -1,4 +1,4 @@
-// 20 sessions of ours per proxy. Arguments: host:port=timeoutMs ...; see index.mjs.
+// Opens 20 @vivarium/client sessions per proxy. Arguments: host:port=timeoutMs ...; see outage.test.mjs.
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { connect } from "../../../packages/client/dist/index.js";

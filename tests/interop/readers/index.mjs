@@ -1,7 +1,7 @@
-// Clients that are content to read, from the one server that is left of three. Each must read there, be refused when it
-// writes, and come to a server with a quorum by itself when there is one again.
+// Tests read-only clients on the last running server of three. Each client must be able to read, must have its writes
+// rejected, and must move to a read-write server by itself when the quorum returns.
 //
-// Their programs print `read <data>`, `refused` and `wrote`, in that order, as soon as it is so.
+// The client programs print `read <data>`, `refused` and `wrote`, in that order.
 import { spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -28,7 +28,7 @@ const programs = {
 
 const PATIENCE = { timeoutMs: 60_000 };
 
-/** One client's program and what it has printed. */
+/** A running client program and its output. */
 class Reader {
   lines = [];
   #child;
@@ -54,7 +54,7 @@ class Reader {
 }
 
 async function checksOf(kind) {
-  // Apache's begins no session without a quorum unless sessions may be local.
+  // Without a quorum, Apache can create only local sessions.
   const config = { localSessionsEnabled: true, localSessionsUpgradingEnabled: true };
   const ensemble = await startEnsemble({ kind: () => kind, config, properties: { "readonlymode.enabled": true } });
   const readers = [];
@@ -64,7 +64,7 @@ async function checksOf(kind) {
     await writer.ask("create", { path: "/r", data: Buffer.from("known") });
     await writer.close();
     await Promise.all(others.map((member) => member.kill()));
-    await until("it serves readers", async () => (await left.word("isro")) === "ro", PATIENCE);
+    await until("read-only mode", async () => (await left.word("isro")) === "ro", PATIENCE);
     for (const [title, program] of Object.entries(programs))
       readers.push(new Reader(title, await program(), ensemble.connectString));
     const all = async (line) => Promise.all(readers.map((reader) => reader.says(line)));

@@ -1,4 +1,4 @@
-// One reader of @vivarium/client. Argument: the servers; see index.mjs.
+// A read-only client using @vivarium/client. Argument: the connect string; see read-only.test.mjs.
 import { connect, NotReadOnlyError } from "../../../packages/client/dist/index.js";
 
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

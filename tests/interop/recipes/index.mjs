@@ -1,5 +1,5 @@
-// Our recipes and other people's on the same paths: whoever comes first holds, the other one waits, and gets it then; and
-// members and services that one side offers are seen by the other. On Apache's server and on ours, ours first and theirs first.
+// Runs Vivarium's recipes and those of Curator, kazoo and go-zookeeper on the same paths. Locks must exclude each other
+// in both orders, and each side must see the other's group members and services.
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { passValues } from "./values.mjs";
 
 const servers = { apache: startApache, vivarium: startVivarium };
 
-/** For so long whoever must wait is seen to wait. */
+/** How long the second contender is observed, to confirm that it is blocked. */
 const WAIT_MS = 300;
 
 const handle = async (taking) => {
@@ -20,7 +20,10 @@ const handle = async (taking) => {
   return () => held.release();
 };
 
-/** Takes one of ours, and gives the way to release it. @param {typeof import("@vivarium/recipes")} recipes */
+/**
+ * Returns a function per Vivarium recipe that acquires it and resolves with a release function.
+ * @param {typeof import("@vivarium/recipes")} recipes
+ */
 function ours({ Barrier, LeaderLatch, LeaderSelector, Mutex, ReadWriteLock, Semaphore }) {
   return {
     mutex: (zk, path, format) => handle(new Mutex(zk, path, { format }).acquire()),
@@ -45,7 +48,7 @@ function ours({ Barrier, LeaderLatch, LeaderSelector, Mutex, ReadWriteLock, Sema
   };
 }
 
-/** What is played with each: our recipe, theirs, and our format for it. */
+/** By node format, the pairs of a Vivarium recipe and a partner recipe that must exclude each other. */
 const matches = {
   curator: [
     ["mutex", "mutex"],
@@ -70,7 +73,7 @@ const matches = {
   go: [["mutex", "mutex"]],
 };
 
-/** The second one must wait until the first one gives up what it has. */
+/** Checks that `second` blocks until `first` is released. */
 async function exclude(first, second) {
   const giveFirst = await first();
   let isIn = false;
@@ -80,16 +83,16 @@ async function exclude(first, second) {
   });
   entering.catch(() => {});
   await sleep(WAIT_MS);
-  if (isIn) throw new Error("both hold it");
+  if (isIn) throw new Error("both sides acquired the recipe");
   await giveFirst();
   const giveSecond = await entering;
   await giveSecond();
 }
 
-/** What one can be seen as, in each format. */
+/** The group and discovery recipes that each format supports. */
 const meetings = { curator: ["member", "service"], kazoo: ["member"], go: [] };
 
-/** Ours is called "ours" and theirs "theirs", and each must see both. */
+/** Vivarium registers as "ours" and the partner as "theirs". Each side must see both. */
 async function meet(recipe, { format, partner, zk, recipes }) {
   const path = `/${format}/${recipe}`;
   const group = new recipes.Group(zk, path, { format });
@@ -101,12 +104,12 @@ async function meet(recipe, { format, partner, zk, recipes }) {
   const cache = isMember ? group : discovery.service("api");
   await cache.ready({ timeoutMs: 10_000 });
   for (let left = 100; left > 0 && cache.names.length < 2; left--) await sleep(100);
-  // A service is known by what it says of itself, too.
+  // Identify services by their payload, which checks that it is decoded too.
   const seen = isMember ? [...cache.members.keys()] : cache.instances.map(({ payload: { zone } }) => zone);
   const seenByThem = await partner.see(recipe, path);
   await Promise.all([partner.give(), own.close(), cache.close()]);
   for (const names of [seen, seenByThem]) {
-    if (names.sort().join(" ") !== "ours theirs") throw new Error(`we see ${seen}, they see ${seenByThem}`);
+    if (names.sort().join(" ") !== "ours theirs") throw new Error(`Vivarium sees ${seen}, the partner sees ${seenByThem}`);
   }
 }
 

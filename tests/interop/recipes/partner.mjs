@@ -1,10 +1,10 @@
-// A program of somebody else's that holds a lock when it is told to, or says whom it sees, in words on its input and output.
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 
 const ANSWER_MS = 30_000;
 
+/** Drives a Curator, kazoo or go-zookeeper program that uses recipes on command, over stdin and stdout. */
 export class Partner {
   #child;
   #ended;
@@ -15,7 +15,7 @@ export class Partner {
   /** @param {{file: string, args: string[]}} command */
   constructor({ file, args }) {
     this.#child = spawn(file, args, { stdio: ["pipe", "pipe", "pipe"] });
-    // It may end before it is told to.
+    // The program may exit before `stop` is called.
     this.#ended = new Promise((resolve) => this.#child.on("close", resolve));
     this.#child.stdin.on("error", () => {});
     this.#child.stderr.setEncoding("utf8").on("data", (text) => {
@@ -30,7 +30,7 @@ export class Partner {
 
   async #hear(expected) {
     const line = await this.#next(`"${expected}"`);
-    if (line !== expected) throw new Error(`"${line}" instead of "${expected}": ${this.#errors.slice(-600)}`);
+    if (line !== expected) throw new Error(`expected "${expected}", got "${line}": ${this.#errors.slice(-600)}`);
   }
 
   async #next(expected) {
@@ -44,7 +44,7 @@ export class Partner {
     return line;
   }
 
-  /** Resolves when it holds it. */
+  /** Resolves when the partner has acquired the recipe. */
   take(recipe, path) {
     this.#child.stdin.write(`take ${recipe} ${path}\n`);
     return this.#hear("taken");
@@ -55,10 +55,13 @@ export class Partner {
     return this.#hear("given");
   }
 
-  /** Names of those who are there, as their recipe tells them. @returns {Promise<string[]>} */
+  /**
+   * Lists the members or services that the partner's recipe sees.
+   * @returns {Promise<string[]>}
+   */
   async see(recipe, path) {
     this.#child.stdin.write(`see ${recipe} ${path}\n`);
-    return (await this.#next("those who are there")).split(" ").slice(1);
+    return (await this.#next("list of names")).split(" ").slice(1);
   }
 
   /** Puts a value into a queue, or adds it to a counter. */

@@ -1,6 +1,6 @@
-// Values through queues and counters on the same paths: what we put they get, and what they put we get.
+// Passes values between Vivarium and a partner through shared queues and counters, in both directions.
 
-/** How long we wait for a value. */
+/** How long to wait for a value. */
 const TIMEOUT_MS = 10_000;
 
 const queue = (queue, options) => ({
@@ -17,7 +17,11 @@ const counter = (counter) => ({
   get: async () => String(await counter.get()),
 });
 
-/** Ours. @type {Record<string, (it: {zk: any, path: string, options: object, recipes: any}) => {put: (value: string) => Promise<unknown>, get: () => Promise<string>}>} */
+/**
+ * Vivarium's queues and counters.
+ * @type {Record<string, (it: {zk: any, path: string, options: object, recipes: any}) => {put: (value: string) =>
+ *   Promise<unknown>, get: () => Promise<string>}>}
+ */
 const ours = {
   queue: ({ zk, path, options, recipes }) => queue(new recipes.Queue(zk, path, options)),
   ids: ({ zk, path, options, recipes }) => queue(new recipes.Queue(zk, path, options), { id: "id-17" }),
@@ -27,7 +31,7 @@ const ours = {
   count: ({ zk, path, recipes }) => counter(new recipes.SharedCount(zk, path)),
 };
 
-/** What each of the others has. */
+/** The queues and counters that each partner supports. */
 const passed = {
   curator: ["queue", "ids", "priority", "delay", "long", "count"],
   kazoo: ["queue", "priority", "long"],

@@ -1,5 +1,5 @@
-// Ensembles of both kinds of servers that log in to one another by SASL: with passwords and with Kerberos, either kind
-// leading; and a server with a wrong password, which nobody lets in.
+// Mixed ensembles with SASL quorum authentication, using passwords and Kerberos under each kind of leader. A server
+// with a wrong password must be rejected.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule require
 const passwords = (secret) => `QuorumServer { ${digestModule} user_zk="secret"; };
 QuorumLearner { ${digestModule} username="zk" password="${secret}"; };`;
 
-/** Its servers are known by address, so their principals are too. */
+/** The servers are configured by IP address, so the principal uses the address too. */
 const principal = "zkquorum/127.0.0.1";
 const tickets = (keyTab) =>
   ["QuorumServer", "QuorumLearner"]
@@ -31,11 +31,11 @@ const strict = {
 };
 
 const kinds = {
-  "Apache's leading": (sid) => (sid === 2 ? "vivarium" : "apache"),
-  "ours leading": (sid) => (sid === 2 ? "apache" : "vivarium"),
+  "led by Apache": (sid) => (sid === 2 ? "vivarium" : "apache"),
+  "led by Vivarium": (sid) => (sid === 2 ? "apache" : "vivarium"),
 };
 
-/** Writes once, wherever there is a quorum. */
+/** Writes one node through any server that has a quorum. */
 async function write(ensemble) {
   const { connect } = await import(join(repoDir, "packages", "client", "dist", "index.js"));
   const zk = await connect(ensemble.connectString, { connectTimeoutMs: 30_000 });
@@ -79,7 +79,7 @@ function checks(kdc, keyTab) {
           await write(ensemble);
         });
     }
-    all[`a wrong password stays outside, ${who}`] = () =>
+    all[`a server with a wrong password is rejected, ${who}`] = () =>
       withEnsemble({ jaas: passwords("secret"), kind, config: strict, kdc }, async (ensemble) => {
         const wrong = join(ensemble.dir, "wrong.conf");
         writeFileSync(wrong, passwords("guess"));

@@ -1,5 +1,5 @@
-// Apache ZooKeeper 3.9.6 in FIPS mode, which is its default, refuses DIGEST-MD5. Our client and our server must then name
-// the setting that allows it. The other SASL rows run with zookeeper.fips-mode=false.
+// Apache ZooKeeper 3.9.6 defaults to FIPS mode, which rejects DIGEST-MD5. Vivarium's client and server must then name
+// the setting that allows it. The other SASL tests run with zookeeper.fips-mode=false.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -34,7 +34,7 @@ async function clientIsTold({ dir, properties }, more) {
   }
 }
 
-/** The server with the higher id dials for the election, so each id of ours tests one direction. */
+/** The server with the higher ID opens the election connection, so each value of `ours` tests one direction. */
 async function memberIsTold({ dir, properties }, ours) {
   const config = {
     "quorum.auth.enableSasl": true,
@@ -47,7 +47,7 @@ async function memberIsTold({ dir, properties }, ours) {
   try {
     for (const member of ensemble.members) await member.start({ wait: false });
     const { process } = ensemble.member(ours);
-    await until("the advice in our log", () => ADVICE.test(process.output), { timeoutMs: 60_000 }).catch((error) => {
+    await until("the advice in Vivarium's log", () => ADVICE.test(process.output), { timeoutMs: 60_000 }).catch((error) => {
       throw new Error(`${error.message}: ${process.output.slice(-1500)}`);
     });
   } finally {
@@ -56,12 +56,12 @@ async function memberIsTold({ dir, properties }, ours) {
 }
 
 const checks = {
-  "our client": (setup) => clientIsTold(setup, {}),
-  "our client, with SASL required": (setup) => clientIsTold(setup, { "zookeeper.sessionRequireClientSASLAuth": true }),
-  "our client, with failed logins allowed": (setup) =>
+  "the client names the setting": (setup) => clientIsTold(setup, {}),
+  "the client names the setting when SASL is required": (setup) => clientIsTold(setup, { "zookeeper.sessionRequireClientSASLAuth": true }),
+  "the client names the setting when failed logins are allowed": (setup) =>
     clientIsTold(setup, { "zookeeper.allowSaslFailedClients": true }),
-  "our server dials Apache's": (setup) => memberIsTold(setup, 2),
-  "Apache's server dials ours": (setup) => memberIsTold(setup, 1),
+  "the server names the setting when it connects to Apache": (setup) => memberIsTold(setup, 2),
+  "the server names the setting when Apache connects to it": (setup) => memberIsTold(setup, 1),
 };
 
 export const fips = {

@@ -1,5 +1,5 @@
-// Who logs in by SASL (Apache's shell, kazoo, our client) × how (passwords, Kerberos) × where (Apache's server, ours): the ACL
-// that a client gets for its own node must be the same on both, and so must the refusals.
+// Tests SASL with each client (zkCli, C, kazoo, @vivarium/client), mechanism and server. A client must get the same
+// identity, or the same rejection, from Apache and from Vivarium.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ const servers = { apache: startApache, vivarium: startVivarium };
 const bob = { user: "bob", password: "bob's secret" };
 const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 
-/** What each server says in its JAAS file and its settings, and who is then known as whom. */
+/** The server configurations, each with its logins and their expected identities. */
 function stages({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
   const users = `Server { ${digestModule} user_bob="${bob.password}" user_super="s"; };`;
   const kerberos = (
@@ -32,7 +32,7 @@ function stages({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
       logins: [
         { title: "a password", login: bob, expected: "sasl:bob" },
         { title: "a wrong password", login: { ...bob, password: "Bob's secret" }, expected: "refused" },
-        { title: "a user whom nobody knows", login: { ...bob, user: "eve" }, expected: "refused" },
+        { title: "an unknown user", login: { ...bob, user: "eve" }, expected: "refused" },
         {
           title: "SCRAM-SHA-256",
           login: { ...bob, mechanism: "SCRAM-SHA-256" },
@@ -44,7 +44,7 @@ function stages({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
     {
       jaas: users,
       properties: { "zookeeper.sessionRequireClientSASLAuth": true },
-      logins: [{ title: "no login where one is required", login: undefined, expected: "refused" }],
+      logins: [{ title: "no credentials when SASL is required", login: undefined, expected: "refused" }],
     },
     {
       jaas: kerberos(serverKeyTab),
@@ -60,7 +60,7 @@ function stages({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
         "zookeeper.kerberos.removeRealmFromPrincipal": true,
         "zookeeper.security.auth_to_local": "RULE:[1:$1]s/b/p/g",
       },
-      logins: [{ title: "Kerberos, renamed by rules", login: ticket, expected: "sasl:pop" }],
+      logins: [{ title: "Kerberos with auth_to_local rules", login: ticket, expected: "sasl:pop" }],
     },
     {
       jaas: users,
@@ -75,7 +75,7 @@ function stages({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
   ];
 }
 
-/** Lets everybody log in to one server as it is in this stage. */
+/** Starts a server with one configuration, and tries each of its logins with every client that supports it. */
 async function runStage(stage, { name, dir, kdc, results }) {
   const jaas = join(dir, "server.jaas");
   writeFileSync(jaas, stage.jaas);

@@ -1,5 +1,4 @@
-// A Kerberos realm of our own: MIT's key distribution centre from Debian, on a loopback port, with a database that is
-// thrown away.
+// Runs a throwaway Kerberos realm on a loopback port, using MIT's key distribution center (KDC) from Debian.
 
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -58,11 +57,11 @@ export async function startKdc(dir) {
       const socket = connect(port, "127.0.0.1", () => resolve(socket.destroy()));
       socket.on("error", reject);
     });
-  await until("the key distribution centre", answers);
+  await until("the KDC", answers);
   return {
     env,
     config,
-    /** Each time with a new key: what an earlier file has opens nothing any more. */
+    /** Writes a keytab with a new key, which invalidates earlier keytabs of the principal. */
     async keyTab(principal, name = principal.replace("/", "-")) {
       const file = join(dir, `${name}.keytab`);
       await must("kadmin.local", ["-q", `addprinc -randkey ${principal}`], { env });

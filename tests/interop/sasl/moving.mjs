@@ -1,5 +1,4 @@
-// What docs/security.md tells an operator: the servers of an ensemble begin to log in to one another, one server at a time, while
-// clients write.
+// Tests the procedure in docs/security.md that enables SASL quorum authentication with rolling restarts under load.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,13 +14,13 @@ const enabled = { "quorum.auth.enableSasl": true };
 const logsIn = { ...enabled, "quorum.auth.learnerRequireSasl": true };
 
 const rounds = {
-  "all can log in": enabled,
-  "all do": logsIn,
-  "nobody else is let in": { ...logsIn, "quorum.auth.serverRequireSasl": true },
+  "SASL is enabled": enabled,
+  "learners require SASL": logsIn,
+  "servers require SASL": { ...logsIn, "quorum.auth.serverRequireSasl": true },
 };
 
 export const movingToSasl = {
-  title: "SASL between servers, begun under load",
+  title: "SASL between servers is enabled by rolling restarts",
   async run(options) {
     const dir = mkdtempSync(join(tmpdir(), "interop-moving-"));
     const file = join(dir, "jaas.conf");
@@ -32,9 +31,9 @@ export const movingToSasl = {
       await trial.begin([1, 2, 3], ["vivarium", "kazoo"]);
       for (const [title, settings] of Object.entries(rounds)) {
         await trial.step(title, () => trial.restartAll(settings));
-        if (title !== "nobody else is let in") continue;
+        if (title !== "servers require SASL") continue;
         for (const kind of ["apache", "vivarium"]) {
-          await trial.step(`all logged in, led by ${kind}`, () => trial.lead(kind).then(() => trial.moveSession()));
+          await trial.step(`with SASL required, led by ${kind}`, () => trial.lead(kind).then(() => trial.moveSession()));
         }
       }
     });

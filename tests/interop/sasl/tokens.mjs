@@ -1,4 +1,4 @@
-// An issuer of bearer tokens: its public key as servers read it, and what it signs.
+// A test issuer of JWT bearer tokens.
 
 import { generateKeyPairSync, sign } from "node:crypto";
 import { writeFileSync } from "node:fs";
@@ -18,7 +18,10 @@ function issued(privateKey, body) {
   return `${text}.${signature.toString("base64url")}`;
 }
 
-/** Settings of a server that trusts the issuer, and tokens: one that is good, an expired one, and one that somebody else has signed. */
+/**
+ * Writes the issuer's JWKS to `file`. Returns server settings that trust it, and a valid, an expired and a forged
+ * token.
+ */
 export function makeTokens(file) {
   const { publicKey, privateKey } = newKeys();
   const key = { ...publicKey.export({ format: "jwk" }), kid: "interop", alg: "ES256", use: "sig" };

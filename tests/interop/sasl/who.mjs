@@ -1,5 +1,5 @@
-// Who logs in: each gets an address and a login, makes a node that only it may touch, and says whose that is by its ACL
-// ("sasl:bob"), or "refused".
+// The SASL clients. Each authenticates, creates a node with the creator-only ACL, and returns the identity in that ACL
+// (such as "sasl:bob") or "refused".
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,11 +11,13 @@ import { cached, interopDir, repoDir } from "../lib/paths.mjs";
 import { Shell, zkCliConnected } from "../lib/shell.mjs";
 
 /**
- * @typedef {{user: string, password: string, mechanism?: string} | {user: string, keyTab: string} | {token: string}} Login
- * @typedef {object} Who
+ * @typedef {{user: string, password: string, mechanism?: string} | {user: string, keyTab: string} | {token: string}}
+ *   Login
+ * @typedef {object} SaslClient
  * @property {string} title
- * @property {(login?: Login) => boolean} can whether it knows this way of logging in
- * @property {(target: {address: string, path: string, dir: string, krb5: string}, login?: Login) => Promise<string>} owner
+ * @property {(login?: Login) => boolean} supports whether the client supports this kind of login
+ * @property {(target: {address: string, path: string, dir: string, krb5: string}, login?: Login) => Promise<string>}
+ *   owner
  */
 
 const jaasOf = (login) =>
@@ -24,12 +26,12 @@ const jaasOf = (login) =>
        keyTab="${login.keyTab}" principal="${login.user}"`
     : `org.apache.zookeeper.server.auth.DigestLoginModule required username="${login.user}" password="${login.password}"`;
 
-/** How zkCli shows the one entry of an ACL. */
+/** Matches zkCli's output for an ACL with one entry. */
 const OWNER = /'(\w+),'(.*)\n: cdrwa/;
 
 const refused = /\(AUTH_FAILED\)|state:AuthFailed/;
 
-/** @type {Who} */
+/** @type {SaslClient} */
 const zkCli = {
   title: "zkCli (Java client 3.9.6)",
   can: (login) => login?.mechanism === undefined && login?.token === undefined,
@@ -39,7 +41,7 @@ const zkCli = {
     const properties = {
       ...(login === undefined ? {} : { "java.security.auth.login.config": jaas }),
       "java.security.krb5.conf": krb5,
-      // Its default forbids MD5.
+      // FIPS mode is the default and forbids MD5.
       "zookeeper.fips-mode": false,
     };
     const args = await javaArgs("org.apache.zookeeper.ZooKeeperMain", ["-server", address], {
@@ -65,14 +67,14 @@ const zkCli = {
   },
 };
 
-/** Tickets for who does not get them by itself: the environment in which they are found. */
+/** Runs kinit for clients that cannot use a keytab. Returns the environment that points to the ticket cache. */
 async function ticketsOf({ user, keyTab }, { dir, krb5 }) {
   const env = { ...process.env, KRB5_CONFIG: krb5, KRB5CCNAME: `FILE:${join(dir, "tickets")}` };
   await must("kinit", ["-k", "-t", keyTab, user], { env });
   return env;
 }
 
-/** @type {Who} */
+/** @type {SaslClient} */
 const c = {
   title: "C client (with Cyrus SASL)",
   can: (login) => login?.token === undefined,
@@ -88,7 +90,7 @@ const c = {
   },
 };
 
-/** @type {Who} */
+/** @type {SaslClient} */
 const kazoo = {
   title: "kazoo (Python)",
   can: (login) => login?.mechanism === undefined && login?.token === undefined,
@@ -103,7 +105,7 @@ const kazoo = {
   },
 };
 
-/** @type {Who} */
+/** @type {SaslClient} */
 const ours = {
   title: "@vivarium/client",
   can: () => true,

@@ -1,5 +1,5 @@
-// Our shell beside zkCli: the same lines typed into both, each against a server of its own, and what they print compared
-// stream by stream. Times, zxids and sessions differ by nature and are written as such.
+// Compares `vivarium shell` with zkCli and zk-shell. The same commands are typed into both shells, and their output is
+// compared. Timestamps, zxids and session IDs are replaced by placeholders.
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { lines } from "./zkcli-lines.mjs";
 
 const servers = { apache: startApache, vivarium: startVivarium };
 
-/** Behind each line: one answer on each stream that no other line has. */
+/** Commands typed after each line. Their output separates the results on stdout and stderr. */
 const MARK = {
   typed: "printwatches\nstat /no-such-mark\n",
   out: "printwatches is ",
@@ -22,7 +22,7 @@ const MARK = {
 
 async function zkCli(address) {
   const args = await javaArgs("org.apache.zookeeper.ZooKeeperMain", ["-server", address], { logLevel: "off" });
-  // Without JLine it writes no prompt, and does not repeat what was typed.
+  // Without JLine, zkCli prints no prompt and does not echo its input.
   return { file: "java", args: args.map((arg) => arg.replace(/[^:]*jline[^:]*:?/g, "")) };
 }
 
@@ -31,7 +31,7 @@ const ours = (address) => ({
   args: [join(repoDir, "packages", "cli", "bin", "vivarium.js"), "shell", address],
 });
 
-/** What each line printed, by stream. */
+/** Types all lines into a shell on a fresh server. Returns the output of each line, by stream. */
 async function type(shellOf, serverName) {
   const server = await servers[serverName]({ config: { tickTime: 500 }, properties: everythingProperties });
   try {
@@ -55,10 +55,10 @@ function cut(text, mark) {
   return parts.map((part) => alike(part.replace(/^(Connecting to|Welcome to|JLine support).*\n/gm, "")));
 }
 
-/** Events of nodes: zkCli prints them when it comes to it, between any two lines, so they are compared by themselves. */
+/** Matches watch events. zkCli prints them asynchronously, so they are compared separately. */
 const EVENT = /^WatchedEvent state:\w+ type:(?!None).*$/gm;
 
-/** An answer without events, and without what no two runs have in common. */
+/** Removes watch events, blank lines and run-specific values from a command's output. */
 function alike(text) {
   const answer = text.replace(/^(WATCHER::|WatchedEvent .*)$/gm, "");
   return withoutIds(answer)

@@ -1,8 +1,8 @@
-// What is typed into zk-shell and into ours. A line may have a reason why our output differs; one that has a reason and does
-// not differ is a failure, so that the list stays true.
+// The commands typed into zk-shell and `vivarium shell`. A command may have a reason why the output differs. If the
+// output is then equal, the test fails, which keeps this list accurate.
 
-const zkCliForm = "where zkCli has the command, its form counts";
-const wholePaths = "whole paths, because names alone do not say which node";
+const zkCliForm = "commands that zkCli also has use zkCli's format";
+const wholePaths = "prints full paths, because names are ambiguous";
 
 /** @type {([line: string] | [line: string, differs: string])[]} */
 export const lines = [
@@ -28,7 +28,7 @@ export const lines = [
   ["get_acls /z/b 1"],
   ["add_auth digest u:p"],
   ["set_acls /z/q/r 'world:anyone:r username_password:u:p:cdrwa' true"],
-  ["get_acls /z/q/r/s", "an entry is written as set_acls takes it, not as Python shows an object"],
+  ["get_acls /z/q/r/s", "prints entries in the syntax of set_acls, not as Python objects"],
   ["json_get /z/a 'is #{n.k}'"],
   ["json_count_values /z n.k"],
   ["json_count_values /z n.k -1 1 false false true"],
@@ -37,8 +37,8 @@ export const lines = [
   ["pipe 'find /z member' get"],
   ["conf set chkzk_zxid_delta 5"],
   ["conf get chkzk_zxid_delta"],
-  ["summary /z/q", "times in ISO 8601, and in a pipe no headings"],
-  ["session_info state", "states have the names that our client gives them"],
+  ["summary /z/q", "prints times in ISO 8601, and no headings in a pipe"],
+  ["session_info state", "uses the state names of @vivarium/client"],
   ["stat /z", zkCliForm],
   ["sync /z", zkCliForm],
   ["sleep 0"],

@@ -1,5 +1,5 @@
-// Our shell beside zk-shell, fetched by pip: the same lines typed into both, what they print compared. zk-shell has one
-// stream for everything, so ours is read as one, too.
+// Types the same commands into zk-shell (installed with pip) and `vivarium shell`. zk-shell prints everything to one
+// stream, so stdout and stderr are merged for both.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { must, needPrograms, run } from "../lib/command.mjs";
 import { cached, repoDir } from "../lib/paths.mjs";
 import { lines } from "./zk-shell-lines.mjs";
 
-/** Behind each line. */
+/** Echoed after each command to separate the results. */
 const MARK = "next line";
 
 export async function zkShellProgram() {
@@ -31,8 +31,8 @@ async function type(command, words) {
 }
 
 /**
- * Without what we tell beside the answer, without how long something took, and in no order: zk-shell has children in the
- * order in which the server lists them, which is none; ours are sorted.
+ * Removes confirmations and timings, and sorts the lines. zk-shell prints children in the server's unspecified order,
+ * while `vivarium shell` sorts them.
  */
 const alike = (text) =>
   text
@@ -43,7 +43,7 @@ const alike = (text) =>
     .sort()
     .join("\n");
 
-/** One after the other on one server: the last line of the script takes away what was made. */
+/** Runs the two shells in turn on one server. The last command deletes the nodes that the others created. */
 export async function besideZkShell(server) {
   const theirs = await type(`"$@"`, [await zkShellProgram(), "--run-from-stdin", server.hostPort]);
   const own = await type(`"$@"`, [process.execPath, vivarium, "shell", server.hostPort]);

@@ -1,5 +1,5 @@
-// What is typed into zkCli and into our shell, line by line. A line may have a reason why our output differs; a line that
-// has one and does not differ is a failure, so that the list stays true.
+// The commands typed into zkCli and `vivarium shell`. A command may have a reason why the output differs. If the output
+// is then equal, the test fails, which keeps this list accurate.
 
 /** @type {([line: string] | [line: string, differs: string])[]} */
 export const lines = [
@@ -9,9 +9,9 @@ export const lines = [
   ["create -e -s /a/e- two world:anyone:cdrwa"],
   ["create -c /a/container"],
   ["create -t 300000 /a/ttl"],
-  ["create -c -s /a/both", "the sentence is our own"],
-  ["create -t 300 -e /a/both", "the sentence is our own"],
-  ["create -t soon /a/b", "the sentence is our own"],
+  ["create -c -s /a/both", "different wording"],
+  ["create -t 300 -e /a/both", "different wording"],
+  ["create -t soon /a/b", "different wording"],
   ["create /a again"],
   ["create /a/eph/child"],
   ["create /none/child"],
@@ -19,7 +19,7 @@ export const lines = [
   ['create /a/json {"a":"b"}'],
   ["create /a/number 5"],
   ["create /a/closed data world:anyone:r"],
-  ["create /a/odd data nonsense", "what an ACL looks like is said instead of Acl is not valid"],
+  ["create /a/odd data invalid", "explains the ACL syntax instead of printing Acl is not valid"],
   ["set /a/closed x"],
   ["get /a"],
   ["get /a/eph"],
@@ -88,7 +88,7 @@ export const lines = [
   ["addWatch -m PERSISTENT /a/json"],
   ["create /a/json/below"],
   ["removewatches /a/json"],
-  // zkCli tells of events in another thread, which also ends a sync: after one, it has told all.
+  // zkCli prints events on the thread that also completes a sync, so all events are printed once the sync returns.
   ["sync /"],
   ["printwatches off"],
   ["get -w /a/number"],
@@ -97,17 +97,17 @@ export const lines = [
   ["printwatches on"],
   ["config"],
   ["config -c"],
-  ["reconfig -remove 1", "it says which setting"],
+  ["reconfig -remove 1", "names the setting that enables reconfig"],
   ["delete /a/new"],
   ["delete -v 4 /a/number"],
   ["delete /a"],
   ["delete /none"],
-  ["nonsense", "one line with what was meant, instead of the whole help"],
-  ["get", "a usage with an example"],
-  ["get -q /a", "a usage with an example"],
-  ["create /a/minus -5", "data that is a negative number is not taken for a flag"],
+  ["nonsense", "suggests a command instead of printing the full help"],
+  ["get", "prints the usage with an example"],
+  ["get -q /a", "prints the usage with an example"],
+  ["create /a/minus -5", "does not mistake a negative number for a flag"],
   ["deleteall /a"],
   ["deleteall /a"],
-  ["version", "it is another program"],
+  ["version", "prints its own version"],
   ["ls /"],
 ];

@@ -1,4 +1,4 @@
-// What is done to every system: each act is a row of the table.
+// The scenarios that every system goes through. Each is a row in the results table.
 
 import assert from "node:assert/strict";
 import { Perms } from "../../../packages/core/dist/protocol/index.js";
@@ -6,23 +6,25 @@ import { sleep } from "../lib/net.mjs";
 import { SESSION_MS } from "./site.mjs";
 
 /**
- * @typedef {object} Cluster a system at one site. What is not as it should be, these throw
- * @property {string} [presence] where each of its processes has an ephemeral node; left out if its client cannot take a session up again
- * @property {() => Promise<void>} begin starts its processes, and makes what `write` writes to
- * @property {() => Promise<void>} features uses what else it keeps in ZooKeeper
- * @property {(round: number) => Promise<unknown>} write a piece of work that needs ZooKeeper; it may be repeated
- * @property {(rounds: number) => Promise<unknown>} holds whether all rounds from 0 on can be read
- * @property {() => Promise<unknown>} isWhole whether all its processes take part
- * @property {(work: () => Promise<void>) => Promise<void>} failover kills a process, calls `work` without it, starts it again
- * @property {() => Promise<void>} end deletes, stops, and looks at what is left in ZooKeeper
+ * @typedef {object} Cluster A running system. Its methods throw when a check fails.
+ * @property {string} [presence] the parent of its processes' ephemeral nodes; omitted if its client cannot resume a
+ *   session
+ * @property {() => Promise<void>} begin starts the processes and creates the target of `write`
+ * @property {() => Promise<void>} features exercises the other features that use ZooKeeper
+ * @property {(round: number) => Promise<unknown>} write performs an idempotent write that needs ZooKeeper
+ * @property {(rounds: number) => Promise<unknown>} assertWritten checks that all rounds from 0 can be read
+ * @property {() => Promise<unknown>} assertHealthy checks that all processes are participating
+ * @property {(work: () => Promise<void>) => Promise<void>} failover kills a process, calls `work`, and restarts the
+ *   process
+ * @property {() => Promise<void>} end deletes the data, stops the processes and checks what remains in ZooKeeper
  */
 
 const BETWEEN_ROUNDS_MS = 500;
 
-/** A session that was not taken up again shows only when its time is over, which servers see a tick later. */
+/** Waits until a session that was not resumed has expired: its timeout plus a server tick. */
 const lostSessionsShow = () => sleep(SESSION_MS + 2000);
 
-/** A system's users: they repeat a write until it is acknowledged, and expect to find it ever after. */
+/** Simulates a system's users. Each write is retried until it is acknowledged, and must be readable from then on. */
 export class Users {
   #site;
   #cluster;
@@ -40,14 +42,14 @@ export class Users {
   }
 
   work() {
-    return this.#site.check("it takes writes, and has all that it acknowledged", async () => {
+    return this.#site.check("it accepts writes and keeps all acknowledged ones", async () => {
       await this.#write();
       await this.#site.persist(`${this.#rounds} rounds to be read`, () => this.#cluster.holds(this.#rounds));
     });
   }
 
   async #recovered() {
-    await this.#site.soon("all its processes take part", () => this.#cluster.isWhole());
+    await this.#site.soon("all processes are healthy", () => this.#cluster.isWhole());
     await this.work();
   }
 
@@ -56,21 +58,24 @@ export class Users {
     await this.#recovered();
   }
 
-  /** They go on writing while something is done to ZooKeeper. */
+  /** Keeps writing while `action` disrupts ZooKeeper. */
   async during(title, action) {
     let isOver = false;
     const writing = async () => {
       while (!isOver) await this.#write().then(() => sleep(BETWEEN_ROUNDS_MS));
     };
     await this.#site.check(title, async () => {
-      // Both are waited for, so that neither starts a process after the site's end.
+      // Wait for both, so that neither starts a process after the deployment has been torn down.
       const outcomes = await Promise.allSettled([writing(), action().finally(() => (isOver = true))]);
       for (const { reason } of outcomes) assert.ifError(reason);
     });
     await this.#recovered();
   }
 
-  /** The same for events, by their titles, that must cost no session: a system that has lost one recovers, but was down. */
+  /**
+   * Runs `during` for each event and checks that no session was lost. A system recovers from a lost session, but has
+   * downtime.
+   */
   async unharmedBy(events) {
     const { presence } = this.#cluster;
     const owners = () => this.#site.persist("its sessions to be listed", () => this.#site.keepers.owners(presence));
@@ -78,7 +83,7 @@ export class Users {
     for (const [title, action] of Object.entries(events)) await this.during(title, action);
     if (presence === undefined) return;
     await lostSessionsShow();
-    await this.#site.check("all have the sessions they had", async () => {
+    await this.#site.check("all sessions survived", async () => {
       assert.notDeepEqual(before, {});
       assert.deepEqual(await owners(), before);
     });
@@ -118,11 +123,11 @@ export const acts = {
     },
   },
   migration: {
-    about: () => "from Apache's servers to ours and back, under load",
+    about: () => "migration from Apache to Vivarium and back, under load",
     async play({ keepers, users }) {
       await users.unharmedBy({
-        "all servers become Vivarium": () => keepers.become("vivarium"),
-        "all servers become Apache's again": () => keepers.become("apache"),
+        "all servers are migrated to Vivarium": () => keepers.become("vivarium"),
+        "all servers are rolled back to Apache": () => keepers.become("apache"),
       });
     },
   },
@@ -131,7 +136,7 @@ export const acts = {
     async play({ system, site, keepers, users }) {
       const { guards } = system.security;
       await users.work();
-      if (guards) await site.check(`${guards.path} is its own`, () => assertGuarded(keepers, guards));
+      if (guards) await site.check(`${guards.path} is protected by an ACL`, () => assertGuarded(keepers, guards));
       await users.unharmedBy({ "ZooKeeper is killed for 2 s": () => keepers.crash(2000) });
     },
   },

@@ -1,4 +1,4 @@
-// Apache BookKeeper: four bookies, and autorecovery, which copies what a lost one had.
+// Apache BookKeeper with four bookies and autorecovery, which re-replicates the ledgers of a lost bookie.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -48,10 +48,10 @@ class Bookies {
   presence = "/ledgers/available";
   #site;
   #ports;
-  /** The settings of all that is no bookie. */
+  /** The settings file for the client and for autorecovery. */
   #file;
   #ask;
-  /** Ids by round. */
+  /** Ledger IDs by round. */
   #ledgers = [];
 
   constructor(site, [spare, ...ports]) {
@@ -76,7 +76,7 @@ class Bookies {
   }
 
   async begin() {
-    await this.#site.check("a new cluster", async () => assert.equal(await this.#ask("found"), "true"));
+    await this.#site.check("a new cluster is initialized", async () => assert.equal(await this.#ask("found"), "true"));
     for (const port of this.#ports) this.#start(port);
     await this.#site.soon("four bookies are available", () => this.isWhole());
   }
@@ -112,7 +112,7 @@ class Bookies {
 
   async failover(work) {
     const [site, ask] = [this.#site, this.#ask];
-    // Started for the occasion: it ends itself when it loses ZooKeeper, as BookKeeper means it to.
+    // Autorecovery runs only during this step, because it exits by design when it loses its ZooKeeper session.
     site.start(
       "recovery",
       jvm.command(site, ["org.apache.bookkeeper.replication.AutoRecoveryMain", "--conf", this.#file]),
@@ -120,13 +120,13 @@ class Bookies {
     const id = await this.#openLedger();
     const [, port] = /:(\d+)/.exec(await ask("where", id));
     await site.kill(`bookie${port}`);
-    await site.check("a bookie is killed: its writer goes on", () => ask("add", ENTRIES).then(() => ask("close")));
-    await site.soon("its node goes", () => this.#available(this.#ports.filter((other) => other !== Number(port))));
+    await site.check("the writer continues after a bookie is killed", () => ask("add", ENTRIES).then(() => ask("close")));
+    await site.soon("the bookie's node is deleted", () => this.#available(this.#ports.filter((other) => other !== Number(port))));
     await site.soon("autorecovery moves all ledgers off it", async () => {
       for (const each of [id, ...this.#ledgers]) assert.doesNotMatch(await ask("where", each), new RegExp(`:${port}`));
       await this.#has(id, 2 * ENTRIES);
     });
-    await site.check("it was elected auditor", async () => assert.match(await ask("auditor"), /^127\.0\.0\.1:/));
+    await site.check("autorecovery was elected auditor", async () => assert.match(await ask("auditor"), /^127\.0\.0\.1:/));
     await site.stop("recovery");
     await work();
     this.#start(port);
@@ -135,7 +135,7 @@ class Bookies {
   async end() {
     const site = this.#site;
     await site.stop(...this.#ports.map((port) => `bookie${port}`));
-    await site.soon("bookies stop, and their nodes go", () => this.#available([]));
+    await site.soon("the bookies stop, and their nodes are deleted", () => this.#available([]));
     await site.check("the cluster is removed", async () => {
       await this.#ask("nuke");
       assert.deepEqual(await site.keepers.children("/"), ["zookeeper"]);

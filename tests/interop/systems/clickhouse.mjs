@@ -1,4 +1,4 @@
-// ClickHouse as Debian 12 has it, with a ZooKeeper client of its own in C++: a replicated table on two servers.
+// Debian 12's ClickHouse, which has its own C++ ZooKeeper client, with a table replicated on two servers.
 
 import assert from "node:assert/strict";
 import { needVersion } from "../lib/command.mjs";
@@ -83,14 +83,14 @@ class Replicas {
     );
     const engine = "ReplicatedMergeTree('/tables/t', '{replica}') PARTITION BY part ORDER BY k";
     await query(this.#servers[0], `CREATE TABLE t ON CLUSTER both (part UInt8, k UInt64) ENGINE = ${engine}`);
-    await this.#site.soon("distributed DDL makes a table on both", () => this.isWhole());
+    await this.#site.soon("distributed DDL creates a table on both servers", () => this.isWhole());
   }
 
   isWhole() {
     return this.#allSay("SELECT active_replicas, queue_size, is_readonly FROM system.replicas", 2, 0, 0);
   }
 
-  /** Every server gets the same block, and has to find in ZooKeeper that it is there already. */
+  /** Inserts the same block on every server, which must deduplicate it through ZooKeeper. */
   async write(round) {
     const insert = `INSERT INTO t (part, k) SELECT 0, ${round * ROWS} + number FROM numbers(${ROWS})`;
     for (const server of this.#running) await query(server, insert);
@@ -110,7 +110,7 @@ class Replicas {
       await this.#allSay("SELECT count() FROM system.parts WHERE partition = '1' AND active", 1);
     });
     await query(one, "INSERT INTO t VALUES (1, 4)", "insert_quorum=2");
-    await site.check("a quorum insert is on both at once", counted(4));
+    await site.check("a quorum insert is immediately visible on both", counted(4));
     await query(other, "ALTER TABLE t ADD COLUMN seven UInt8 DEFAULT 7");
     await site.soon("a column is added on both", () => this.#allSay("SELECT min(seven) FROM t", 7));
     await query(one, "ALTER TABLE t DROP PARTITION 1");
@@ -121,7 +121,7 @@ class Replicas {
     const [one, other] = this.#servers;
     const leader = (await query(one, "SELECT is_leader FROM system.replicas")) === "1" ? one : other;
     await this.#site.kill(leader.name);
-    await this.#site.soon("the leader is killed: the other leads", () =>
+    await this.#site.soon("the leader is killed: the other server takes over", () =>
       this.#allSay("SELECT is_leader, active_replicas FROM system.replicas", 1, 1),
     );
     await work();
@@ -131,7 +131,7 @@ class Replicas {
   async end() {
     const site = this.#site;
     for (const server of this.#servers) await query(server, "DROP TABLE t");
-    await site.check("a dropped table leaves ZooKeeper", async () =>
+    await site.check("a dropped table is removed from ZooKeeper", async () =>
       assert.deepEqual(await site.keepers.children("/tables"), []),
     );
     await site.check("servers stop", () => site.stop(...this.#servers.map(({ name }) => name)));

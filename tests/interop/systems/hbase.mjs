@@ -1,4 +1,5 @@
-// Apache HBase, distributed, on the local file system: two masters and two region servers, which split logs through ZooKeeper.
+// Apache HBase in distributed mode on the local file system: two masters and two region servers, with ZooKeeper-based
+// log splitting.
 
 import assert from "node:assert/strict";
 import { Jvm } from "./jvm.mjs";
@@ -10,7 +11,7 @@ const opened =
 const jvm = new Jvm({
   program: "Tables",
   artifacts: [`org.apache.hbase:hbase-server:${version}`],
-  // Hadoop's, which is too old for the TLS of ZooKeeper's client.
+  // Hadoop's Netty is too old for TLS in the ZooKeeper client.
   without: ["netty-all"],
   flags: opened.split(" ").map((name) => `--add-opens=java.base/${name}=ALL-UNNAMED`),
 });
@@ -28,7 +29,7 @@ export const hbase = {
 
 function siteXml({ dir, keepers }) {
   const ofRole = (role) => ({
-    // Filled in by HBase, from a property of each process.
+    // HBase substitutes a system property of each process.
     [`hbase.${role}.port`]: `\${own.port}`,
     [`hbase.${role}.info.port`]: -1,
     [`hbase.${role}.hostname`]: "localhost",
@@ -60,7 +61,7 @@ function siteXml({ dir, keepers }) {
 class Servers {
   presence = "/hbase/rs";
   #site;
-  /** The first two are those of the masters. */
+  /** The first two ports belong to the masters. */
   #ports;
   #ask;
 
@@ -77,9 +78,9 @@ class Servers {
     this.#site.start(`server${port}`, command);
   }
 
-  /** @returns the port of the master */
+  /** Checks the numbers of backup masters and region servers. Returns the active master's port. */
   async #settled(expected) {
-    // ZooKeeper first, because HBase's client waits longer and longer for a master that is not there.
+    // Check ZooKeeper first, because HBase's client backs off for a long time when there is no master.
     assert.equal((await this.#site.keepers.children(this.presence)).length, expected.servers);
     assert.equal((await this.#site.keepers.children("/hbase/backup-masters")).length, expected.backups);
     const { master, ...counts } = JSON.parse(await this.#ask("status"));
@@ -90,7 +91,7 @@ class Servers {
   async begin() {
     for (const port of this.#ports) this.#start(port);
     await this.#site.soon("two masters and two region servers", () => this.isWhole());
-    await this.#site.soon("a table is made", () => this.#ask("create", "rows"));
+    await this.#site.soon("a table is created", () => this.#ask("create", "rows"));
   }
 
   isWhole() {
@@ -113,7 +114,7 @@ class Servers {
   }
 
   async #kill(port) {
-    // On a local file system HBase's own log does not survive a kill.
+    // On a local file system, HBase's write-ahead log does not survive a kill.
     await this.#ask("flush");
     await this.#site.kill(`server${port}`);
   }
@@ -124,10 +125,10 @@ class Servers {
     await this.#site.soon("the master is killed: the backup takes over", () =>
       this.#settled({ backups: 0, servers: 2 }),
     );
-    await this.#site.soon("the new master makes a table", () => this.#ask("create", "passing"));
-    await this.#site.check("and drops it", () => this.#ask("drop", "passing"));
+    await this.#site.soon("the new master creates a table", () => this.#ask("create", "passing"));
+    await this.#site.check("the new master drops the table", () => this.#ask("drop", "passing"));
     await this.#kill(server);
-    await this.#site.soon("a region server is killed: it is seen dead", () =>
+    await this.#site.soon("a killed region server is detected", () =>
       this.#settled({ backups: 0, servers: 1 }),
     );
     await work();
@@ -138,7 +139,7 @@ class Servers {
     const site = this.#site;
     await site.check("the table is dropped", () => this.#ask("drop", "rows"));
     await this.#ask("shutdown");
-    await site.soon("told to shut down, all end, and their nodes go", async () => {
+    await site.soon("all processes exit on shutdown, and their nodes are deleted", async () => {
       assert.deepEqual(
         this.#ports.filter((port) => site.isRunning(`server${port}`)),
         [],

@@ -1,4 +1,4 @@
-// `npm run interop -- --systems`: systems that stand on ZooKeeper, as their makers ship them, on Apache's servers and on ours.
+// `npm run interop -- --systems`: runs unmodified systems that depend on ZooKeeper against Apache and Vivarium.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,7 +19,10 @@ import { keyOf, tableOf, writeDocs } from "./table.mjs";
 const systems = { kafka, hbase, bookkeeper, solr, clickhouse, patroni, pulsar };
 const sides = { both: "apache,one,three", apache: "apache", vivarium: "one,three" };
 
-/** Starts a system on one setup and plays the acts, up to the first failure. @returns {Promise<import("./table.mjs").Results>} */
+/**
+ * Starts a system on one setup and runs the scenarios until the first failure.
+ * @returns {Promise<import("./table.mjs").Results>}
+ */
 async function perform(system, { kind, servers, isSecure = false }, plays, { verbose }) {
   const startedAt = Date.now();
   const dir = mkdtempSync(join(tmpdir(), `interop-${system.name}-`));
@@ -38,7 +41,7 @@ async function perform(system, { kind, servers, isSecure = false }, plays, { ver
     if (verbose) console.log(`  ${((Date.now() - startedAt) / 1000).toFixed(0).padStart(4)} s  ${title}`);
   };
   try {
-    // Beginning and end count for the first act.
+    // Checks during startup and shutdown count toward the first scenario.
     countFor(plays[0]);
     await keepers.start();
     const cluster = await system.at(site);
@@ -65,7 +68,7 @@ function refuse(sentence) {
   process.exit(2);
 }
 
-/** The keys of `known` that an option names; all if it is left out. */
+/** Returns the keys of `known` that an option lists, or all keys if the option is absent. */
 function chosen(option, given, known) {
   const names = given?.split(",") ?? Object.keys(known);
   const wrong = names.find((name) => !Object.hasOwn(known, name));
@@ -81,8 +84,8 @@ export async function runSystems(options) {
   const [on, played] = [chosen("on", options.on ?? sides[side], columns), chosen("acts", options.acts, acts)];
   const playsOf = ({ plays }) => Object.entries(plays).filter(([act, at]) => played.includes(act) && on.includes(at));
   const needed = setups.filter((setup) => playsOf(setup).length > 0);
-  if (needed.length === 0) refuse(`${played} is not played on ${on}: write --on three.`);
-  // So that Ctrl-C takes all processes along.
+  if (needed.length === 0) refuse(`${played} does not run on ${on}: use --on three.`);
+  // Exit normally on Ctrl-C, so that the exit handlers kill all child processes.
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
   for (const system of list) await system.prepare();
   if (options.prepare) return true;

@@ -1,4 +1,5 @@
-// Systems written in Java: their jars from Maven Central, their command lines, and a client that stays and takes orders.
+// Support for Java systems: fetches their jars from Maven Central, builds their command lines, and runs a long-lived
+// client.
 
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -12,7 +13,7 @@ import { clientProperties } from "./security.mjs";
 import { PATIENCE_MS } from "./site.mjs";
 
 const FETCH_MS = 900_000;
-/** Each brings another way to log; all get slf4j-simple instead, which needs no file. */
+/** The systems' logging backends. They are replaced by slf4j-simple, which needs no configuration file. */
 const LOGGERS = ["slf4j-reload4j", "slf4j-log4j12", "log4j-slf4j-impl", "log4j-slf4j2-impl", "logback-classic"];
 const SIMPLE_LOGGER = ["org.slf4j:slf4j-api:2.0.13", "org.slf4j:slf4j-simple:2.0.13"];
 
@@ -30,7 +31,10 @@ function pomOf(artifacts, without) {
 export class Jvm {
   #options;
 
-  /** @param {{program: string, artifacts: string[], without?: string[], flags?: string[]}} options `program`: our class in java/ */
+  /**
+   * @param {{program: string, artifacts: string[], without?: string[], flags?: string[]}} options `program` is a class
+   *   in java/
+   */
   constructor(options) {
     this.#options = options;
   }
@@ -66,7 +70,7 @@ export class Jvm {
     writeFileSync(stamp, input);
   }
 
-  /** @param {string[]} words the main class and its arguments; it finds the files of the site on its class path */
+  /** @param {string[]} mainArgs the main class and its arguments. The deployment's directory is on the class path. */
   command(site, words, properties = {}) {
     const all = { "org.slf4j.simpleLogger.showDateTime": true, "java.io.tmpdir": site.dir, ...properties };
     if (site.isSecure) Object.assign(all, clientProperties(site.dir));
@@ -74,7 +78,10 @@ export class Jvm {
     return ["java", ...quickJvm, ...flags, ...asFlags(all), "-cp", `${site.dir}:${this.#classpath}`, ...words];
   }
 
-  /** Starts our program. `ask("write", 3)` calls that method of it (java/Orders.java), one at a time, and gives its result as text. */
+  /**
+   * Starts the client program. `call("write", 3)` invokes that method (see java/CommandLoop.java) and returns its
+   * result as text.
+   */
   client(site, args) {
     const [java, ...words] = this.command(site, [this.#options.program, ...args]);
     const log = openSync(join(site.dir, "clients.log"), "a");
@@ -84,7 +91,7 @@ export class Jvm {
     site.atEnd(kill);
     const answers = new Inbox();
     createInterface(child.stdout).on("line", answers.put);
-    child.on("close", () => answers.put("the client has ended; see clients.log"));
+    child.on("close", () => answers.put("the client has exited; see clients.log"));
     child.stdin.on("error", () => {});
     const ask = async (...order) => {
       child.stdin.write(`${order.join(" ")}\n`);

@@ -95,7 +95,7 @@ class Brokers {
   async begin() {
     for (const id of [0, 1]) this.#start(id);
     await this.#site.soon("two brokers are registered", () => this.#registered(0, 1));
-    await this.#site.soon("a topic is made", () => this.#ask("create", this.#partitions));
+    await this.#site.soon("a topic is created", () => this.#ask("create", this.#partitions));
     await this.#site.soon("its replicas are in sync", () => this.isWhole());
   }
 
@@ -106,7 +106,7 @@ class Brokers {
 
   async write(round) {
     await this.#ask("produce", round * MESSAGES, MESSAGES);
-    // Messages flow without ZooKeeper; a setting does not.
+    // Producing messages does not involve ZooKeeper, but changing a setting does.
     await this.#ask("configure", "retention.ms", DAY_MS + round);
   }
 
@@ -121,23 +121,23 @@ class Brokers {
     const refused = (password, why) => () => assert.rejects(ask("produceAsAlice", password), why);
     this.#partitions = 6;
     await ask("grow", this.#partitions);
-    await site.soon("more partitions", () => this.isWhole());
-    await site.check("a quota", async () => assert.match(await ask("limit", "bob", 12345), /12345/));
+    await site.soon("partitions are added", () => this.isWhole());
+    await site.check("a quota is set", async () => assert.match(await ask("limit", "bob", 12345), /12345/));
     await ask("configureBrokers", "message.max.bytes", 2_000_000);
     await site.soon("a default reaches both brokers", async () => {
       for (const id of [0, 1]) assert.equal(await ask("settingOf", id, "message.max.bytes"), "2000000");
     });
     await ask("configureDirectly", "users", "alice", "SCRAM-SHA-256=[password=right]");
-    await site.soon("a user written to ZooKeeper is known, and may do nothing", refused("right", /TopicAuthorization/));
+    await site.soon("a user written to ZooKeeper authenticates but is not authorized", refused("right", /TopicAuthorization/));
     await site.check("a wrong password is refused", refused("wrong", /SaslAuthentication/));
     await ask("allow");
-    await site.soon("an ACL lets her write", () => ask("produceAsAlice", "right"));
+    await site.soon("an ACL lets the user write", () => ask("produceAsAlice", "right"));
     await ask("forbid");
-    await site.soon("without it she is refused again", refused("right", /TopicAuthorization/));
+    await site.soon("without the ACL the user is rejected again", refused("right", /TopicAuthorization/));
     await ask("reassign", 1);
     await site.soon("a partition is reassigned", () => this.#inSync(this.#partitions - 1));
     await ask("reassign", 2);
-    await site.soon("and back", () => this.isWhole());
+    await site.soon("the partition is reassigned back", () => this.isWhole());
   }
 
   async failover(work) {
@@ -151,7 +151,7 @@ class Brokers {
     });
     await work();
     this.#start(id);
-    await site.soon("it is back, and is elected where it is preferred", async () => {
+    await site.soon("the broker rejoins and leads its preferred partitions", async () => {
       await this.isWhole();
       assert.equal(Number(await this.#ask("electPreferred")), this.#partitions);
     });
@@ -160,11 +160,11 @@ class Brokers {
   async end() {
     const site = this.#site;
     await this.#ask("delete");
-    await site.soon("a deleted topic leaves ZooKeeper", async () => {
+    await site.soon("a deleted topic is removed from ZooKeeper", async () => {
       assert.deepEqual(await site.keepers.children("/kafka/brokers/topics"), ["__consumer_offsets"]);
       assert.deepEqual(await site.keepers.children("/kafka/admin/delete_topics"), []);
     });
-    await site.check("brokers stop, and their nodes go at once", () =>
+    await site.check("the brokers stop, and their nodes are deleted immediately", () =>
       site.stop("broker1", "broker0").then(() => this.#registered()),
     );
   }

@@ -1,4 +1,3 @@
-// The ZooKeeper servers under a system: one or three, Apache's or ours, and what can be done to them while it works.
 
 import assert from "node:assert/strict";
 import { connect } from "../../../packages/client/dist/index.js";
@@ -9,9 +8,10 @@ import { LOGIN, serverSettings } from "./security.mjs";
 
 const PATIENCE = { timeoutMs: 120_000, everyMs: 300 };
 
+/** The one or three ZooKeeper servers that a system uses, with operations to crash, migrate and reconfigure them. */
 export class Keepers {
   #ensemble;
-  /** Those that are meant to run. */
+  /** The members that are expected to be running. */
   #members;
   #security;
 
@@ -33,7 +33,7 @@ export class Keepers {
     keepers.#members = ensemble.members.slice(0, servers);
     keepers.#security = security;
     for (const member of ensemble.members) {
-      // What changes the members has to know where their clients are served.
+      // A reconfig needs the client address in each server's line.
       const lines = [...keepers.#members, member].map((each) => ensemble.lineOf(each).split("="));
       if (canChange) member.config = Object.fromEntries(lines);
       if (security?.tls) member.config = { secureClientPort: await freePort() };
@@ -52,21 +52,21 @@ export class Keepers {
     this.assertAlive();
   }
 
-  /** `host:port` of each, as the system is told: with TLS it knows no plain port. */
+  /** The `host:port` addresses given to the system. With TLS, these are the secure ports. */
   get addresses() {
     return this.#ensemble.members.map(({ port, config }) => `127.0.0.1:${config.secureClientPort ?? port}`);
   }
 
-  /** What each has printed, by a name for its file. */
+  /** Each server's log name and output. */
   get outputs() {
     return this.#ensemble.members.map(({ sid, process }) => [`zookeeper-${sid}`, process?.output ?? ""]);
   }
 
   assertAlive() {
-    for (const { isRunning, sid } of this.#members) assert.ok(isRunning, `ZooKeeper server ${sid} has ended by itself`);
+    for (const { isRunning, sid } of this.#members) assert.ok(isRunning, `ZooKeeper server ${sid} exited unexpectedly`);
   }
 
-  /** Gives `use` a session of the super user that has seen all writes so far. */
+  /** Calls `use` with a synced superuser session. */
   async look(use) {
     const hosts = this.#members.map(({ port }) => `127.0.0.1:${port}`).join();
     const login = this.#security?.sasl ? { sasl: { ...LOGIN, mechanism: "DIGEST-MD5" } } : {};
@@ -83,7 +83,7 @@ export class Keepers {
     return this.look(async (zk) => (await zk.getChildren(path)).children.sort());
   }
 
-  /** The session of each ephemeral child, by its name. */
+  /** Returns the owner session of each ephemeral child, by name. */
   owners(path) {
     return this.look(async (zk) => {
       const { children } = await zk.getChildren(path);
@@ -100,7 +100,7 @@ export class Keepers {
     return this.#members.length === 1 ? this.#members[0] : this.#ensemble.leader(PATIENCE);
   }
 
-  /** SIGKILL for the leader, or the only one, which is started again after that time. */
+  /** Kills the leader, or the only server, and restarts it after `downMs`. */
   async crash(downMs) {
     const leader = await this.#leader();
     await leader.kill();
@@ -108,7 +108,7 @@ export class Keepers {
     await this.#start([leader]);
   }
 
-  /** One after the other, the leader last, comes back as the other kind of server on the same directory. */
+  /** Restarts each server as `kind` on the same data directory, the leader last. */
   async become(kind) {
     const leader = await this.#leader();
     for (const member of [...this.#members.filter((one) => one !== leader), leader]) {
@@ -133,7 +133,7 @@ export class Keepers {
 
   async #change(change, members) {
     await this.look((zk) => zk.reconfig(change)).catch((error) => {
-      // Where the leader changes, the answer may be lost with the connection.
+      // If the leader changes, the response may be lost with the connection.
       if (error.name !== "ConnectionLossError") throw error;
     });
     this.#members = members;

@@ -1,4 +1,4 @@
-// Patroni as Debian 12 has it, on kazoo: two PostgreSQL servers, of which ZooKeeper says which one takes writes.
+// Debian 12's Patroni, which uses kazoo to elect the primary of two PostgreSQL servers.
 
 import assert from "node:assert/strict";
 import { chmodSync, readFileSync } from "node:fs";
@@ -32,7 +32,7 @@ export const patroni = {
 };
 
 function tlsSettings(site) {
-  // Copies, because the user postgres may not be able to read this checkout.
+  // Copy the files, because the postgres user may not be able to read this checkout.
   const [cacert, cert] = ["ca.pem", "bob.pem"].map((name) => site.file(name, readFileSync(testdata(name), "utf8")));
   return { use_ssl: true, cacert, cert, key: cert, set_acls: { "CN=bob,O=Example,DC=org": ["ALL"] } };
 }
@@ -82,12 +82,12 @@ class Databases {
   }
 
   #start(node) {
-    // JSON is YAML.
+    // JSON is valid YAML.
     const file = this.#site.file(`${node.name}.yml`, JSON.stringify(settingsOf(this.#site, node)));
     this.#site.start(node.name, [...AS_USER, "env", "-C", this.#site.dir, "patroni", file]);
   }
 
-  /** It outlives its Patroni. SIGQUIT ends it like a crash, but with its children. */
+  /** PostgreSQL outlives a killed Patroni. SIGQUIT stops it and its children without a clean shutdown. */
   #killPostgres({ name }) {
     try {
       const pid = Number.parseInt(readFileSync(join(this.#site.dir, name, "postmaster.pid"), "utf8"), 10);
@@ -97,7 +97,7 @@ class Databases {
     }
   }
 
-  /** The primary, as ZooKeeper has it, and the other. */
+  /** Returns the primary and the replica, according to ZooKeeper. */
   async #roles() {
     const { data } = await this.#site.keepers.look((zk) => zk.getData(`${SCOPE}/leader`));
     return String(data) === this.#nodes[0].name ? this.#nodes : this.#nodes.toReversed();
@@ -105,7 +105,7 @@ class Databases {
 
   async begin() {
     for (const node of this.#nodes) this.#start(node);
-    await this.#site.soon("one makes the database, the other copies it", () => this.isWhole());
+    await this.#site.soon("one node initializes the database, and the other replicates it", () => this.isWhole());
     await sql((await this.#roles())[0], "CREATE TABLE rounds (round int PRIMARY KEY)");
   }
 
@@ -136,7 +136,7 @@ class Databases {
       for (const node of this.#nodes) assert.equal(await sql(node, "SHOW work_mem"), "5MB");
     });
     await rest(primary, "switchover", "POST", { leader: primary.name, candidate: replica.name });
-    await site.soon("they change roles", () => rest(replica, "primary").then(() => this.isWhole()));
+    await site.soon("a switchover swaps the roles", () => rest(replica, "primary").then(() => this.isWhole()));
   }
 
   async failover(work) {
@@ -150,6 +150,6 @@ class Databases {
   async end() {
     const [primary, replica] = await this.#roles();
     await this.#site.stop(replica.name, primary.name);
-    await this.#site.soon("both stop, and nobody leads", () => assert.rejects(this.#roles(), { name: "NoNodeError" }));
+    await this.#site.soon("both stop, and the leader node is deleted", () => assert.rejects(this.#roles(), { name: "NoNodeError" }));
   }
 }

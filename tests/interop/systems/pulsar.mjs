@@ -1,4 +1,5 @@
-// Pulsar's metadata store, the layer by which its brokers use ZooKeeper: two processes with its caches, locks and election.
+// Pulsar's metadata store, the layer through which brokers use ZooKeeper. Two processes use its caches, locks and
+// leader election.
 
 import assert from "node:assert/strict";
 import { Jvm } from "./jvm.mjs";
@@ -8,7 +9,7 @@ const version = "4.0.6";
 const jvm = new Jvm({
   program: "Metadata",
   artifacts: [`org.apache.pulsar:pulsar-metadata:${version}`],
-  // Other stores that it can use.
+  // Dependencies of the other metadata backends.
   without: ["jetcd-core-shaded", "rocksdbjni", "grpc-netty-shaded"],
 });
 
@@ -43,7 +44,7 @@ class Stores {
   }
 
   async begin() {
-    await this.#site.check("two register", () => this.#start(0).then(() => this.#start(1)));
+    await this.#site.check("two brokers register", () => this.#start(0).then(() => this.#start(1)));
     await this.#site.soon("one of them leads", () => this.isWhole());
   }
 
@@ -76,7 +77,7 @@ class Stores {
       assert.rejects(one.ask("putAtVersion", "/policy", 0), /BadVersion/),
     );
     await site.check("a lock has one owner", () => assert.rejects(other.ask("lock", "/brokers/0"), /LockBusy/));
-    await site.check("a counter gives no number twice", async () => assert.notEqual(...(await this.#askAll("count"))));
+    await site.check("a counter returns unique numbers", async () => assert.notEqual(...(await this.#askAll("count"))));
   }
 
   async failover(work) {

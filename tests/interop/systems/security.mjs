@@ -1,15 +1,15 @@
-// What both ends need when a system reaches ZooKeeper over mutual TLS and logs in by SASL.
+// Client and server settings for systems that connect to ZooKeeper with mutual TLS and SASL.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { NETTY, storeSettings, testdata } from "../tls/stores.mjs";
 
 /**
- * @typedef {object} Security what a system's ZooKeeper client is able to
- * @property {string} about for the table
+ * @typedef {object} Security The security features that a system's ZooKeeper client supports.
+ * @property {string} about the description in the results table
  * @property {boolean} [tls]
- * @property {boolean} [sasl] then the servers serve nobody who has not logged in
- * @property {{path: string, scheme: string}} [guards] a node that only an identity of this scheme may change afterwards
+ * @property {boolean} [sasl] if set, the servers require SASL authentication
+ * @property {{path: string, scheme: string}} [guards] a node that the system must protect with an ACL of this scheme
  */
 
 export const LOGIN = { user: "system", password: "secret" };
@@ -18,11 +18,11 @@ export const STORES = { keyStore: testdata("server.p12"), trustStore: testdata("
 function jaasProperties(dir, section, options) {
   const file = join(dir, `${section}.jaas`);
   writeFileSync(file, `${section} { org.apache.zookeeper.server.auth.DigestLoginModule required ${options}; };`);
-  // In FIPS mode Apache's code has no DIGEST-MD5.
+  // Apache disables DIGEST-MD5 in FIPS mode.
   return { "java.security.auth.login.config": file, "zookeeper.fips-mode": false };
 }
 
-/** Lines of zoo.cfg and Java properties, the same for both kinds of servers. */
+/** Returns the zoo.cfg settings and system properties, which are the same for Apache and Vivarium. */
 export function serverSettings(security, dir) {
   const tls = { ...NETTY, ...storeSettings("ssl.", STORES), "ssl.enabledProtocols": "TLSv1.2,TLSv1.3" };
   const sasl = {
@@ -35,7 +35,7 @@ export function serverSettings(security, dir) {
   };
 }
 
-/** Java properties of a program that has Apache's client in it. */
+/** Returns the system properties for a program that uses Apache's Java client. */
 export function clientProperties(dir) {
   return {
     "zookeeper.client.secure": true,

@@ -1,8 +1,9 @@
-// On what a system runs. It takes long to start, so it is started once for each setup and goes through several acts there.
+// The ZooKeeper setups that systems run on. Systems start slowly, so each is started once per setup and runs several
+// scenarios.
 
 export const columns = { apache: "Apache 3.9, three", one: "Vivarium, one", three: "Vivarium, three" };
 
-/** `plays`: the acts in their order, each with the column that gets its result. */
+/** `runs` lists the scenarios in order, each with the table column that gets its result. */
 export const setups = [
   { kind: "vivarium", servers: 1, plays: { life: "one", crashes: "one" } },
   { kind: "vivarium", servers: 3, plays: { life: "three", crashes: "three", membership: "three" } },

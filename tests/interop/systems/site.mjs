@@ -1,4 +1,3 @@
-// Where one system runs once: a directory, its processes by name, the ZooKeeper under it, and the checks that it passes.
 
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
@@ -6,20 +5,24 @@ import { dirname, join } from "node:path";
 import { freePort, sleep } from "../lib/net.mjs";
 import { ServerProcess } from "../lib/server-process.mjs";
 
-/** Of the systems' sessions. With less, Solr's client gives up for good during the long outage, on Apache's server too. */
+/**
+ * The systems' session timeout. With a shorter one, Solr's client gives up permanently during the long outage, even on
+ * Apache.
+ */
 export const SESSION_MS = 10_000;
-/** Several JVMs start at once, perhaps on two busy cores. */
+/** Generous, because several JVMs may start at once on two busy cores. */
 export const PATIENCE_MS = 300_000;
 const RETRY_MS = 1500;
-/** Exit codes of what was killed or told to stop. */
+/** Exit codes of a process that the test stopped or killed. */
 const ORDERED = [null, 0, 143];
 
 export const freePorts = (count) => Promise.all(Array.from({ length: count }, freePort));
 
+/** One deployment of a system: its directory, processes, ZooKeeper servers and checks. */
 export class Site {
-  /** Told the title of each check that has passed. */
+  /** Called with the title of each check that passes. */
   onPassed = () => {};
-  /** All that were started, in their order. */
+  /** All started processes, in order. */
   #processes = [];
   #endings = [];
   #failure;
@@ -29,7 +32,7 @@ export class Site {
     Object.assign(this, { dir, keepers, isSecure });
   }
 
-  /** Writes a text, or an object as lines of `name=value`. @returns the file's path */
+  /** Writes a string, or an object as `name=value` lines. Returns the file's path. */
   file(name, content) {
     const path = join(this.dir, name);
     const lines = () => Object.entries(content).map(([key, value]) => `${key}=${value}\n`);
@@ -38,7 +41,7 @@ export class Site {
     return path;
   }
 
-  /** Something that must succeed at the first try. */
+  /** Runs a check that must pass on the first attempt. */
   async check(title, action) {
     try {
       await action();
@@ -48,7 +51,10 @@ export class Site {
     this.onPassed(title);
   }
 
-  /** Tries until nothing is thrown, and notes why not in tries.log; but does not wait for a process that has failed. */
+  /**
+   * Retries `action` until it succeeds, logging each error to tries.log. Gives up on timeout or when a process has
+   * crashed.
+   */
   async persist(what, action) {
     for (const deadline = Date.now() + PATIENCE_MS; ; await sleep(RETRY_MS)) {
       try {
@@ -61,7 +67,7 @@ export class Site {
     }
   }
 
-  /** Something that must come true. */
+  /** Runs a check that must pass eventually. */
   soon(title, action) {
     return this.check(title, () => this.persist("it", action));
   }
@@ -70,7 +76,7 @@ export class Site {
     const started = new ServerProcess({ name, command, args });
     this.#processes.push(started);
     started.exited.then(({ code }) => {
-      if (!ORDERED.includes(code)) this.#failure ??= `${name} has ended with code ${code}`;
+      if (!ORDERED.includes(code)) this.#failure ??= `${name} exited with code ${code}`;
     });
   }
 
@@ -86,22 +92,22 @@ export class Site {
     return this.#latest(name).kill();
   }
 
-  /** They must still run, and SIGTERM must be enough. */
+  /** Stops processes. Each must still be running, and must exit on SIGTERM. */
   async stop(...names) {
     for (const name of names) {
-      assert.ok(this.isRunning(name), `${name} has ended by itself`);
+      assert.ok(this.isRunning(name), `${name} exited unexpectedly`);
       const { signal } = await this.#latest(name).stop({ graceMs: PATIENCE_MS });
       assert.notEqual(signal, "SIGKILL", `${name} did not stop`);
     }
   }
 
-  /** For processes that `start` knows nothing of; also called when this program is interrupted. */
+  /** Registers cleanup for a process that `start` did not create. It also runs if this program is interrupted. */
   atEnd(ending) {
     this.#endings.push(ending);
     process.once("exit", ending);
   }
 
-  /** Kills everything, and leaves what each has printed in the directory. */
+  /** Kills all processes and writes their output to the directory. */
   async end() {
     const killed = Promise.all([...this.#processes, this.keepers].map((each) => each.kill()));
     for (const ending of this.#endings) {

@@ -1,4 +1,4 @@
-// Apache Solr as a SolrCloud of two nodes, with a collection of two shards that each node has a replica of.
+// A two-node SolrCloud with a two-shard collection that is replicated on both nodes.
 
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
@@ -100,8 +100,8 @@ class Cloud {
       await site.check(`${file} is uploaded`, () => this.#call(path, { body, type: "application/octet-stream" }));
     }
     const collection = { name: "books", numShards: 2, replicationFactor: 2, "collection.configName": "books" };
-    // On a busy machine a node needs longer for its first cores than Solr waits; then Solr takes the collection back.
-    await site.soon("a collection is made", () => this.#admin("CREATE", collection));
+    // On a busy machine, creating the first cores can time out. Solr then rolls the collection back, so retry.
+    await site.soon("a collection is created", () => this.#admin("CREATE", collection));
   }
 
   async isWhole() {
@@ -133,7 +133,7 @@ class Cloud {
       assert.equal(await this.#found("shelf", this.#ports[1]), await this.#found("books")),
     );
     await this.#admin("DELETEALIAS", { name: "shelf" });
-    await this.#site.check("the overseer answers through its queue", async () =>
+    await this.#site.check("the overseer responds through its queue", async () =>
       assert.match((await this.#admin("OVERSEERSTATUS")).leader, /_solr$/),
     );
     await this.#admin("CLUSTERPROP", { name: "maxCoresPerNode", val: 50 });
@@ -159,7 +159,7 @@ class Cloud {
   async end() {
     const site = this.#site;
     await this.#admin("DELETE", { name: "books" });
-    await site.soon("a deleted collection leaves ZooKeeper", async () =>
+    await site.soon("a deleted collection is removed from ZooKeeper", async () =>
       assert.deepEqual(await site.keepers.children("/collections"), []),
     );
     await site.stop(...this.#ports.map((port) => `node${port}`));

@@ -1,4 +1,4 @@
-// The table of the systems: for the terminal, and for docs/powered-by.md, which shows the latest run of each cell.
+// Formats the results table for the terminal and for docs/powered-by.md, which shows the latest result of each cell.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { columns, setups } from "./setups.mjs";
 
 /** @typedef {Record<string, {passed: number, failure?: string, date: string}>} Results by `keyOf` */
 
-/** With the version, so that what an older one did is not shown for a newer one. */
+/** The key includes the system's version, so that results for an old version are not shown for a new one. */
 export const keyOf = ({ name, version }, act, column) => `${name} ${version} ${act} ${column}`;
 
 /** @param {Results} results */
@@ -33,7 +33,7 @@ export function tableOf(systems, results) {
   return [head, widths.map((width) => "-".repeat(width)), ...rows].map(line).join("\n");
 }
 
-/** @param {Results} results these replace what was seen in their cells before, failures too */
+/** @param {Results} results replace the stored results of the same cells, even if they are failures */
 export function writeDocs(systems, results) {
   const [file, page] = [join(interopDir, "systems", "seen.json"), join(repoDir, "docs", "powered-by.md")];
   const seen = { ...JSON.parse(readFileSync(file, "utf8")), ...results };

@@ -1,4 +1,4 @@
-// A certificate authority that OpenSSL runs in a directory of its own: it issues, revokes, and answers questions by OCSP.
+// A test certificate authority (CA) backed by OpenSSL. It issues and revokes certificates, and runs an OCSP responder.
 
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
@@ -26,7 +26,7 @@ commonName=supplied
 export class Authority {
   #dir;
 
-  /** Its certificate is for `CN=name`, and it lives in `parent/name`. */
+  /** Creates a CA with the subject `CN=name` in the directory `parent/name`. */
   static async found(parent, name) {
     const authority = new Authority();
     authority.#dir = join(parent, name);
@@ -41,12 +41,12 @@ export class Authority {
     return must("openssl", [...line.split(" "), ...more], { cwd: this.#dir });
   }
 
-  /** The file that those need who trust it. */
+  /** The path of the CA certificate. */
   get certificate() {
     return join(this.#dir, "ca.pem");
   }
 
-  /** @returns the PEM file with key and certificate, which is for this machine */
+  /** Issues a certificate for localhost. Returns the path of a PEM file with the key and the certificate. */
   async issue(name, { responderUrl, isExpired = false } = {}) {
     const hosts = ["-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1"];
     const responder = responderUrl === undefined ? [] : ["-addext", `authorityInfoAccess=OCSP;URI:${responderUrl}`];
@@ -62,10 +62,12 @@ export class Authority {
     return this.#openssl("ca -config ca.cnf -revoke", file);
   }
 
-  /** The answers are OpenSSL's; HTTP is not, for its own server cannot be kept to loopback. */
+  /**
+   * OpenSSL creates the responses, but Node.js serves them, because OpenSSL's server cannot be bound to loopback only.
+   */
   async startResponder() {
     const server = createServer(async (request, response) => {
-      // Java puts short questions into the address.
+      // Java sends short requests in the URL of a GET.
       const inAddress = () => Buffer.from(decodeURIComponent(request.url.slice(1)), "base64");
       const question = request.method === "GET" ? inAddress() : Buffer.concat(await request.toArray());
       const file = join(mkdtempSync(join(this.#dir, "ocsp-")), "message");

@@ -1,5 +1,5 @@
-// TLS: who (Apache's shell, kazoo, our client) × how × where (Apache's server, ours), and ensembles of both kinds of servers
-// that talk over TLS, and that move there and back while clients write.
+// Tests TLS with each client (zkCli, C, kazoo, @vivarium/client), store format and server. Also enables and disables
+// TLS between the servers of a mixed ensemble under load.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,32 +22,35 @@ const BOB = "x509:CN=bob,O=Example,DC=org";
 const stores = (format) =>
   storeSettings("ssl.", { keyStore: testdata(`server.${format}`), trustStore: testdata(`trust.${format}`) });
 
-/** Each is a configuration, taken as it is by both servers, and who is then whom. */
+/**
+ * The server configurations, which Apache and Vivarium both accept unchanged, with the expected identity of each
+ * client.
+ */
 const stages = ({ bob, stranger }) => [
   {
     format: "jks",
     visits: [
       { title: "JKS: a certificate is the identity", certificate: bob, expected: BOB },
-      { title: "JKS: no certificate where one is needed", certificate: undefined, expected: "refused" },
-      { title: "JKS: a certificate that nobody trusts", certificate: stranger, expected: "refused" },
+      { title: "JKS: a missing client certificate is rejected", certificate: undefined, expected: "refused" },
+      { title: "JKS: an untrusted certificate is rejected", certificate: stranger, expected: "refused" },
     ],
   },
   {
     format: "p12",
     config: { "ssl.clientAuth": "none", "ssl.enabledProtocols": "TLSv1.2,TLSv1.3" },
-    visits: [{ title: "PKCS12: nobody is asked", certificate: undefined, expected: "stranger" }],
+    visits: [{ title: "PKCS12: no client certificate is requested", certificate: undefined, expected: "stranger" }],
   },
   {
     format: "p12",
-    // Without a secureClientPort, Apache's server knows the scheme only when it is named.
+    // Without a secureClientPort, Apache enables the x509 scheme only if it is configured explicitly.
     config: {
       "client.portUnification": true,
       "authProvider.x509": "org.apache.zookeeper.server.auth.X509AuthenticationProvider",
     },
     isUnified: true,
     visits: [
-      { title: "the clientPort takes TLS too", certificate: bob, expected: BOB },
-      { title: "the clientPort refuses a certificate that nobody trusts", certificate: stranger, expected: "refused" },
+      { title: "a unified clientPort accepts TLS", certificate: bob, expected: BOB },
+      { title: "a unified clientPort rejects an untrusted certificate", certificate: stranger, expected: "refused" },
     ],
   },
 ];

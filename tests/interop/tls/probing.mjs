@@ -1,4 +1,5 @@
-// `openssl s_client` at the secure port of a server that asks by OCSP: which certificates, versions and cipher suites get an answer.
+// Uses `openssl s_client` to test which certificates, TLS versions and cipher suites a server with OCSP enabled
+// accepts.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +9,7 @@ import { freePort, until } from "../lib/net.mjs";
 import { Authority } from "./authority.mjs";
 import { NETTY } from "./stores.mjs";
 
-/** At any other level OpenSSL would not even offer what is weak. */
+/** OpenSSL offers weak versions and cipher suites only at security level 0. */
 const weak = (version, suites) => [version, "-cipher", `${suites}:@SECLEVEL=0`];
 
 async function probesOf(authority, responderUrl) {
@@ -20,8 +21,8 @@ async function probesOf(authority, responderUrl) {
   return [
     { title: "TLS 1.3, good by OCSP", certificate: good, flags: ["-tls1_3"], expected: "served" },
     { title: "revoked by OCSP", certificate: revoked, expected: "refused" },
-    { title: "its responder is not there", certificate: unheard, expected: "refused" },
-    { title: "it names no responder", certificate: await authority.issue("silent"), expected: "refused" },
+    { title: "unreachable OCSP responder", certificate: unheard, expected: "refused" },
+    { title: "no OCSP responder in the certificate", certificate: await authority.issue("silent"), expected: "refused" },
     { title: "expired", certificate: expired, expected: "refused" },
     { title: "TLS 1.1", certificate: good, flags: weak("-tls1_1", "ALL"), expected: "refused" },
     { title: "TLS 1.0", certificate: good, flags: weak("-tls1", "ALL"), expected: "refused" },
@@ -31,15 +32,18 @@ async function probesOf(authority, responderUrl) {
   ];
 }
 
-/** What the owner of a PEM file gets for a four-letter word. */
+/** Sends `ruok` with a client certificate. Returns "served", "refused" or "timed out". */
 export async function probe(port, { certificate, flags = [] }) {
   const args = ["s_client", "-quiet", "-connect", `127.0.0.1:${port}`, "-cert", certificate, ...flags];
   const { stdout, timedOut } = await run("openssl", args, { input: "ruok", timeoutMs: 30_000 });
   if (stdout.includes("imok")) return "served";
-  return timedOut ? "left waiting" : "refused";
+  return timedOut ? "timed out" : "refused";
 }
 
-/** @param start startApache or startVivarium */
+/**
+ * @param {import("node:test").TestContext} t
+ * @param start startApache or startVivarium
+ */
 export async function probing(start) {
   const startedAt = Date.now();
   const [ok, failures] = [[], []];
@@ -59,7 +63,7 @@ export async function probing(start) {
     };
     server = await start({ dataDir: join(dir, "data"), config });
     const probes = await probesOf(authority, responder.url);
-    // Apache's server opens this port after the plain one.
+    // Apache opens the secure port after the plaintext port.
     await until("the secure port", async () => (await probe(port, probes[0])) === "served", { everyMs: 500 });
     for (const each of probes) {
       const outcome = await probe(port, each);

@@ -1,5 +1,4 @@
-// What docs/tls.md tells an operator: an ensemble of both kinds of servers gets the certificates of a new authority while clients
-// write. No server is restarted for it, and nobody is elected.
+// Tests the CA rotation in docs/tls.md on a mixed ensemble under load. It must need no restart and no election.
 
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -16,13 +15,13 @@ import { NETTY } from "./stores.mjs";
 
 const kinds = ["vivarium", "apache", "vivarium"];
 
-/** By a new name, so that no server reads half a file. */
+/** Replaces a file atomically, so that no server reads a partial file. */
 function replace(file, ...sources) {
   writeFileSync(`${file}.new`, sources.map((source) => readFileSync(source, "utf8")).join(""));
   renameSync(`${file}.new`, file);
 }
 
-/** Who has signed what a port shows to the owner of this file. */
+/** Connects with the client certificate in `file`, and returns the issuer of the server's certificate. */
 async function issuerAt(port, file) {
   const own = { key: readFileSync(file), cert: readFileSync(file) };
   const socket = connect({ host: "127.0.0.1", port, ...own, rejectUnauthorized: false });
@@ -35,7 +34,10 @@ async function issuerAt(port, file) {
   }
 }
 
-/** Writes over TLS until it is stopped, which throws what went wrong. It knows one authority, and cannot come back when that is gone. */
+/**
+ * Starts writing over TLS, and returns a function that stops the writer and throws its error, if any. The writer trusts
+ * only one CA, so it cannot reconnect after the rotation.
+ */
 async function startWriter(port, { own, authority }) {
   const zk = await connectClient(`127.0.0.1:${port}`, { tls: { caFile: authority, certFile: own, keyFile: own } });
   const path = `/over-tls-${port}`;
@@ -73,33 +75,33 @@ async function renew(trial, { keys, trusted, old, renewed, securePorts }) {
     securePorts.map((port) => startWriter(port, { own: before, authority: old.certificate })),
   );
 
-  await trial.step("the new authority is unknown", () => clientsAre("refused", after));
-  await trial.step("both authorities are trusted", async () => {
+  await trial.step("the new CA is not trusted yet", () => clientsAre("refused", after));
+  await trial.step("both CAs are trusted", async () => {
     replace(trusted, old.certificate, renewed.certificate);
     await clientsAre("served", after);
     await clientsAre("served", before);
   });
-  await trial.step("clients and servers are shown the new certificates", async () => {
+  await trial.step("the client and election ports present the new certificates", async () => {
     replace(keys, await renewed.issue("server"));
     const ports = [...securePorts, ...electionPorts];
     await everywhere("the new certificate", ports, async (port) => (await issuerAt(port, after)) === "renewed");
   });
-  await trial.step("the old authority is trusted no more", async () => {
+  await trial.step("the old CA is no longer trusted", async () => {
     replace(trusted, renewed.certificate);
     await clientsAre("refused", before);
   });
-  await trial.step("who wrote over TLS all the while has noticed nothing", async () => {
+  await trial.step("existing TLS connections were not interrupted", async () => {
     await Promise.all(writers.map((stop) => stop()));
   });
-  await trial.step("all that took no election", async () => same(firstEpoch, await epoch()));
-  await trial.step("servers find each other by the new certificates", async () => {
+  await trial.step("no election took place", async () => same(firstEpoch, await epoch()));
+  await trial.step("servers reconnect with the new certificates", async () => {
     await trial.killAndRestart(await trial.follower("vivarium"));
     await trial.killAndRestart(await ensemble.leader());
   });
 }
 
 export const renewing = {
-  title: "TLS: certificates replaced in a mixed ensemble",
+  title: "the CA of a mixed ensemble is rotated under load",
   async run(options) {
     const dir = mkdtempSync(join(tmpdir(), "interop-renewing-"));
     const [keys, trusted] = [join(dir, "server.pem"), join(dir, "trusted.pem")];

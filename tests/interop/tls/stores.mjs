@@ -1,5 +1,5 @@
-// Keys and certificates for both servers and every client, in the formats that each of them takes, made of the test data of
-// room tls. The password is "changeit" everywhere.
+// Converts the certificates in packages/server/src/tls/testdata to the formats that each server and client needs. Every
+// store has the password "changeit".
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { must } from "../lib/command.mjs";
 import { repoDir } from "../lib/paths.mjs";
 
 export const PASSWORD = "changeit";
-/** Without this line of zoo.cfg Apache's server has no TLS for clients. */
+/** Apache supports client TLS only with this zoo.cfg setting. */
 export const NETTY = { serverCnxnFactory: "org.apache.zookeeper.server.NettyServerCnxnFactory" };
 export const testdata = (name) => join(repoDir, "packages", "server", "src", "tls", "testdata", name);
 
@@ -16,7 +16,7 @@ export async function makeP12(owner, file) {
   await must("openssl", ["pkcs12", "-export", ...from, "-out", file, "-passout", `pass:${PASSWORD}`]);
 }
 
-/** Whoever these certificates belong to: as PEM, and as stores for Java. */
+/** Returns the paths of each test client's certificate in PEM, PKCS #12 and JKS format. */
 export async function prepareStores(dir) {
   const owners = {};
   for (const name of ["bob", "stranger"]) {
@@ -27,7 +27,7 @@ export async function prepareStores(dir) {
     const from = ["-srckeystore", p12, "-srcstorepass", PASSWORD];
     const to = ["-destkeystore", jks, "-deststoretype", "JKS", "-deststorepass", PASSWORD];
     await must("keytool", ["-importkeystore", "-noprompt", ...from, ...to]);
-    // kazoo wants the key in a file of its own.
+    // kazoo needs the key in a separate file.
     const [key] = readFileSync(pem, "utf8").match(/-----BEGIN PRIVATE KEY.*?END PRIVATE KEY-----\n/s);
     const keyFile = join(dir, `${name}.key`);
     writeFileSync(keyFile, key);
@@ -36,7 +36,7 @@ export async function prepareStores(dir) {
   return owners;
 }
 
-/** Settings of a store, `ssl.` or `ssl.quorum.`, with its password. */
+/** Returns the key store and trust store settings for a prefix such as `ssl.` or `ssl.quorum.`. */
 export function storeSettings(prefix, { keyStore, trustStore }) {
   return {
     [`${prefix}keyStore.location`]: keyStore,

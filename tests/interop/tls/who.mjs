@@ -1,5 +1,5 @@
-// Who speaks TLS: each gets an address, the format of its stores, and perhaps a certificate, makes a node that only it may touch, and says whose that is
-// by its ACL ("x509:CN=bob"), or "stranger" when it has no identity to own one by, or "refused".
+// The TLS clients. Each connects with an optional certificate and creates a node with the creator-only ACL. It returns
+// the identity in that ACL (such as "x509:CN=bob"), "anonymous" if it has none, or "refused".
 
 import { join } from "node:path";
 import { secureC } from "../c/secure.mjs";
@@ -9,7 +9,7 @@ import { cached, interopDir, repoDir } from "../lib/paths.mjs";
 import { Shell } from "../lib/shell.mjs";
 import { storeSettings, testdata } from "./stores.mjs";
 
-/** How zkCli shows the one entry of an ACL. */
+/** Matches zkCli's output for an ACL with one entry. */
 const OWNER = /'(\w+),'(.*)\n: cdrwa/;
 
 const zkCli = {
@@ -22,7 +22,7 @@ const zkCli = {
       "zookeeper.clientCnxnSocket": "org.apache.zookeeper.ClientCnxnSocketNetty",
       ...Object.fromEntries(Object.entries(stores).filter(([, value]) => value !== undefined)),
     };
-    // Its log tells at once that the server has hung up, which the prompt never does.
+    // Only zkCli's log shows that the server closed the connection. Its prompt does not.
     const options = { logLevel: "info", properties };
     const shell = new Shell(
       "java",
@@ -35,7 +35,7 @@ const zkCli = {
       if (!shell.text.includes("Created")) return "stranger";
       await shell.type(`getAcl ${path}`, OWNER);
       const [, scheme, id] = OWNER.exec(shell.text);
-      // The shell separates ACLs by commas, and so writes those of names in another way.
+      // zkCli separates ACL entries with commas, so it percent-encodes the commas in a name.
       return `${scheme}:${decodeURIComponent(id)}`;
     } finally {
       shell.kill();
@@ -56,7 +56,7 @@ const kazoo = {
 
 const c = {
   title: "C client (with OpenSSL)",
-  // It does not begin without a certificate.
+  // The C client cannot use TLS without a client certificate.
   can: (certificate) => certificate !== undefined,
   owner: (target, { pem, keyFile }) => secureC(target, ["tls", testdata("ca.pem"), pem, keyFile]),
 };

@@ -1,4 +1,4 @@
-// Apache's own shell, zkCli (ZooKeeperMain), typed into. Arguments: host:port (through the proxy), control port.
+// Types commands into Apache's shell, zkCli (ZooKeeperMain). Arguments: host:port of the proxy, control port.
 
 import { javaArgs } from "../lib/apache.mjs";
 import { Checks } from "../lib/checks.mjs";
