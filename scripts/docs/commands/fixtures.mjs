@@ -49,7 +49,7 @@ const shownCommands = "packages/cli/src/commands/shown-commands.test.ts";
 export const fixtures = {
   "CONTRIBUTING.md": { rules: [{ when: /^npm run fix/, skip: "modifies the checkout" }] },
   "docs/backup.md": { testedBy: "packages/cli/src/commands/backup/backup-page.test.ts" },
-  "docs/bindings.md": { testedBy: "tests/interop/bindings.mjs" },
+  "docs/bindings.md": { testedBy: "tests/interop/bindings.test.mjs" },
   "docs/compatibility.md": {
     rules: [{ when: /^node tests\/interop/, skip: "needs Java; npm run interop runs it with fewer seeds" }],
   },

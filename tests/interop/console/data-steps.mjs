@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { put } from "../lib/gateway.mjs";
 import { until } from "../lib/net.mjs";
-import { as, ask, button, confirm, edit, open, putOwn, read, region, row, signIn, type } from "./hands.mjs";
+import { as, ask, button, confirm, edit, open, putOwn, read, region, row, signIn, type } from "./helpers.mjs";
 
 async function move(page, to) {
   await button(page, "Copy or move").click();

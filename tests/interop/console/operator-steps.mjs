@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { put } from "../lib/gateway.mjs";
 import { until } from "../lib/net.mjs";
-import { as, ask, assertAccessible, button, confirm, edit, open, read, region, signIn, type } from "./hands.mjs";
+import { as, ask, assertAccessible, button, confirm, edit, open, read, region, signIn, type } from "./helpers.mjs";
 
 /** Makes "root" a superuser. */
 export const superUser = {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { put, putMany } from "../lib/gateway.mjs";
 import { until } from "../lib/net.mjs";
-import { assertAccessible, button, open, read, row, signIn, type } from "./hands.mjs";
+import { assertAccessible, button, open, read, row, signIn, type } from "./helpers.mjs";
 
 export const steps = {
   async "the tree shows other clients' changes live"({ page, gateway }) {

@@ -3,12 +3,12 @@
 import { readLogs } from "../lib/data-dir.mjs";
 import { dumpTree } from "../lib/dump-tree.mjs";
 import { In } from "../lib/jute.mjs";
-import * as words from "./words.mjs";
+import * as words from "./four-letter-words.mjs";
 
 /**
  * Reads the state of a running server.
  * @param {import("../lib/server-process.mjs").ServerProcess} server
- * @param {import("./translate.mjs").Translator} translator
+ * @param {import("./normalize.mjs").Translator} translator
  * @param {import("./servers.mjs").Settings} [settings]
  * @returns {Promise<Record<string, any>>} each part of the state, by name
  */

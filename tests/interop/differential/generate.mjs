@@ -3,7 +3,7 @@
 
 import { openAcl } from "../lib/records.mjs";
 import { SeededRandom } from "./random.mjs";
-import * as word from "./vocabulary.mjs";
+import * as word from "./arguments.mjs";
 
 const slots = 5;
 
@@ -405,7 +405,7 @@ function readable(step) {
  * Generates at least `ops` operations. `isReadable` then removes the writes that cannot be decoded, because an Apache
  * leader stops responding to writes after receiving one.
  * @param {{seed: number, ops: number, isReadable?: boolean}} options
- * @returns {import("./player.mjs").Operation[]}
+ * @returns {import("./executor.mjs").Operation[]}
  */
 export function generate({ seed, ops, isReadable = false }) {
   const random = new SeededRandom(seed);

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { cached } from "../lib/paths.mjs";
 import { Comparer } from "./compare.mjs";
-import { duel, startPair } from "./duel.mjs";
+import { duel, startPair } from "./comparison.mjs";
 import { generate } from "./generate.mjs";
 import { describe } from "./report.mjs";
 import { beginning, lastReads, readOnly, scenarios, upgrading } from "./scenarios.mjs";

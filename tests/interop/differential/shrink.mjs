@@ -1,6 +1,6 @@
 // Minimizes a failing list of steps by removing steps for as long as the difference still occurs.
 
-import { duel, startPair } from "./duel.mjs";
+import { duel, startPair } from "./comparison.mjs";
 
 /**
  * @param {{steps: object[], names: string[], settings?: object, difference: {index: number, signature: string},

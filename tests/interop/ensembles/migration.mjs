@@ -2,7 +2,7 @@
 // time, on the same data directories, and then rolled back.
 
 import { fillTree } from "./fill.mjs";
-import { ran, Trial } from "./trial.mjs";
+import { ran, Trial } from "./scenario.mjs";
 
 const SMALL = 2000;
 const LARGE = 100_000;

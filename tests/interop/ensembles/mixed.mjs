@@ -5,7 +5,7 @@ import { PREVIOUS_APACHE_VERSION } from "../lib/apache.mjs";
 import { until } from "../lib/net.mjs";
 import { oracle } from "./oracle.mjs";
 import { repair } from "./repair.mjs";
-import { ran, Trial } from "./trial.mjs";
+import { ran, Trial } from "./scenario.mjs";
 
 const title = (what) => `mixed: ${what}`;
 const other = (kind) => (kind === "apache" ? "vivarium" : "apache");

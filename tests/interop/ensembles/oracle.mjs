@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ran, Trial } from "./trial.mjs";
+import { ran, Trial } from "./scenario.mjs";
 
 const fileOf = ({ dataDir }) => join(dataDir, "oracle");
 const says = (member, word) => writeFileSync(fileOf(member), word);

@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sleep, until } from "../lib/net.mjs";
-import { ran, Trial } from "./trial.mjs";
+import { ran, Trial } from "./scenario.mjs";
 
 /** How long the remaining Apache server is watched. With a second vote, it would serve within a second or two. */
 const WITHOUT_QUORUM_MS = 5000;

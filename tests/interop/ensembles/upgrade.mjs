@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync 
 import { join } from "node:path";
 import { until } from "../lib/net.mjs";
 import { cached, repoDir } from "../lib/paths.mjs";
-import { ran, Trial } from "./trial.mjs";
+import { ran, Trial } from "./scenario.mjs";
 
 const BEFORE_CLUSTER_IDS = "0f07563";
 

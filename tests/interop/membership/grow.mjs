@@ -3,7 +3,7 @@
 
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { compareMembers } from "../ensembles/agreement.mjs";
+import { compareMembers } from "../ensembles/consistency.mjs";
 import { Load } from "../ensembles/load.mjs";
 import { must } from "../lib/command.mjs";
 import { superProperties, superUser } from "../lib/dump-tree.mjs";

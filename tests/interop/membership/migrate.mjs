@@ -3,7 +3,7 @@
 
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { compareMembers } from "../ensembles/agreement.mjs";
+import { compareMembers } from "../ensembles/consistency.mjs";
 import { Load } from "../ensembles/load.mjs";
 import { javaArgs } from "../lib/apache.mjs";
 import { run } from "../lib/command.mjs";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { Jvm } from "./jvm.mjs";
-import { freePorts, SESSION_MS } from "./site.mjs";
+import { freePorts, SESSION_MS } from "./deployment.mjs";
 
 const version = "4.17.2";
 const jvm = new Jvm({ program: "Ledgers", artifacts: [`org.apache.bookkeeper:bookkeeper-server:${version}`] });

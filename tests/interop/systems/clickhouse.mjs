@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { needVersion } from "../lib/command.mjs";
 import { LOGIN } from "./security.mjs";
-import { freePorts, PATIENCE_MS, SESSION_MS } from "./site.mjs";
+import { freePorts, PATIENCE_MS, SESSION_MS } from "./deployment.mjs";
 
 const version = "18.16.1";
 const ROWS = 10;

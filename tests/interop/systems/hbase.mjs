@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { Jvm } from "./jvm.mjs";
-import { freePorts, SESSION_MS } from "./site.mjs";
+import { freePorts, SESSION_MS } from "./deployment.mjs";
 
 const version = "2.6.3";
 const opened =

@@ -3,16 +3,16 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { acts, Users } from "./acts.mjs";
+import { acts, Users } from "./scenarios.mjs";
 import { bookkeeper } from "./bookkeeper.mjs";
 import { clickhouse } from "./clickhouse.mjs";
 import { hbase } from "./hbase.mjs";
 import { kafka } from "./kafka.mjs";
-import { Keepers } from "./keepers.mjs";
+import { Keepers } from "./zookeeper-servers.mjs";
 import { patroni } from "./patroni.mjs";
 import { pulsar } from "./pulsar.mjs";
 import { columns, setups } from "./setups.mjs";
-import { Site } from "./site.mjs";
+import { Site } from "./deployment.mjs";
 import { solr } from "./solr.mjs";
 import { keyOf, tableOf, writeDocs } from "./table.mjs";
 

@@ -10,7 +10,7 @@ import { Inbox } from "../lib/checks.mjs";
 import { must } from "../lib/command.mjs";
 import { cached, interopDir } from "../lib/paths.mjs";
 import { clientProperties } from "./security.mjs";
-import { PATIENCE_MS } from "./site.mjs";
+import { PATIENCE_MS } from "./deployment.mjs";
 
 const FETCH_MS = 900_000;
 /** The systems' logging backends. They are replaced by slf4j-simple, which needs no configuration file. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { PASSWORD } from "../tls/stores.mjs";
 import { Jvm } from "./jvm.mjs";
 import { STORES } from "./security.mjs";
-import { freePorts, SESSION_MS } from "./site.mjs";
+import { freePorts, SESSION_MS } from "./deployment.mjs";
 
 const version = "3.9.1";
 const jvm = new Jvm({ program: "Topics", artifacts: [`org.apache.kafka:kafka_2.13:${version}`] });

@@ -5,7 +5,7 @@ import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { must, needFiles, needVersion } from "../lib/command.mjs";
 import { testdata } from "../tls/stores.mjs";
-import { freePorts, PATIENCE_MS } from "./site.mjs";
+import { freePorts, PATIENCE_MS } from "./deployment.mjs";
 
 const version = "3.0.2";
 const BIN = "/usr/lib/postgresql/15/bin";

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { Jvm } from "./jvm.mjs";
-import { SESSION_MS } from "./site.mjs";
+import { SESSION_MS } from "./deployment.mjs";
 
 const version = "4.0.6";
 const jvm = new Jvm({

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { Jvm } from "./jvm.mjs";
 import { LOGIN } from "./security.mjs";
-import { freePorts, PATIENCE_MS, SESSION_MS } from "./site.mjs";
+import { freePorts, PATIENCE_MS, SESSION_MS } from "./deployment.mjs";
 
 const version = "9.9.0";
 const jvm = new Jvm({

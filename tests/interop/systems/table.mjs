@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { replaceBetweenMarks } from "../../../benchmarks/dist/comparison/index.js";
 import { interopDir, repoDir } from "../lib/paths.mjs";
-import { acts } from "./acts.mjs";
+import { acts } from "./scenarios.mjs";
 import { columns, setups } from "./setups.mjs";
 
 /** @typedef {Record<string, {passed: number, failure?: string, date: string}>} Results by `keyOf` */

@@ -2,7 +2,7 @@
 //
 // These patterns decide who a client is, so a translation is either exact or refused. The parser accepts a known subset,
 // and everything else is an error, including constructs whose meaning differs between Java releases.
-// `tests/interop/java-regex.mjs` compares the result with the JDK.
+// `tests/interop/java-regex.test.mjs` compares the result with the JDK.
 
 /** A pattern or replacement is invalid in Java, or has no exact translation. The message names the construct. */
 export class JavaRegexError extends Error {

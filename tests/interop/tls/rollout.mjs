@@ -1,6 +1,6 @@
 // Tests the procedure in docs/tls.md that enables and disables TLS between servers with rolling restarts under load.
 
-import { ran, Trial } from "../ensembles/trial.mjs";
+import { ran, Trial } from "../ensembles/scenario.mjs";
 import { storeSettings, testdata } from "./stores.mjs";
 
 const rounds = {

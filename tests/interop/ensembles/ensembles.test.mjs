@@ -1,10 +1,10 @@
 // The rows of `npm run interop` that need whole ensembles of both kinds, and a command of its own for longer ones:
 //
-//   node tests/interop/ensembles/index.mjs [--title part-of-it] [--long] [--verbose]
+//   node tests/interop/ensembles/ensembles.test.mjs [--title part-of-it] [--long] [--verbose]
 
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { cutLinks } from "./cut-links.mjs";
+import { cutLinks } from "./partitions.mjs";
 import { prepareLoad } from "./load.mjs";
 import { migration } from "./migration.mjs";
 import { mixed } from "./mixed.mjs";

@@ -3,7 +3,7 @@
 
 import { Namespaces, whyNoNamespaces } from "../lib/namespaces.mjs";
 import { until } from "../lib/net.mjs";
-import { ran, Trial } from "./trial.mjs";
+import { ran, Trial } from "./scenario.mjs";
 
 const kinds = ["vivarium", "vivarium", "apache"];
 const sids = [1, 2, 3];

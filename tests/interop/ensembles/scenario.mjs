@@ -4,7 +4,7 @@ import { superProperties } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { sleep, until } from "../lib/net.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
-import { compareMembers } from "./agreement.mjs";
+import { compareMembers } from "./consistency.mjs";
 import { Load } from "./load.mjs";
 
 /** Exit codes of a server that the test stopped or killed. Apache exits with 12 or 13 when it rejects its leader. */

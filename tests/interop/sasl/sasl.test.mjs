@@ -10,9 +10,9 @@ import { startApache } from "../lib/apache.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
 import { runEnsembles } from "./ensemble.mjs";
 import { REALM, startKdc } from "./kdc.mjs";
-import { movingToSasl } from "./moving.mjs";
+import { movingToSasl } from "./rollout.mjs";
 import { makeTokens } from "./tokens.mjs";
-import { everybody, prepareKazoo } from "./who.mjs";
+import { everybody, prepareKazoo } from "./clients.mjs";
 
 const servers = { apache: startApache, vivarium: startVivarium };
 const bob = { user: "bob", password: "bob's secret" };

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { run } from "../lib/command.mjs";
 import { freePort, until } from "../lib/net.mjs";
-import { Authority } from "./authority.mjs";
+import { Authority } from "./certificate-authority.mjs";
 import { NETTY } from "./stores.mjs";
 
 /** OpenSSL offers weak versions and cipher suites only at security level 0. */

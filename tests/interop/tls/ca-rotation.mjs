@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { connect as connectClient } from "../../../packages/client/dist/index.js";
-import { ran, Trial } from "../ensembles/trial.mjs";
+import { ran, Trial } from "../ensembles/scenario.mjs";
 import { same } from "../lib/checks.mjs";
 import { freePort, sleep, until } from "../lib/net.mjs";
-import { Authority } from "./authority.mjs";
-import { probe } from "./probing.mjs";
+import { Authority } from "./certificate-authority.mjs";
+import { probe } from "./openssl-probes.mjs";
 import { NETTY } from "./stores.mjs";
 
 const kinds = ["vivarium", "apache", "vivarium"];

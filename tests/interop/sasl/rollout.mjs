@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ran, Trial } from "../ensembles/trial.mjs";
+import { ran, Trial } from "../ensembles/scenario.mjs";
 
 const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 

@@ -27,7 +27,7 @@ export class Site {
   #endings = [];
   #failure;
 
-  /** @param {{dir: string, keepers: import("./keepers.mjs").Keepers, isSecure: boolean}} options */
+  /** @param {{dir: string, keepers: import("./zookeeper-servers.mjs").Keepers, isSecure: boolean}} options */
   constructor({ dir, keepers, isSecure }) {
     Object.assign(this, { dir, keepers, isSecure });
   }

@@ -10,11 +10,11 @@ import { prepareLoad } from "../ensembles/load.mjs";
 import { startApache } from "../lib/apache.mjs";
 import { freePort } from "../lib/net.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
-import { movingToTls } from "./moving.mjs";
-import { probing } from "./probing.mjs";
-import { renewing } from "./renewing.mjs";
+import { movingToTls } from "./rollout.mjs";
+import { probing } from "./openssl-probes.mjs";
+import { renewing } from "./ca-rotation.mjs";
 import { prepareStores, storeSettings, testdata } from "./stores.mjs";
-import { everybody } from "./who.mjs";
+import { everybody } from "./clients.mjs";
 
 const servers = { apache: startApache, vivarium: startVivarium };
 const BOB = "x509:CN=bob,O=Example,DC=org";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Perms } from "../../../packages/core/dist/protocol/index.js";
 import { sleep } from "../lib/net.mjs";
-import { SESSION_MS } from "./site.mjs";
+import { SESSION_MS } from "./deployment.mjs";
 
 /**
  * @typedef {object} Cluster A running system. Its methods throw when a check fails.

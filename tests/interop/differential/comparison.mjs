@@ -3,7 +3,7 @@
 import { Comparer } from "./compare.mjs";
 import { contents, logOf } from "./final-state.mjs";
 import { weightOf } from "./generate.mjs";
-import { Player } from "./player.mjs";
+import { Player } from "./executor.mjs";
 import { epilogue } from "./scenarios.mjs";
 import { start } from "./servers.mjs";
 
@@ -91,7 +91,7 @@ class Duel {
 const endOf = (server) => (server.hasExited ? server.output.slice(-3000) : "");
 
 /**
- * @param {{steps: import("./player.mjs").Operation[], pair: Awaited<ReturnType<typeof startPair>>, comparer?: Comparer}} options
+ * @param {{steps: import("./executor.mjs").Operation[], pair: Awaited<ReturnType<typeof startPair>>, comparer?: Comparer}} options
  * @returns {Promise<{operations: number, difference?: {index: number, step: object, at: string, left: any, right: any,
  *   signature: string, answers: [any, any]}}>} up to the first difference that is not accepted
  */

@@ -97,7 +97,7 @@ function mntr(text) {
   return Object.fromEntries([...names, "global_sessions"].map((name) => [name, all[`zk_${name}`] ?? "missing"]));
 }
 
-/** @type {Record<string, (text: string, translator: import("./translate.mjs").Translator) => any>} */
+/** @type {Record<string, (text: string, translator: import("./normalize.mjs").Translator) => any>} */
 export const readers = {
   srvr,
   stat: (text) => ({

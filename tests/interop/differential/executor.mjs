@@ -4,8 +4,8 @@
 import { decodeConnectResponse, encodeConnect } from "../lib/records.mjs";
 import { passwordOf } from "./password.mjs";
 import { encodeCall } from "./requests.mjs";
-import { Translator } from "./translate.mjs";
-import { Wire } from "./wire.mjs";
+import { Translator } from "./normalize.mjs";
+import { Wire } from "./connection.mjs";
 
 /** Longer than any run, because no session may expire unexpectedly during a comparison. */
 const longTimeOutMs = 60_000;

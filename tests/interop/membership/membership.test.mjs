@@ -3,7 +3,7 @@
 import { prepareLoad } from "../ensembles/load.mjs";
 import { grow } from "./grow.mjs";
 import { migrate } from "./migrate.mjs";
-import { refusals } from "./refusals.mjs";
+import { refusals } from "./rejections.mjs";
 
 const ours = "vivarium";
 const apaches = "apache";
