@@ -2,10 +2,13 @@
 // alias, with valid and invalid methods and credentials. Status codes, keys and value types must match, and so must
 // every value that depends only on those operations.
 
+import assert from "node:assert/strict";
+import { test } from "node:test";
 import { startApache } from "./lib/apache.mjs";
 import { needPrograms, run } from "./lib/command.mjs";
 import { freePort } from "./lib/net.mjs";
 import { RawClient } from "./lib/raw-client.mjs";
+import { assertNoProblems } from "./lib/suite.mjs";
 import { startVivarium } from "./lib/vivarium.mjs";
 import { storeSettings, testdata } from "./tls/stores.mjs";
 
@@ -102,7 +105,8 @@ const isOpen = (name) => /(monitor|mntr|environment|envi?|system_properties|sysp
 function compare(name, theirs, own, sessions) {
   if (theirs.status !== own.status) return [`status ${own.status}, Apache's ${theirs.status}`];
   if (onlyStatus.has(name)) return [];
-  if (!theirs.type?.includes("json")) return linksOf(theirs.text) === linksOf(own.text) ? [] : ["the list of commands differs"];
+  if (!theirs.type?.includes("json"))
+    return linksOf(theirs.text) === linksOf(own.text) ? [] : ["the list of commands differs"];
   if (!own.type?.includes("json")) return [`type ${own.type}`];
   const [wanted, given] = [theirs, own].map(({ text }, at) => JSON.parse(text.replaceAll(sessions[at], "1234567")));
   return differences(wanted, given, isOpen(name), "");
@@ -174,21 +178,16 @@ async function exchange() {
   }
 }
 
-async function compareBoth() {
-  const startedAt = Date.now();
+test("both admin servers respond alike to each request", async (t) => {
   const apache = await answersOf(startApache);
   const vivarium = await answersOf(startVivarium);
-  const report = { ok: [], failures: [] };
+  const sessions = [apache.session, vivarium.session];
   for (const [name, theirs] of apache.answers) {
-    const problems = compare(name, theirs, vivarium.answers.get(name), [apache.session, vivarium.session]);
-    if (problems.length === 0) report.ok.push(name);
-    else report.failures.push(...problems.map((problem) => `${name}: ${problem}`));
+    await t.test(name, () => assertNoProblems(compare(name, theirs, vivarium.answers.get(name), sessions)));
   }
-  const problems = await exchange();
-  if (problems.length === 0) report.ok.push("each other's snapshots");
-  report.failures.push(...problems.map((problem) => `each other's snapshots: ${problem}`));
-  return { ...report, seconds: (Date.now() - startedAt) / 1000 };
-}
+});
+
+test("each server restores the other's snapshot", async () => assertNoProblems(await exchange()));
 
 /** The protocol and curl options of each client. The port accepts HTTP and HTTPS, and requires client certificates. */
 const visitors = {
@@ -228,23 +227,8 @@ async function secureAnswers(start) {
   }
 }
 
-async function compareSecurely() {
+test("both admin servers authenticate HTTPS clients alike", async (t) => {
   await needPrograms(["curl"], ["curl"]);
-  const startedAt = Date.now();
   const [theirs, own] = [await secureAnswers(startApache), await secureAnswers(startVivarium)];
-  const differs = (question) => theirs[question] !== own[question];
-  const [ok, other] = [Object.keys(own).filter((one) => !differs(one)), Object.keys(own).filter(differs)];
-  const failures = other.map((question) => `${question}: ${own[question]}, Apache's ${theirs[question]}`);
-  return { ok, failures, seconds: (Date.now() - startedAt) / 1000 };
-}
-
-export const admin = {
-  name: "admin",
-  title: "admin server",
-  async run() {
-    return [
-      { title: admin.title, results: { vivarium: await compareBoth() } },
-      { title: `${admin.title} over HTTPS`, results: { vivarium: await compareSecurely() } },
-    ];
-  },
-};
+  for (const name of Object.keys(own)) await t.test(name, () => assert.equal(own[name], theirs[name]));
+});

@@ -2,19 +2,14 @@
 // is the order of a client's identities and of the ephemeral nodes deleted with a session, because Apache keeps both in
 // hash tables.
 
+import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
-import { join } from "node:path";
-import { startApache } from "./lib/apache.mjs";
-import { repoDir } from "./lib/paths.mjs";
-import { startVivarium } from "./lib/vivarium.mjs";
-
-const servers = { apache: startApache, vivarium: startVivarium };
+import { test } from "node:test";
+import { acl, CREATOR_ALL_ACL, CreateMode, connect, OPEN_ACL_UNSAFE } from "../../packages/client/dist/index.js";
+import { servers } from "./lib/suite.mjs";
 
 /** Performs every kind of write, both successful and rejected. */
 async function script(address) {
-  const { acl, connect, CreateMode, CREATOR_ALL_ACL, OPEN_ACL_UNSAFE } = await import(
-    join(repoDir, "packages", "client", "dist", "index.js")
-  );
   const zk = await connect(address, { auth: [{ scheme: "digest", auth: "bob:secret" }] });
   const other = await connect(address);
   const refused = (promise) =>
@@ -81,20 +76,8 @@ const comparable = (line) =>
     .replace(/(?<=user=)\S+/, (names) => names.split(",").sort().join(","))
     .replace(/(?<=OrExpire znode=)\S+/, "(ephemeral node)");
 
-export const audit = {
-  name: "audit",
-  title: "audit log, line by line",
-  async run({ verbose = false }) {
-    const startedAt = Date.now();
-    const result = { ok: [], failures: [], seconds: 0 };
-    const [theirs, own] = [await linesOf("apache"), await linesOf("vivarium")];
-    if (theirs.length < 20) result.failures.push(`Apache's server wrote ${theirs.length} lines`);
-    for (let i = 0; i < Math.max(theirs.length, own.length); i++) {
-      if (theirs[i] === own[i]) result.ok.push(theirs[i]);
-      else result.failures.push(`line ${i + 1}: Apache "${theirs[i]}", Vivarium "${own[i]}"`);
-    }
-    if (verbose) console.log(result.ok.join("\n"));
-    result.seconds = (Date.now() - startedAt) / 1000;
-    return [{ title: audit.title, results: { vivarium: result } }];
-  },
-};
+test("the audit log matches Apache's line by line", async () => {
+  const [theirs, own] = [await linesOf("apache"), await linesOf("vivarium")];
+  assert.ok(theirs.length >= 20, `expected at least 20 lines from Apache, got ${theirs.length}`);
+  assert.deepEqual(own, theirs);
+});

@@ -2,16 +2,17 @@
 // its admin port and restores that into Apache. The tree must be identical after each restore, including ACLs and
 // Stats.
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { test } from "node:test";
 import { startApache } from "./lib/apache.mjs";
 import { run } from "./lib/command.mjs";
 import { compareTrees, dumpTree, superProperties, superUser } from "./lib/dump-tree.mjs";
 import { freePort } from "./lib/net.mjs";
 import { repoDir } from "./lib/paths.mjs";
 import { RawClient } from "./lib/raw-client.mjs";
+import { assertNoProblems, temporaryDir } from "./lib/suite.mjs";
 import { startVivarium } from "./lib/vivarium.mjs";
 import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
 
@@ -24,18 +25,17 @@ async function writeAll(server, options) {
   for (const session of sessions) await (await RawClient.connect({ port: server.port, ...session })).close();
 }
 
-async function journey(home) {
-  const ok = [];
-  const failures = [];
-  const check = (name, wrong) => {
-    if (wrong.length === 0) ok.push(name);
-    else failures.push(`${name}: ${wrong.slice(0, 5).join("; ")}`);
-  };
+test("backups move from Apache to Vivarium and back", async (t) => {
+  const home = temporaryDir(t);
+  const check = (name, problems) => t.test(name, () => assertNoProblems(problems));
   const at = (name) => join(home, name);
   const vivarium = async (expected, ...words) => {
     const { code, stdout, stderr } = await run(process.execPath, [program, ...words]);
     const isGood = code === 0 && expected.test(stdout + stderr);
-    check(`vivarium ${words.slice(0, 2).join(" ")}`.replaceAll(`${home}/`, ""), isGood ? [] : [`${code}: ${stderr}`]);
+    await check(
+      `vivarium ${words.slice(0, 2).join(" ")}`.replaceAll(`${home}/`, ""),
+      isGood ? [] : [`${code}: ${stderr}`],
+    );
   };
   /** Starts a server on a data directory, runs `work`, and returns dumps of the tree from before and after. */
   const withServer = async (start, dataDir, config, work) => {
@@ -66,32 +66,12 @@ async function journey(home) {
     await writeAll(server, { root: "/third", withDeletions: false });
     await vivarium(/New full backup/, ...fromAdmin, "--to", at("of-ours"));
   });
-  check("Apache's tree is restored into Vivarium", compareTrees(apache.after, ours.before));
+  await check("Apache's tree is restored into Vivarium", compareTrees(apache.after, ours.before));
   await vivarium(/Restored/, "restore", at("of-ours"), "--to", at("back"));
   // Apache's admin server provides only a snapshot, so this backup cannot be incremental.
   const back = await withServer(startApache, at("back"), admin, () =>
     vivarium(/New full backup/, ...fromAdmin, "--to", at("by-admin")),
   );
   await vivarium(/: whole/, "backup", "verify", at("by-admin"));
-  check("Vivarium's tree is restored into Apache", compareTrees(ours.after, back.before));
-  return { ok, failures };
-}
-
-export const backup = {
-  name: "backup",
-  async run() {
-    const startedAt = Date.now();
-    const home = mkdtempSync(join(tmpdir(), "interop-backup-"));
-    try {
-      const { ok, failures } = await journey(home);
-      return [
-        {
-          title: "backups, there and back",
-          results: { vivarium: { ok, failures, seconds: (Date.now() - startedAt) / 1000 } },
-        },
-      ];
-    } finally {
-      rmSync(home, { recursive: true, force: true });
-    }
-  },
-};
+  await check("Vivarium's tree is restored into Apache", compareTrees(ours.after, back.before));
+});

@@ -1,16 +1,17 @@
 // Builds and runs the example program of each language in docs/bindings.md, using the commands shown on that page.
 
+import assert from "node:assert/strict";
 import { cpSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import { test } from "node:test";
 import { blocksOf, read, sectionsOf } from "../../scripts/docs/pages.mjs";
 import { clients } from "./clients.mjs";
-import { apacheHome, startApache } from "./lib/apache.mjs";
+import { apacheHome } from "./lib/apache.mjs";
 import { aptSource, must, needPrograms } from "./lib/command.mjs";
 import { startGateway } from "./lib/gateway.mjs";
 import { cached, repoDir } from "./lib/paths.mjs";
-import { startVivarium } from "./lib/vivarium.mjs";
+import { against, includeSlow, servers } from "./lib/suite.mjs";
 
-const servers = { apache: startApache, vivarium: startVivarium };
 const prepareClient = (name) => clients.find((client) => client.name === name).prepare();
 const perlModule = () => cached("perl", "zookeeper-contrib", "zookeeper-contrib-zkperl");
 
@@ -42,7 +43,6 @@ const needs = {
 const slow = ["Perl", "Rust"];
 
 async function runProgram({ heading, commands, expected }, { server, gateway }) {
-  const startedAt = Date.now();
   const env = {
     ...process.env,
     PATH: `${join(cached("kazoo"), "bin")}${delimiter}${process.env.PATH}`,
@@ -51,17 +51,11 @@ async function runProgram({ heading, commands, expected }, { server, gateway }) 
     CARGO_TARGET_DIR: cached("bindings", "target"),
   };
   const here = commands.replace("127.0.0.1:2181", server.hostPort).replace("http://127.0.0.1:9998", gateway.base);
-  const failures = [];
-  try {
-    await needs[heading]?.();
-    const { stdout } = await must("sh", ["-ec", here], { cwd: cached("bindings"), env, timeoutMs: 900_000 });
-    if (stdout !== expected) failures.push(`it printed ${JSON.stringify(stdout.slice(-600))}`);
-    const { status } = await fetch(`${gateway.base}/v1/nodes/greeting`, { method: "DELETE" });
-    if (status !== 404) failures.push("its ephemeral node has outlived it");
-  } catch (problem) {
-    failures.push(problem.message);
-  }
-  return { ok: failures.length === 0 ? [heading] : [], failures, seconds: (Date.now() - startedAt) / 1000 };
+  await needs[heading]?.();
+  const { stdout } = await must("sh", ["-ec", here], { cwd: cached("bindings"), env, timeoutMs: 900_000 });
+  assert.equal(stdout, expected);
+  const { status } = await fetch(`${gateway.base}/v1/nodes/greeting`, { method: "DELETE" });
+  assert.equal(status, 404, "the program's ephemeral node still exists");
 }
 
 function programsOfPage() {
@@ -72,25 +66,20 @@ function programsOfPage() {
     .filter(({ commands }) => commands !== undefined);
 }
 
-export const bindings = {
-  name: "bindings",
-  async run({ against, long, only }) {
+for (const kind of against) {
+  test(`the programs in docs/bindings.md against ${kind}`, async (t) => {
     cpSync(join(repoDir, "examples", "bindings"), cached("bindings"), { recursive: true, preserveTimestamps: true });
-    const rows = programsOfPage()
-      .filter(({ heading }) => long || only !== undefined || !slow.includes(heading))
-      .map((program) => ({ title: `docs/bindings.md: ${program.heading}`, program, results: {} }));
-    for (const name of against) {
-      const server = await servers[name]();
-      let gateway;
-      try {
-        gateway = await startGateway(server);
-        for (const { program, results } of rows) results[name] = await runProgram(program, { server, gateway });
-      } finally {
-        await gateway?.stop();
-        await server.stop();
-        rmSync(server.dataDir, { recursive: true, force: true });
-      }
+    const programs = programsOfPage().filter(({ heading }) => includeSlow || !slow.includes(heading));
+    assert.notEqual(programs.length, 0, "found no program on the page");
+    const server = await servers[kind]();
+    let gateway;
+    try {
+      gateway = await startGateway(server);
+      for (const program of programs) await t.test(program.heading, () => runProgram(program, { server, gateway }));
+    } finally {
+      await gateway?.stop();
+      await server.stop();
+      rmSync(server.dataDir, { recursive: true, force: true });
     }
-    return rows;
-  },
-};
+  });
+}

@@ -177,8 +177,8 @@ export const clients = [
   {
     name: "vivarium-client",
     title: "@vivarium/client (its contract)",
-    prepare: () =>
-      must("npx", ["tsc", "-b", join(repoDir, "packages", "client", "tsconfig.test.json")], { cwd: repoDir }),
+    // The contract tests are built with the client package.
+    prepare: async () => {},
     command: async ({ direct }) => ({
       file: process.execPath,
       args: [join(repoDir, "packages", "client", "dist", "testing", "contract-main.js"), direct],

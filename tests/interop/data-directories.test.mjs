@@ -6,15 +6,14 @@
 import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { startApache } from "./lib/apache.mjs";
+import { test } from "node:test";
 import { filesOf, readLog, readLogs, snapshotDigest } from "./lib/data-dir.mjs";
 import { compareTrees, dumpTree, superProperties, superUser } from "./lib/dump-tree.mjs";
 import { until } from "./lib/net.mjs";
 import { RawClient } from "./lib/raw-client.mjs";
-import { startVivarium } from "./lib/vivarium.mjs";
+import { against, assertNoProblems, servers, verbose } from "./lib/suite.mjs";
 import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
 
-const servers = { apache: startApache, vivarium: startVivarium };
 const compression = "zookeeper.snapshot.compression.method";
 
 const rows = [
@@ -24,23 +23,9 @@ const rows = [
   { title: "no digests", properties: { "zookeeper.digest.enabled": "false" } },
   { title: "log rolling with a separate dataLogDir", properties: { "zookeeper.snapCount": 20 }, ownLogDir: true },
   { title: "snapshots under load", properties: { "zookeeper.snapCount": 150 }, underLoad: true },
-  { title: "created by Vivarium", properties: {}, bornInVivarium: true },
+  { title: "created by Vivarium", properties: {}, startsWithVivarium: true },
   { title: "torn write at the end of the log", torn: true, properties: {} },
 ];
-
-/** Collects what went well and what did not; after a failure the rest of a chain is not run. */
-class Report {
-  ok = [];
-  failures = [];
-
-  check(name, lines) {
-    if (lines.length === 0) this.ok.push(name);
-    else
-      this.failures.push(
-        `${name}: ${lines.slice(0, 5).join("; ")}${lines.length > 5 ? `; ${lines.length - 5} more` : ""}`,
-      );
-  }
-}
 
 /** A data directory that Apache and Vivarium servers open in turn. */
 class Chain {
@@ -49,7 +34,8 @@ class Chain {
     this.logHome = ownLogDir ? join(this.home, "logs") : this.home;
     this.bigDataBytes = bigDataBytes;
     this.underLoad = underLoad;
-    this.report = new Report();
+    /** The problems that each check found, by title. They are reported afterwards, because a run may be repeated. */
+    this.results = [];
     this.settings = {
       dataDir: this.home,
       dataLogDir: ownLogDir ? this.logHome : undefined,
@@ -59,6 +45,10 @@ class Chain {
     };
     this.turns = 0;
     this.hasDigests = properties["zookeeper.digest.enabled"] !== "false";
+  }
+
+  record(title, problems) {
+    this.results.push({ title, problems });
   }
 
   async start(name) {
@@ -72,7 +62,7 @@ class Chain {
     await this.server[how]();
     const wrong = this.server.output.split("\n").filter((line) => /digest.*(not match|mismatch)/i.test(line));
     // On a busy machine, Apache sometimes logs a mismatch for a directory that only Apache has written. Ignore those.
-    this.report.check(`${this.turn}: no digest mismatch logged`, this.sawVivarium ? wrong : []);
+    this.record(`${this.turn}: no digest mismatch logged`, this.sawVivarium ? wrong : []);
   }
 
   dump() {
@@ -93,8 +83,8 @@ class Chain {
     const bare = readLogs(this.logHome).filter(
       ({ type, digest }) => type !== -1 && (digest !== undefined) !== this.hasDigests,
     );
-    this.report.check(`${this.turn}: digests agree`, wrong);
-    this.report.check(
+    this.record(`${this.turn}: digests agree`, wrong);
+    this.record(
       `${this.turn}: ${this.hasDigests ? "every transaction has" : "no transaction has"} a digest`,
       bare.map(({ zxid, type }) => `zxid ${zxid} of type ${type}`),
     );
@@ -166,7 +156,7 @@ async function finishWork(chain, { root, sessionId, passwd }) {
   const left = await after.call("exists", { path: `${root}/resumed` });
   if (left.err !== -101) wrong.push(`${root}/resumed outlived its session`);
   await after.close();
-  chain.report.check(`${chain.turn}: session, TTL, container and expiry carried over`, wrong);
+  chain.record(`${chain.turn}: session, TTL, container and expiry carried over`, wrong);
 }
 
 async function runChain(chain, names) {
@@ -174,7 +164,7 @@ async function runChain(chain, names) {
   let work;
   for (const name of names) {
     await chain.start(name);
-    if (before) chain.report.check(`${chain.turn}: same tree`, compareTrees(before, await chain.dump()));
+    if (before) chain.record(`${chain.turn}: same tree`, compareTrees(before, await chain.dump()));
     if (work) await finishWork(chain, work);
     const options = {
       root: `/turn-${chain.turns}`,
@@ -217,56 +207,47 @@ async function runTorn(chain, names) {
     cut(file, readLog(file).at(-1));
     name = names[(names.indexOf(name) + 1) % names.length];
     await chain.start(name);
-    chain.report.check(`${chain.turn}: ${about}`, compareTrees(before, await chain.dump()));
+    chain.record(`${chain.turn}: ${about}`, compareTrees(before, await chain.dump()));
   }
   await chain.stop("stop");
 }
 
-async function runRow(row, names, keep) {
-  const startedAt = Date.now();
-  const chain = new Chain(row);
+/** Runs one case with the servers in this order, and returns the results of its checks. */
+async function runCase(testCase, order) {
+  const chain = new Chain(testCase);
   try {
-    await (row.torn ? runTorn(chain, [...new Set(names)]) : runChain(chain, names));
+    await (testCase.torn ? runTorn(chain, [...new Set(order)]) : runChain(chain, order));
   } catch (error) {
-    const said = chain.server?.output.trim().split("\n").slice(-4).join(" | ") ?? "";
-    chain.report.failures.push(`${chain.turn}: ${error.message}${said ? ` (the server said: ${said})` : ""}`);
+    const output = chain.server?.output.trim().split("\n").slice(-4) ?? [];
+    chain.record(`${chain.turn}: completes`, [error.stack, ...output]);
     await chain.server?.kill();
   }
-  const { ok, failures } = chain.report;
-  if (failures.length === 0 || !keep) chain.remove();
-  else failures.push(`the directory is kept: ${chain.home}`);
-  return { ok, failures, seconds: (Date.now() - startedAt) / 1000 };
+  if (verbose && chain.results.some(hasFailed)) console.log(`kept the data directory ${chain.home}`);
+  else chain.remove();
+  return chain.results;
 }
 
-const turns = {
+const hasFailed = ({ problems }) => problems.length > 0;
+
+function hasOnlyLoggedMismatches(results) {
+  const failed = results.filter(hasFailed);
+  return failed.length > 0 && failed.every(({ title }) => title.endsWith("no digest mismatch logged"));
+}
+
+const orders = {
   apache: ["apache", "apache", "apache"],
   vivarium: ["apache", "vivarium", "apache", "vivarium"],
 };
 
-function onlyDigestComplaints({ failures }) {
-  return failures.length > 0 && failures.every((line) => /no digest mismatch logged|the directory is kept/.test(line));
+for (const testCase of rows) {
+  for (const kind of against) {
+    if (testCase.startsWithVivarium && kind === "apache") continue;
+    const order = testCase.startsWithVivarium ? orders.vivarium.toReversed() : orders[kind];
+    test(`${testCase.title}: ${order.join(" > ")}`, async (t) => {
+      let results = await runCase(testCase, order);
+      // Apache's spurious mismatch can also occur after Vivarium's turn. A real mismatch recurs in a second run.
+      if (hasOnlyLoggedMismatches(results)) results = await runCase(testCase, order);
+      for (const { title, problems } of results) await t.test(title, () => assertNoProblems(problems));
+    });
+  }
 }
-
-/** The rows of the table that `run.mjs` prints. */
-export const moves = {
-  name: "data",
-  async run({ against, verbose = false }) {
-    const table = [];
-    for (const row of rows) {
-      const results = {};
-      for (const name of against) {
-        if (row.bornInVivarium && name === "apache") continue;
-        const order = row.bornInVivarium ? turns.vivarium.toReversed() : turns[name];
-        results[name] = await runRow(row, order, verbose);
-        // The same complaint may befall an Apache that has its turn among ours; one that is ours comes back.
-        if (name === "vivarium" && onlyDigestComplaints(results[name]))
-          results[name] = await runRow(row, order, verbose);
-        const { ok, failures } = results[name];
-        console.log(`${row.title}, ${order.join(" > ")}: ${ok.length} passed, ${failures.length} failed`);
-        if (verbose) console.log(ok.map((line) => `  ok ${line}`).join("\n"));
-      }
-      table.push({ title: row.title, results });
-    }
-    return table;
-  },
-};

@@ -1,16 +1,17 @@
 // Compares `vivarium log` and `vivarium snapshot` with Apache's tools, on files written by each server: transactions,
 // nodes with their Stats, snapshot diffs and subtree summaries.
 
+import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { javaArgs, startApache } from "./lib/apache.mjs";
+import { test } from "node:test";
+import { javaArgs } from "./lib/apache.mjs";
 import { must, run } from "./lib/command.mjs";
 import { superProperties } from "./lib/dump-tree.mjs";
 import { repoDir } from "./lib/paths.mjs";
-import { startVivarium } from "./lib/vivarium.mjs";
+import { against, servers } from "./lib/suite.mjs";
 import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
 
-const servers = { apache: startApache, vivarium: startVivarium };
 const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 
 const apache = async (tool, ...args) =>
@@ -106,9 +107,7 @@ async function sums(snapshot) {
   ];
 }
 
-async function compareOn(name) {
-  const result = { ok: [], failures: [], seconds: 0 };
-  const startedAt = Date.now();
+async function compareOn(t, name) {
   const properties = { ...superProperties, ...everythingProperties, "zookeeper.snapCount": 20 };
   const server = await servers[name]({ config: { tickTime: 500 }, properties });
   try {
@@ -129,29 +128,18 @@ async function compareOn(name) {
       sums: () => sums(newest),
     };
     for (const [what, compare] of Object.entries(comparisons)) {
-      const [theirs, own] = (await compare()).map((lines) => lines.sort());
-      const odd = [...theirs.filter((line) => !own.includes(line)), ...own.filter((line) => !theirs.includes(line))];
-      if (theirs.length > 0 && odd.length === 0) result.ok.push(`${theirs.length} ${what}`);
-      else
-        result.failures.push(`${what}: ${theirs.length} and ${own.length}; not in both: ${odd.slice(0, 5).join("; ")}`);
+      await t.test(what, async () => {
+        const [theirs, own] = (await compare()).map((lines) => new Set(lines));
+        assert.notEqual(theirs.size, 0, "Apache's tool listed nothing");
+        assert.deepEqual(own, theirs);
+      });
     }
   } finally {
     await server.stop();
     rmSync(server.dataDir, { recursive: true, force: true });
   }
-  result.seconds = (Date.now() - startedAt) / 1000;
-  return result;
 }
 
-export const files = {
-  name: "files",
-  title: "vivarium log and snapshot beside Apache's toolkits",
-  async run({ against = Object.keys(servers), verbose = false }) {
-    const results = {};
-    for (const name of against) {
-      results[name] = await compareOn(name);
-      if (verbose) console.log(results[name].ok.join("\n"));
-    }
-    return [{ title: files.title, results }];
-  },
-};
+for (const kind of against) {
+  test(`vivarium log and snapshot agree with Apache's tools on files written by ${kind}`, (t) => compareOn(t, kind));
+}

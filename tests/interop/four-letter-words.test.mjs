@@ -1,13 +1,13 @@
 // Compares the 18 four-letter words of Apache and Vivarium after the same operations. The responses must have the same
 // lines and keys. Values that describe the server's state must be equal, and all others must have the same type.
 
+import assert from "node:assert/strict";
 import { connect } from "node:net";
-import { startApache } from "./lib/apache.mjs";
+import { test } from "node:test";
+import { notHere } from "../../packages/server/dist/metrics/not-here.js";
 import { fourLetterWord, sleep } from "./lib/net.mjs";
 import { RawClient } from "./lib/raw-client.mjs";
-import { startVivarium } from "./lib/vivarium.mjs";
-
-const servers = { apache: startApache, vivarium: startVivarium };
+import { assertNoProblems, servers } from "./lib/suite.mjs";
 
 const all = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
 const traceMask = "\0\0\0\0\0\0\x01\x32";
@@ -51,25 +51,22 @@ const ownMetrics = [
 ].map((name) => `zk_${name}`);
 const isOurs = (name) => ownMetrics.includes(name) || name.startsWith("zk_op_count_");
 /** Matches the Apache metrics that Vivarium intentionally lacks (docs/metrics.md). */
-async function excusedNames() {
-  const { notHere } = await import("../../packages/server/dist/metrics/not-here.js");
-  return new RegExp(
-    `^zk_((avg|min|max|cnt|sum|p\\d+)_)?(\\w+_)??(${notHere.flatMap(({ names }) => names).join("|")})$`,
-  );
-}
+const unsupported = new RegExp(
+  `^zk_((avg|min|max|cnt|sum|p\\d+)_)?(\\w+_)??(${notHere.flatMap(({ names }) => names).join("|")})$`,
+);
 
 /** Creates some nodes and watches. */
 async function prepare(server) {
   const client = await RawClient.connect({ port: server.port, timeOut: 10_000 });
   // Trigger every kind of watch event. One event matches two watches of the same client, which count as one.
-  await client.ask("addWatch", { path: "/told", mode: 0 });
-  await client.call("exists", { path: "/told", watch: true });
-  await client.ask("create", { path: "/told" });
-  await client.ask("setData", { path: "/told", data: "x" });
-  await client.ask("create", { path: "/told/child" });
-  await client.ask("delete", { path: "/told/child" });
-  await client.ask("delete", { path: "/told" });
-  await client.ask("removeWatches", { path: "/told", type: 3 });
+  await client.ask("addWatch", { path: "/watched", mode: 0 });
+  await client.call("exists", { path: "/watched", watch: true });
+  await client.ask("create", { path: "/watched" });
+  await client.ask("setData", { path: "/watched", data: "x" });
+  await client.ask("create", { path: "/watched/child" });
+  await client.ask("delete", { path: "/watched/child" });
+  await client.ask("delete", { path: "/watched" });
+  await client.ask("removeWatches", { path: "/watched", type: 3 });
   await client.ask("create", { path: "/a", data: "x" });
   await client.ask("create", { path: "/e", data: "x", flags: 1 });
   await client.ask("exists", { path: "/a", watch: true });
@@ -156,25 +153,21 @@ const figuresOf = (text) =>
       .split("\n")
       .map((line) => line.split("\t")),
   );
-const kindOf = (value) => (/^-?\d+$/.test(value) ? "whole" : /^-?\d+\.\d{1,4}$/.test(value) ? "double" : "text");
+const kindOf = (value) => (/^-?\d+$/.test(value) ? "integer" : /^-?\d+\.\d{1,4}$/.test(value) ? "double" : "text");
 
-function compareWord(word, apache, vivarium) {
-  if (word === "envi") return differences(keysOf(apache.answers.envi, "="), keysOf(vivarium.answers.envi, "="));
-  if (word === "mntr") return compareFigures(figuresOf(apache.answers.mntr), figuresOf(vivarium.answers.mntr));
-  const [theirs, own] = [apache, vivarium].map(({ answers, session }) => shapeOf(word, answers[word], session));
-  return differences(theirs, own);
+function assertSameResponse(word, apache, vivarium) {
+  const both = (parse) => [vivarium, apache].map(({ answers, session }) => parse(answers[word], session));
+  if (word === "mntr") {
+    const [own, theirs] = both(figuresOf);
+    assertNoProblems(compareFigures(theirs, own));
+  } else if (word === "envi") assert.deepEqual(...both((text) => keysOf(text, "=")));
+  else assert.equal(...both((text, session) => shapeOf(word, text, session)));
 }
 
-function differences(expected, actual) {
-  const [want, have] = [JSON.stringify(expected), JSON.stringify(actual)];
-  return want === have ? [] : [`Apache ${want}, Vivarium ${have}`];
-}
-
-async function compareFigures(theirs, own) {
-  const excused = await excusedNames();
+function compareFigures(theirs, own) {
   const problems = [];
   for (const name of theirs.keys()) {
-    if (own.has(name) === excused.test(name))
+    if (own.has(name) === unsupported.test(name))
       problems.push(`${name} is ${own.has(name) ? "listed as unsupported, but present" : "missing"}`);
     else if (!own.has(name)) continue;
     else if (kindOf(theirs.get(name)) !== kindOf(own.get(name)))
@@ -195,23 +188,6 @@ function compareHalfClosed({ answers, halfClosed }) {
     .map((word) => `${word}: ${lineCount(halfClosed[word])} of ${lineCount(answers[word])} lines`);
 }
 
-async function compare() {
-  const startedAt = Date.now();
-  const report = { ok: [], failures: [] };
-  const note = (name, problems) => {
-    if (problems.length === 0) report.ok.push(name);
-    else report.failures.push(...problems.map((problem) => `${name}: ${problem}`));
-  };
-  const apache = await answersOf(servers.apache);
-  const vivarium = await answersOf(servers.vivarium, { "metrics.perNamespace": true });
-  for (const word of all) note(word, await compareWord(word, apache, vivarium));
-  note("whoever says no more still gets the whole answer", compareHalfClosed(vivarium));
-  const refusals = { "4lw.commands.whitelist": "ruok" };
-  const refusedByApache = await refusalsOf(servers.apache, refusals);
-  note("words outside the whitelist", differences(refusedByApache, await refusalsOf(servers.vivarium, refusals)));
-  return { ...report, seconds: (Date.now() - startedAt) / 1000 };
-}
-
 async function refusalsOf(start, config) {
   const server = await start({ config: { tickTime: 500, ...config } });
   try {
@@ -226,10 +202,16 @@ async function refusalsOf(start, config) {
   }
 }
 
-export const words = {
-  name: "words",
-  title: "four-letter words",
-  async run() {
-    return [{ title: words.title, results: { vivarium: await compare() } }];
-  },
-};
+test("each four-letter word responds like Apache's", async (t) => {
+  const apache = await answersOf(servers.apache);
+  const vivarium = await answersOf(servers.vivarium, { "metrics.perNamespace": true });
+  for (const word of all) await t.test(word, () => assertSameResponse(word, apache, vivarium));
+  await t.test("a half-closed connection gets the complete response", () =>
+    assertNoProblems(compareHalfClosed(vivarium)),
+  );
+});
+
+test("commands outside the whitelist are rejected like Apache's", async () => {
+  const config = { "4lw.commands.whitelist": "ruok" };
+  assert.deepEqual(await refusalsOf(servers.vivarium, config), await refusalsOf(servers.apache, config));
+});

@@ -1,12 +1,15 @@
 // Compares the translation of Java regular expressions with the JDK, on generated patterns. A pattern may be rejected,
 // but an accepted one must give the same results as in Java. Set SEED=n for different patterns.
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { test } from "node:test";
+import { SeededRandom } from "../../packages/core/dist/runtime/index.js";
+import { compileJavaRegex, compileJavaReplacement, JavaRegexError } from "../../packages/server/dist/config/index.js";
 import { quickJvm } from "./lib/apache.mjs";
 import { must } from "./lib/command.mjs";
-import { interopDir, repoDir } from "./lib/paths.mjs";
+import { interopDir } from "./lib/paths.mjs";
+import { assertNoProblems, temporaryDir } from "./lib/suite.mjs";
 
 const PATTERNS = 10_000;
 const TEXTS_PER_PATTERN = 4;
@@ -21,12 +24,10 @@ const replacements = ["", "x", "<$0>", "<$0>", "<$1>", "$2$1", "$10", "$01", "\\
 const characters = [..."aaabbABzé1.-&]_ \n\r\u0085\u00a0"];
 
 const encode = (text) => Buffer.from(text).toString("base64");
-const load = (name) => import(join(repoDir, "packages", name, "dist", "index.js"));
 
 /** Draws patterns until enough of them are accepted, and records our results in the format of RegexOracle. */
-async function drawCases(seed) {
-  const { compileJavaRegex, compileJavaReplacement, JavaRegexError } = await load("config");
-  const random = new (await load("runtime")).SeededRandom(seed);
+function drawCases(seed) {
+  const random = new SeededRandom(seed);
   const below = (limit) => random.int(limit);
   const pick = (items) => items[below(items.length)];
   const draw = (items, length) => Array.from({ length }, () => pick(items)).join("");
@@ -48,28 +49,17 @@ async function drawCases(seed) {
   return cases;
 }
 
-export const javaRegex = {
-  name: "regex",
-  async run() {
-    const startedAt = Date.now();
-    const seed = Number(process.env.SEED ?? 1);
-    const cases = await drawCases(seed);
-    const dir = mkdtempSync(join(tmpdir(), "interop-regex-"));
-    try {
-      const file = join(dir, "cases");
-      writeFileSync(file, cases.map(({ input }) => input.map(encode).join()).join("\n"));
-      const { stdout } = await must("java", [...quickJvm, join(interopDir, "java", "src", "RegexOracle.java"), file]);
-      const theirs = stdout.split("\n");
-      const failures = cases
-        .flatMap(({ input, ours }, at) =>
-          ours === theirs[at] ? [] : [`seed ${seed}: ${JSON.stringify(input)} gives ${ours}, in Java ${theirs[at]}`],
-        )
-        .slice(0, 20);
-      const ok = failures.length === 0 ? [`${cases.length} cases of seed ${seed}`] : [];
-      const seconds = (Date.now() - startedAt) / 1000;
-      return [{ title: "Java regular expressions", results: { vivarium: { ok, failures, seconds } } }];
-    } finally {
-      rmSync(dir, { recursive: true, force: true });
-    }
-  },
-};
+const seed = Number(process.env.SEED ?? 1);
+
+test(`translated regular expressions give the JDK's results (seed ${seed})`, async (t) => {
+  const cases = drawCases(seed);
+  const file = join(temporaryDir(t), "cases");
+  writeFileSync(file, cases.map(({ input }) => input.map(encode).join()).join("\n"));
+  const { stdout } = await must("java", [...quickJvm, join(interopDir, "java", "src", "RegexOracle.java"), file]);
+  const theirs = stdout.split("\n");
+  assertNoProblems(
+    cases.flatMap(({ input, ours }, at) =>
+      ours === theirs[at] ? [] : [`${JSON.stringify(input)} gives ${ours}, but ${theirs[at]} in Java`],
+    ),
+  );
+});

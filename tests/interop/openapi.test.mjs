@@ -1,12 +1,15 @@
 // Checks the gateway against its OpenAPI document. Schemathesis sends valid and invalid requests, singly and in
 // sequences, and reports responses that the document does not allow. Event streams are excluded because they never end.
 
+import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must, needPrograms, run as runProgram } from "./lib/command.mjs";
+import { test } from "node:test";
+import { must, needPrograms, run } from "./lib/command.mjs";
 import { startGateway } from "./lib/gateway.mjs";
 import { freePort } from "./lib/net.mjs";
 import { cached } from "./lib/paths.mjs";
+import { long } from "./lib/suite.mjs";
 import { startVivarium } from "./lib/vivarium.mjs";
 
 const VERSION = "4.32.5";
@@ -43,8 +46,8 @@ async function schemathesis() {
   return { program: join(venv, "bin", "schemathesis"), config };
 }
 
-async function run(examples) {
-  const startedAt = Date.now();
+test("the gateway conforms to its OpenAPI document", async (t) => {
+  const examples = long ? 200 : 10;
   const { program, config } = await schemathesis();
   const adminPort = await freePort();
   const server = await startVivarium({
@@ -55,23 +58,12 @@ async function run(examples) {
   try {
     const limits = ["--max-examples", String(examples), "--seed", "1", "--exclude-path-regex", "/v1/events"];
     const words = ["--config-file", config, "run", `${gateway.base}/v1/openapi.json`, ...limits];
-    const { code, stdout } = await runProgram(program, words, { cwd: cached("schemathesis") });
-    const count = /(\d+) generated/.exec(stdout)?.[1] ?? "0";
-    const failures = code === 0 ? [] : [stdout.slice(-6000)];
-    return { ok: code === 0 ? [`${count} requests`] : [], failures, seconds: (Date.now() - startedAt) / 1000 };
+    const { code, stdout } = await run(program, words, { cwd: cached("schemathesis") });
+    assert.equal(code, 0, stdout.slice(-6000));
+    t.diagnostic(`${/(\d+) generated/.exec(stdout)?.[1] ?? "0"} requests`);
   } finally {
     await gateway.stop();
     await server.stop();
     rmSync(server.dataDir, { recursive: true, force: true });
   }
-}
-
-export const openapi = {
-  name: "openapi",
-  title: "schemathesis against the gateway's OpenAPI document",
-  /** Fetching it and a run take longer than CI has: only when it is asked for. */
-  async run({ long, only }) {
-    if (!long && only === undefined) return [];
-    return [{ title: openapi.title, results: { vivarium: await run(long ? 200 : 10) } }];
-  },
-};
+});

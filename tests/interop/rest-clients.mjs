@@ -1,6 +1,7 @@
 // Runs the Python 2 clients of Apache's REST interface: zkrest.py with its tests, two demos, and zk_dump_tree.py. They
 // come from Debian's ZooKeeper source package.
 
+import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { aptSource, must, needPrograms, run, which } from "./lib/command.mjs";
@@ -49,7 +50,7 @@ async function sources() {
 }
 
 /** Runs each program as a subtest against the gateway at `base`, in the directory `cwd`. */
-export async function runRestClients({ base, cwd }, report) {
+export async function runRestClients(t, { base, cwd }) {
   const [python, dir] = [await python2(), await sources()];
   for (const name of readdirSync(dir).filter((each) => each.endsWith(".py"))) {
     writeFileSync(join(cwd, name), adapted(readFileSync(join(dir, name), "utf8"), base));
@@ -57,9 +58,11 @@ export async function runRestClients({ base, cwd }, report) {
   // simplejson became the standard `json` module in Python 2.6.
   writeFileSync(join(cwd, "simplejson.py"), "from json import *\n");
   for (const { words, prints } of programs) {
-    const { code, stdout, stderr } = await run(python, words, { cwd, timeoutMs: 120_000 });
-    const output = stdout + stderr;
-    if (code === 0 && prints.test(output)) report.ok.push(words[0]);
-    else report.failures.push(`${words[0]}: ${output.slice(-1500)}`);
+    await t.test(words[0], async () => {
+      const { code, stdout, stderr } = await run(python, words, { cwd, timeoutMs: 120_000 });
+      const output = stdout + stderr;
+      assert.equal(code, 0, output.slice(-1500));
+      assert.match(output, prints);
+    });
   }
 }

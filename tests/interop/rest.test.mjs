@@ -2,12 +2,13 @@
 // Vivarium. Checks the status codes in its SPEC.txt and the fields that clients read. Then runs Apache's own REST
 // clients.
 
+import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { startApache } from "./lib/apache.mjs";
+import { test } from "node:test";
 import { must, needPrograms } from "./lib/command.mjs";
 import { startGateway } from "./lib/gateway.mjs";
-import { startVivarium } from "./lib/vivarium.mjs";
+import { against, servers } from "./lib/suite.mjs";
 import { runRestClients } from "./rest-clients.mjs";
 
 const octets = ["-H", "Content-Type: application/octet-stream"];
@@ -58,47 +59,35 @@ const examples = [
   { ask: ["-X", "DELETE", "/znodes/v1/cluster1/leader"], status: 204 },
 ];
 
-async function askAll(base, file) {
-  const report = { ok: [], failures: [] };
+async function testExamples(t, base, file) {
   let session = "";
   for (const { ask, status, is } of examples) {
     const words = ask.map((word) => word.replace(/^\//, `${base}/`).replace("FILE", file).replace("SESSION", session));
-    const name = `curl ${ask.join(" ")}`;
-    const { stdout } = await must("curl", ["-s", "-w", "\n%{http_code}", ...words]);
-    const [, text, code] = /^(.*)\n(\d+)$/s.exec(stdout);
-    const value = text.startsWith("{") ? JSON.parse(text) : text;
-    session = value.id ?? session;
-    if (Number(code) === status && (is === undefined || is(value))) report.ok.push(name);
-    else report.failures.push(`${name}: ${code} ${text.slice(0, 300)}`);
-  }
-  return report;
-}
-
-async function run(start) {
-  const startedAt = Date.now();
-  const server = await start({ config: { tickTime: 500 } });
-  const gateway = await startGateway(server);
-  try {
-    const file = join(server.dataDir, "data.txt");
-    writeFileSync(file, "from a file");
-    const report = await askAll(gateway.base, file);
-    await runRestClients({ base: gateway.base, cwd: server.dataDir }, report);
-    return { ...report, seconds: (Date.now() - startedAt) / 1000 };
-  } finally {
-    await gateway.stop();
-    await server.stop();
-    rmSync(server.dataDir, { recursive: true, force: true });
+    await t.test(`curl ${ask.join(" ")}`, async () => {
+      const { stdout } = await must("curl", ["-s", "-w", "\n%{http_code}", ...words]);
+      const [, text, code] = /^(.*)\n(\d+)$/s.exec(stdout);
+      const value = text.startsWith("{") ? JSON.parse(text) : text;
+      session = value.id ?? session;
+      assert.equal(Number(code), status, `expected status ${status}, got ${code}: ${text.slice(0, 300)}`);
+      if (is !== undefined) assert.ok(is(value), `unexpected body: ${text.slice(0, 300)}`);
+    });
   }
 }
 
-export const rest = {
-  name: "rest",
-  title: "Apache's REST examples and clients through our gateway",
-  async run({ against }) {
+for (const kind of against) {
+  test(`Apache's REST examples and clients through the gateway, against ${kind}`, async (t) => {
     await needPrograms(["curl"], ["curl"]);
-    const results = {};
-    if (against.includes("apache")) results.apache = await run(startApache);
-    if (against.includes("vivarium")) results.vivarium = await run(startVivarium);
-    return [{ title: rest.title, results }];
-  },
-};
+    const server = await servers[kind]({ config: { tickTime: 500 } });
+    const gateway = await startGateway(server);
+    try {
+      const file = join(server.dataDir, "data.txt");
+      writeFileSync(file, "from a file");
+      await testExamples(t, gateway.base, file);
+      await runRestClients(t, { base: gateway.base, cwd: server.dataDir });
+    } finally {
+      await gateway.stop();
+      await server.stop();
+      rmSync(server.dataDir, { recursive: true, force: true });
+    }
+  });
+}

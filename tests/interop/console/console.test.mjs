@@ -1,17 +1,21 @@
 // Tests the web console in Debian's Chromium. The data and operator tests run with `--only console` or `--long`.
 // `--verbose` saves a screenshot of each test in tests/interop/.cache/console.
+// STEPS=regex selects tests by title.
 
+import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { test } from "node:test";
 import { startApache } from "../lib/apache.mjs";
 import { openBrowser } from "../lib/browser.mjs";
 import { startGateway } from "../lib/gateway.mjs";
 import { freePort } from "../lib/net.mjs";
 import { cached } from "../lib/paths.mjs";
 import { startProxy } from "../lib/proxy.mjs";
+import { against, includeSlow, long, verbose } from "../lib/suite.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
 import { makeTokens } from "../sasl/tokens.mjs";
 import { dataSteps } from "./data-steps.mjs";
@@ -37,18 +41,16 @@ function toolsOf({ hostPort, dataDir }, ends) {
   };
 }
 
-async function runStep([name, step], { browser, verbose, ...given }) {
+async function runStep(name, action, { browser, ...given }) {
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   page.setDefaultTimeout(45_000);
   const [faults, ends] = [[], []];
-  const beganMs = Date.now();
   page.on("pageerror", (error) => faults.push(error.message));
   try {
-    await step({ page, ...given, ...toolsOf(given.server, ends) });
-    if (faults.length > 0) throw new Error(`the page threw: ${faults[0]}`);
+    await action({ page, ...given, ...toolsOf(given.server, ends) });
+    assert.deepEqual(faults, [], `uncaught errors in the page: ${faults}`);
   } finally {
     if (verbose) {
-      console.log(`${String(Date.now() - beganMs).padStart(6)} ms  ${name}`);
       await page.screenshot({ path: join(cached("console"), `${name.replaceAll(/\W+/g, "-")}.png`) });
     }
     await page.close();
@@ -56,8 +58,9 @@ async function runStep([name, step], { browser, verbose, ...given }) {
   }
 }
 
-async function run(start, chosen, verbose) {
-  const startedAt = Date.now();
+async function runSteps(t, start, allSteps) {
+  const selected = Object.entries(allSteps).filter(([title]) => title.match(process.env.STEPS ?? ""));
+  assert.notEqual(selected.length, 0, "STEPS matches no test");
   const { browser, axe } = await openBrowser();
   const adminPort = await freePort();
   const dataDir = mkdtempSync(join(tmpdir(), "interop-"));
@@ -74,14 +77,10 @@ async function run(start, chosen, verbose) {
     "--admin",
     `http://127.0.0.1:${adminPort}/commands`,
   ]);
-  const [ok, failures] = [[], []];
   try {
     await nameAdministrators(gateway);
-    for (const step of Object.entries(chosen).filter(([name]) => name.match(process.env.STEPS ?? ""))) {
-      await runStep(step, { browser, verbose, server, gateway, axe, tokens }).then(
-        () => ok.push(step[0]),
-        (error) => failures.push(`${step[0]}: ${error.message.split("\n").slice(0, 6).join(" ")}`),
-      );
+    for (const [name, action] of selected) {
+      await t.test(name, () => runStep(name, action, { browser, server, gateway, axe, tokens }));
     }
   } finally {
     await browser.close();
@@ -89,19 +88,12 @@ async function run(start, chosen, verbose) {
     await server.stop();
     rmSync(dataDir, { recursive: true, force: true });
   }
-  return { ok, failures, seconds: (Date.now() - startedAt) / 1000 };
 }
 
-export const console_ = {
-  name: "console",
-  title: "the console in Chromium",
-  async run({ against, verbose, long, only }) {
-    const results = {};
-    const ours = long || only !== undefined ? { ...steps, ...dataSteps, ...operatorSteps } : steps;
-    // The page sees nothing of the server but what the gateway says, and that is compared on both elsewhere.
-    if (long && against.includes("apache"))
-      results.apache = await run(startApache, { ...steps, ...dataSteps }, verbose);
-    if (against.includes("vivarium")) results.vivarium = await run(startVivarium, ours, verbose);
-    return [{ title: console_.title, results }];
-  },
-};
+// The page talks only to the gateway, which the `rest` suite already tests in front of both servers.
+if (long && against.includes("apache")) {
+  test("the console against apache", (t) => runSteps(t, startApache, { ...steps, ...dataSteps }));
+}
+
+test("the console against vivarium", (t) =>
+  runSteps(t, startVivarium, includeSlow ? { ...steps, ...dataSteps, ...operatorSteps } : steps));

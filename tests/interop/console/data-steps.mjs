@@ -44,8 +44,13 @@ export const dataSteps = {
     await open(page, gateway);
     await button(page, "New child").waitFor();
     await page.keyboard.press("/");
+    // Keys that are pressed before the path field has the focus would act as shortcuts.
+    await page.locator("input:focus").waitFor();
     await page.keyboard.type("/packed\n");
-    await page.getByText("gzip").waitFor();
+    await region(page, "Data").getByText("gzip").waitFor();
+    // The editor loads lazily. Wait for its read-only view, and for the path field to give up the focus.
+    await region(page, "Data").getByRole("textbox").getByText("two").waitFor();
+    await page.locator("input:focus").waitFor({ state: "detached" });
     await page.keyboard.press("e");
     await page.locator("[contenteditable=true]:focus").waitFor();
     await page.keyboard.type("n");

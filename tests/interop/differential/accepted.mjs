@@ -74,7 +74,8 @@ export const accepted = [
  */
 function plainText(value) {
   if (typeof value === "string") {
-    if (/^[0-9a-f]+$/.test(value) && /eda[0-9a-f]{3}edb|f09f9880|efbfbd/.test(value)) return "a log record with such characters";
+    if (/^[0-9a-f]+$/.test(value) && /eda[0-9a-f]{3}edb|f09f9880|efbfbd/.test(value))
+      return "a log record with such characters";
     const text = value.startsWith("bytes ") ? Buffer.from(value.slice(6), "hex").toString("utf8") : value;
     return text.replaceAll(/[\u{10000}-\u{10ffff}\ufffd]+/gu, "\ufffd");
   }

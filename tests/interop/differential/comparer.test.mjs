@@ -8,12 +8,12 @@ import { Out } from "../lib/jute.mjs";
 import { opName } from "../lib/records.mjs";
 import { accepted } from "./accepted.mjs";
 import { Comparer, firstDifference } from "./compare.mjs";
-import { generate, weightOf } from "./generate.mjs";
-import { passwordOf } from "./password.mjs";
 import { sortUnordered } from "./executor.mjs";
-import { encodeCall } from "./requests.mjs";
-import { Translator } from "./normalize.mjs";
 import { readers } from "./four-letter-words.mjs";
+import { generate, weightOf } from "./generate.mjs";
+import { Translator } from "./normalize.mjs";
+import { passwordOf } from "./password.mjs";
+import { encodeCall } from "./requests.mjs";
 
 /** Two fake servers that differ in everything that correct servers may differ in. */
 const apache = { firstSession: 0x100_0001_0000_0000n, clockMs: 1_700_000_000_000n, children: ["x", "y"] };

@@ -1,9 +1,9 @@
 // Runs a list of operations on two fresh servers. Compares the results after each step, and the final state at the end.
 
 import { Comparer } from "./compare.mjs";
+import { Player } from "./executor.mjs";
 import { contents, logOf } from "./final-state.mjs";
 import { weightOf } from "./generate.mjs";
-import { Player } from "./executor.mjs";
 import { epilogue } from "./scenarios.mjs";
 import { start } from "./servers.mjs";
 

@@ -1,4 +1,3 @@
-
 import { connect } from "node:net";
 
 const silenceMs = 10_000;

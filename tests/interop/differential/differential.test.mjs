@@ -1,28 +1,21 @@
-// What `npm run interop` asks for: the hand-written lists and a few seeds, about a minute.
+// Runs the differential test (run.mjs) with the hand-written scenarios and ten seeds.
 
+import assert from "node:assert/strict";
 import { join } from "node:path";
+import { test } from "node:test";
 import { run } from "../lib/command.mjs";
 import { interopDir } from "../lib/paths.mjs";
+import { verbose } from "../lib/suite.mjs";
+import { scenarios } from "./scenarios.mjs";
 
-const seeds = 10;
-
-async function runDifferential({ verbose = false } = {}) {
-  const startedAt = Date.now();
-  const args = [join(interopDir, "differential", "run.mjs"), "--seeds", String(seeds)];
-  const { code, stdout, stderr } = await run(process.execPath, args, { timeoutMs: 600_000 });
-  if (verbose || code !== 0) console.log(stdout + stderr);
-  const lists = Number(/in \d+ operations of (\d+) lists/.exec(stdout)?.[1] ?? 0);
-  const failures = stdout
-    .split("\n")
-    .filter((line) => line.startsWith("  DIFFERENT"))
-    .map((line) => line.trim());
-  if (code !== 0 && failures.length === 0) failures.push(`the program ended with ${code}: ${stderr.slice(-600)}`);
-  const result = {
-    ok: Array(Math.max(0, lists - failures.length)),
-    failures,
-    seconds: (Date.now() - startedAt) / 1000,
-  };
-  return [{ title: "the same operations to both", results: { vivarium: result } }];
+async function assertNoDifference(...args) {
+  const program = join(interopDir, "differential", "run.mjs");
+  const { code, stdout, stderr } = await run(process.execPath, [program, ...args], { timeoutMs: 600_000 });
+  if (verbose) console.log(stdout + stderr);
+  assert.equal(code, 0, stdout + stderr);
+  assert.match(stdout, / in [1-9]\d* operations/);
 }
 
-export const differential = { name: "differential", run: runDifferential };
+for (const { name } of scenarios) test(`scenario ${name}`, () => assertNoDifference("--scenario", name));
+
+test("random operations, seeds 1 to 10", () => assertNoDifference("--seed", "1", "--seeds", "10"));

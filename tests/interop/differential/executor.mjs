@@ -2,10 +2,10 @@
 // deterministic: servers that behave the same produce the same results.
 
 import { decodeConnectResponse, encodeConnect } from "../lib/records.mjs";
+import { Wire } from "./connection.mjs";
+import { Translator } from "./normalize.mjs";
 import { passwordOf } from "./password.mjs";
 import { encodeCall } from "./requests.mjs";
-import { Translator } from "./normalize.mjs";
-import { Wire } from "./connection.mjs";
 
 /** Longer than any run, because no session may expire unexpectedly during a comparison. */
 const longTimeOutMs = 60_000;

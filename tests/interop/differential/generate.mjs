@@ -2,8 +2,8 @@
 // be replayed.
 
 import { openAcl } from "../lib/records.mjs";
-import { SeededRandom } from "./random.mjs";
 import * as word from "./arguments.mjs";
+import { SeededRandom } from "./random.mjs";
 
 const slots = 5;
 

@@ -1,4 +1,3 @@
-
 const mask48 = (1n << 48n) - 1n;
 const multiplier = 0x5deece66dn;
 

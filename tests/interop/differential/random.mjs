@@ -1,4 +1,3 @@
-
 /** A mulberry32 generator. The same seed gives the same values on every machine and Node.js version. */
 export class SeededRandom {
   #state;

@@ -1,4 +1,3 @@
-
 import { RawClient } from "../lib/raw-client.mjs";
 
 const CHILDREN = 1000;

@@ -2,7 +2,7 @@
 // time, on the same data directories, and then rolled back.
 
 import { fillTree } from "./fill.mjs";
-import { ran, Trial } from "./scenario.mjs";
+import { Trial } from "./scenario.mjs";
 
 const SMALL = 2000;
 const LARGE = 100_000;
@@ -24,7 +24,7 @@ export const migration = {
   title: "rolling migration and rollback",
   async run(options) {
     const trial = new Trial({ kinds: ["apache", "apache", "apache"], ...options });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       await trial.begin([1, 2, 3]);
       const { port } = await trial.ensemble.leader();
       const znodes = options.long ? LARGE : SMALL;

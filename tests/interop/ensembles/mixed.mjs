@@ -5,7 +5,7 @@ import { PREVIOUS_APACHE_VERSION } from "../lib/apache.mjs";
 import { until } from "../lib/net.mjs";
 import { oracle } from "./oracle.mjs";
 import { repair } from "./repair.mjs";
-import { ran, Trial } from "./scenario.mjs";
+import { Trial } from "./scenario.mjs";
 
 const title = (what) => `mixed: ${what}`;
 const other = (kind) => (kind === "apache" ? "vivarium" : "apache");
@@ -39,13 +39,15 @@ function threeServers(what, kinds, version) {
     title: title(what),
     async run(options) {
       const trial = new Trial({ kinds, version, ...options });
-      return ran(trial, async () => {
+      return trial.run(async () => {
         await trial.begin([1, 2, 3]);
         const first = (await trial.ensemble.leader()).kind;
         for (const kind of [first, other(first)]) {
           await trial.step(`the leader is killed until ${kind} leads`, () => trial.lead(kind));
           await underLeader(trial, kind, options);
-          await trial.step(`led by ${kind}: the leader's uncommitted proposals are truncated`, () => trial.uncommittedTail());
+          await trial.step(`led by ${kind}: the leader's uncommitted proposals are truncated`, () =>
+            trial.uncommittedTail(),
+          );
         }
       });
     },
@@ -60,7 +62,7 @@ const observers = {
       observers: ["apache", "vivarium"],
       ...options,
     });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       await trial.begin([1, 3]);
       const watching = trial.ensemble.members.filter(({ isObserver }) => isObserver);
       for (const kind of ["vivarium", "apache"]) {
@@ -93,7 +95,7 @@ const behindFollowers = (kind) => ({
       config: { observerMasterPort: 2191 },
       ...options,
     });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       await trial.begin([1, 2]);
       const observer = trial.ensemble.member(4);
       await trial.step(`${leading} leads and has no observer`, async () => {
@@ -125,7 +127,7 @@ const severalAddresses = {
     // Apache's parser for server lines reads this only as a system property, not from zoo.cfg.
     const properties = { "zookeeper.multiAddress.enabled": true };
     const trial = new Trial({ kinds: ["vivarium", "apache", "vivarium"], loopbacks: 2, properties, ...options });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       await trial.begin([1, 2]);
       for (const kind of ["apache", "vivarium"]) {
         await trial.step(`the leader is killed until ${kind} leads`, () => trial.lead(kind));

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ran, Trial } from "./scenario.mjs";
+import { Trial } from "./scenario.mjs";
 
 const fileOf = ({ dataDir }) => join(dataDir, "oracle");
 const says = (member, word) => writeFileSync(fileOf(member), word);
@@ -13,7 +13,7 @@ export const oracle = {
   async run(options) {
     const configOf = (member) => ({ oraclePath: fileOf(member) });
     const trial = new Trial({ kinds: ["vivarium", "apache"], configOf, ...options });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       await trial.begin([1, 2]);
       for (let turn = 0; turn < 2; turn++) {
         const leader = await trial.ensemble.leader();

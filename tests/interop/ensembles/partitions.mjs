@@ -3,7 +3,7 @@
 
 import { Namespaces, whyNoNamespaces } from "../lib/namespaces.mjs";
 import { until } from "../lib/net.mjs";
-import { ran, Trial } from "./scenario.mjs";
+import { Trial } from "./scenario.mjs";
 
 const kinds = ["vivarium", "vivarium", "apache"];
 const sids = [1, 2, 3];
@@ -97,7 +97,7 @@ async function slowLine(trial, net) {
 
 async function perform(options, net) {
   const trial = new Trial({ kinds, config, namespaces: net, ...options });
-  return ran(trial, async () => {
+  return trial.run(async () => {
     await trial.begin([1, 2]);
     for (const one of cuts) {
       await trial.lead(one.leader);
@@ -111,7 +111,7 @@ export const cutLinks = {
   title: "network partitions: two Vivarium, one Apache",
   async run(options) {
     const problem = await whyNoNamespaces();
-    if (problem !== undefined) return { ok: [], failures: [], seconds: 0, skipped: problem };
+    if (problem !== undefined) return options.t.skip(problem);
     const net = await Namespaces.create(sids);
     try {
       return await perform(options, net);

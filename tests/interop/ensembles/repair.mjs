@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sleep, until } from "../lib/net.mjs";
-import { ran, Trial } from "./scenario.mjs";
+import { Trial } from "./scenario.mjs";
 
 /** How long the remaining Apache server is watched. With a second vote, it would serve within a second or two. */
 const WITHOUT_QUORUM_MS = 5000;
@@ -32,7 +32,7 @@ const underLoad = {
   title: "mixed: repair under an Apache leader",
   async run(options) {
     const trial = new Trial({ kinds: ["apache", "apache", "vivarium"], ...options });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       await trial.begin([1, 2]);
       const member = trial.ensemble.member(3);
       await trial.step("a damaged member repairs itself while clients write", async () => {
@@ -59,26 +59,29 @@ const withoutQuorum = {
   title: "mixed: repair under an Apache leader that is missing a quorum",
   async run(options) {
     const trial = new Trial({ kinds: ["apache", "apache", "vivarium"], ...options });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       await trial.begin([1, 2], []);
       const member = trial.ensemble.member(3);
       for (const absent of ["leader", "follower"]) {
-        await trial.step(`without the Apache ${absent}, a member under repair does not count toward a quorum`, async () => {
-          const leader = await trial.ensemble.leader();
-          const follower = await trial.follower("apache");
-          const [gone, left] = absent === "leader" ? [leader, follower] : [follower, leader];
-          await member.kill();
-          await gone.kill();
-          corruptSnapshots(member);
-          await trial.start(member, { wait: false });
-          await until("the repair to begin", () => existsSync(markerOf(member)));
-          await until("the Apache server to lose its quorum", async () => (await left.mode()) === undefined);
-          await sleep(WITHOUT_QUORUM_MS);
-          if ((await left.mode()) !== undefined) throw new Error("the remaining Apache server serves");
-          if (!existsSync(markerOf(member))) throw new Error("the repair finished without a quorum");
-          await trial.start(gone);
-          await expectRepaired(trial, member, absent === "leader" ? 1 : 2);
-        });
+        await trial.step(
+          `without the Apache ${absent}, a member under repair does not count toward a quorum`,
+          async () => {
+            const leader = await trial.ensemble.leader();
+            const follower = await trial.follower("apache");
+            const [gone, left] = absent === "leader" ? [leader, follower] : [follower, leader];
+            await member.kill();
+            await gone.kill();
+            corruptSnapshots(member);
+            await trial.start(member, { wait: false });
+            await until("the repair to begin", () => existsSync(markerOf(member)));
+            await until("the Apache server to lose its quorum", async () => (await left.mode()) === undefined);
+            await sleep(WITHOUT_QUORUM_MS);
+            if ((await left.mode()) !== undefined) throw new Error("the remaining Apache server serves");
+            if (!existsSync(markerOf(member))) throw new Error("the repair finished without a quorum");
+            await trial.start(gone);
+            await expectRepaired(trial, member, absent === "leader" ? 1 : 2);
+          },
+        );
       }
     });
   },

@@ -1,9 +1,9 @@
-
 import { rmSync } from "node:fs";
 import { superProperties } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { sleep, until } from "../lib/net.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
+import { assertNoProblems, step } from "../lib/suite.mjs";
 import { compareMembers } from "./consistency.mjs";
 import { Load } from "./load.mjs";
 
@@ -19,12 +19,11 @@ export class Trial {
   ensemble;
   /** @type {Load} */
   load;
-  ok = [];
   apacheLeaderUnsynced = 0;
-  failures = [];
+  #t;
+  #hasFailedCheck = false;
   #ends = [];
   #watched = new Set();
-  #seconds = Date.now();
   #ephemeralChecks = 0;
 
   /** The leader that is being partitioned and may not have noticed yet. */
@@ -37,6 +36,7 @@ export class Trial {
    *   namespaces?: import("../lib/namespaces.mjs").Namespaces}} options `kinds` and `observers` list each server's implementation
    */
   constructor({
+    t,
     kinds,
     observers = [],
     verbose = false,
@@ -49,6 +49,7 @@ export class Trial {
     vivarium,
     version,
   }) {
+    this.#t = t;
     this.kinds = [...kinds, ...observers];
     this.observers = observers.length;
     this.verbose = verbose;
@@ -109,30 +110,40 @@ export class Trial {
     });
   }
 
-  /** Does one thing while the load goes on; afterwards all clients must be able to write. */
-  async step(title, action) {
-    const startedAt = Date.now();
-    await action();
-    if (this.load !== undefined) await this.load.progress();
-    const problems = [...this.#ends.splice(0), ...this.load.failures];
-    this.check(title, problems);
-    if (this.verbose) {
-      const seconds = ((Date.now() - startedAt) / 1000).toFixed(1);
-      console.log(`  ${title}: ${seconds} s; longest without a write: ${this.load.takeGaps()}`);
-    }
-    if (problems.length > 0) throw new Error("given up after that");
+  /** Runs an action as a subtest while the load continues. Afterwards every client must be able to write. */
+  step(title, action) {
+    return step(this.#t, title, async () => {
+      await action();
+      await this.load.progress();
+      if (this.verbose) console.log(`${title}: longest time without a write: ${this.load.takeGaps()}`);
+      assertNoProblems([...this.#ends.splice(0), ...this.load.failures]);
+    });
   }
 
+  /** Reports a list of problems as a subtest. Unlike a failed step, a failed check does not end the scenario. */
   check(title, problems) {
-    if (problems.length === 0) this.ok.push(title);
-    else
-      this.failures.push(
-        `${title}: ${problems.slice(0, 6).join("; ")}${problems.length > 6 ? ` and ${problems.length - 6} more` : ""}`,
-      );
+    this.#hasFailedCheck ||= problems.length > 0;
+    return this.#t.test(title, () => assertNoProblems(problems));
   }
 
-  get seconds() {
-    return (Date.now() - this.#seconds) / 1000;
+  /** Runs the steps in `action`, verifies the invariants, and always stops the servers and the load. */
+  async run(action) {
+    let hasFailed = false;
+    try {
+      await action();
+      await this.settle();
+      this.#t.diagnostic(
+        `${this.load.acked} acknowledged writes, at most ${this.load.longestGapMs.toFixed(0)} ms apart; ` +
+          `${this.apacheLeaderUnsynced} stale reads after a sync on an Apache leader`,
+      );
+    } catch (error) {
+      hasFailed = true;
+      throw error;
+    } finally {
+      const keep = this.verbose && (hasFailed || this.#hasFailedCheck);
+      if (keep) console.log(`${this.lastWords}\nkept the data directories in ${this.ensemble?.dir}`);
+      await this.end({ keep });
+    }
   }
 
   /** Kills and restarts the leader until a server of this kind leads. */
@@ -214,8 +225,7 @@ export class Trial {
     await this.start(leader);
     const left = await this.#childrenEverywhere(`/tail-${leader.sid}`);
     this.load.resume();
-    if (left.some((names) => names.length > 0))
-      throw new Error(`uncommitted writes survived: ${left.join(" / ")}`);
+    if (left.some((names) => names.length > 0)) throw new Error(`uncommitted writes survived: ${left.join(" / ")}`);
   }
 
   async #childrenEverywhere(path) {
@@ -275,17 +285,17 @@ export class Trial {
     await this.load.pause();
     await Promise.all(this.ensemble.members.map((member) => member.serving()));
     const { tree, wrong } = await compareMembers(this.ensemble);
-    for (const [what, lines] of Object.entries(wrong)) this.check(`the same ${what} on all members`, lines);
-    this.check("no acknowledged write is lost", this.#lost(tree));
+    for (const [what, lines] of Object.entries(wrong)) await this.check(`the same ${what} on all members`, lines);
+    await this.check("no acknowledged write is lost", this.#lost(tree));
     await this.load.end();
     const owners = this.load.programs.map(({ root }) => `${root}/alive`);
     const outlived = [];
     for (const path of owners) {
       await this.goneEverywhere(path, "the client exited").catch((error) => outlived.push(error.message));
     }
-    this.check("ephemeral nodes are deleted with their sessions", outlived);
-    this.check("the clients saw no stale reads and no failures", this.load.failures);
-    this.check("no server exited unexpectedly", this.#ends);
+    await this.check("ephemeral nodes are deleted with their sessions", outlived);
+    await this.check("the clients saw no stale reads and no failures", this.load.failures);
+    await this.check("no server exited unexpectedly", this.#ends);
   }
 
   #lost(tree) {
@@ -314,20 +324,4 @@ export class Trial {
       `--- ${kind} ${sid}\n${process?.output.trim().split("\n").slice(-12).join("\n")}`;
     return this.ensemble?.members.map(words).join("\n") ?? "";
   }
-}
-
-/** Runs a trial to its end, whatever happens. */
-export async function ran(trial, action) {
-  try {
-    await action();
-    await trial.settle();
-  } catch (error) {
-    trial.failures.push(error.message);
-    if (trial.verbose) console.log(`${error.stack}\n${trial.lastWords}`);
-  } finally {
-    await trial.end({ keep: trial.verbose && trial.failures.length > 0 });
-  }
-  if (trial.verbose && trial.failures.length > 0) console.log(`kept: ${trial.ensemble?.dir}`);
-  const { ok, failures, seconds, apacheLeaderUnsynced } = trial;
-  return { apacheLeaderUnsynced, ok, failures, seconds, gapMs: trial.load?.longestGapMs, acked: trial.load?.acked };
 }

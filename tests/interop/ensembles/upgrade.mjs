@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync 
 import { join } from "node:path";
 import { until } from "../lib/net.mjs";
 import { cached, repoDir } from "../lib/paths.mjs";
-import { ran, Trial } from "./scenario.mjs";
+import { Trial } from "./scenario.mjs";
 
 const BEFORE_CLUSTER_IDS = "0f07563";
 
@@ -65,12 +65,12 @@ export const rollingUpgrade = {
   async run(options) {
     const checkout = previousCheckout();
     if (checkout === undefined) {
-      return { ok: [], failures: [], seconds: 0, skipped: `commit ${BEFORE_CLUSTER_IDS} is not in this clone` };
+      return options.t.skip(`commit ${BEFORE_CLUSTER_IDS} is not in this clone`);
     }
     const old = new Set([1, 2, 3]);
     const vivarium = (sid) => (old.has(sid) ? { checkout } : {});
     const trial = new Trial({ kinds: ["vivarium", "vivarium", "vivarium"], vivarium, ...options });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       await trial.begin([1, 2, 3]);
       await roll(trial, { to: "the new version", kind: "vivarium", prepare: ({ sid }) => old.delete(sid) });
       await trial.step("the ensemble acquires one ID", () => confirmedId(trial));
@@ -86,14 +86,14 @@ export const roundTrip = {
   title: "cluster ID: Vivarium, Apache, and Vivarium again",
   async run(options) {
     const trial = new Trial({ kinds: ["vivarium", "vivarium", "vivarium"], ...options });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       await trial.begin([1, 2, 3]);
       const before = await confirmedId(trial);
       await roll(trial, { to: "Apache", kind: "apache" });
       await trial.step("an Apache member is wiped", async () => trial.wipeAndRestart(await trial.follower("apache")));
       await roll(trial, { to: "Vivarium", kind: "vivarium" });
       const after = await confirmedId(trial);
-      trial.check("the cluster ID is unchanged", after === before ? [] : [`it was ${before}, and is ${after}`]);
+      await trial.check("the cluster ID is unchanged", after === before ? [] : [`it was ${before}, and is ${after}`]);
     });
   },
 };

@@ -1,4 +1,3 @@
-
 import { connect } from "node:net";
 import { sleep } from "./net.mjs";
 
@@ -48,11 +47,6 @@ export class Checks {
       socket.write(`${command}\n`);
     });
   }
-}
-
-export function same(expected, actual) {
-  const [want, have] = [JSON.stringify(expected), JSON.stringify(actual)];
-  if (want !== have) throw new Error(`expected ${want}, got ${have}`);
 }
 
 /** A queue whose `next` waits for an item. */

@@ -1,4 +1,3 @@
-
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { cliPackageIn, repoDir } from "./paths.mjs";

@@ -105,9 +105,6 @@ async function deletions(client, root) {
   await client.ask("delete", { path: `${root}/emptied/child` });
   await client.ask("createTTL", { path: `${root}/expired`, flags: 5, ttl: 1n });
   for (const path of [`${root}/emptied`, `${root}/expired`]) {
-    await until(
-      `the server to delete ${path}`,
-      async () => (await client.call("exists", { path })).err === -101,
-    );
+    await until(`the server to delete ${path}`, async () => (await client.call("exists", { path })).err === -101);
   }
 }

@@ -11,6 +11,7 @@ import { startEnsemble } from "../lib/ensemble.mjs";
 import { until } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
+import { assertNoProblems, step } from "../lib/suite.mjs";
 import { tools } from "./tools.mjs";
 
 const bin = join(repoDir, "packages", "cli", "bin", "vivarium.js");
@@ -58,9 +59,7 @@ const moving = "vivarium member transfers leadership";
  *   options
  *   `kinds` lists the implementations of the six servers
  */
-export async function grow({ kinds, verbose = false, long = false }) {
-  const startedAt = performance.now();
-  const result = { ok: [], failures: [], seconds: 0 };
+export async function grow({ t, kinds, verbose = false, long = false }) {
   const ensemble = await startEnsemble({
     servers: 1,
     joiners: 5,
@@ -73,17 +72,13 @@ export async function grow({ kinds, verbose = false, long = false }) {
   // A reconfig needs the client address in the server's line.
   one.config = { "server.1": ensemble.lineOf(one).replace(/^.*?=/, "") };
   let load;
-  const step = async (title, action) => {
-    const fromMs = performance.now();
-    await action();
-    await load.progress({ timeoutMs: 60_000 });
-    if (load.failures.length > 0) throw new Error(load.failures.join("; "));
-    result.ok.push(title);
-    if (verbose)
-      console.log(
-        `  ${title}: ${((performance.now() - fromMs) / 1000).toFixed(1)} s; longest without a write: ${load.takeGaps()}`,
-      );
-  };
+  const stepUnderLoad = (title, action) =>
+    step(t, title, async () => {
+      await action();
+      await load.progress({ timeoutMs: 60_000 });
+      if (verbose) console.log(`${title}: longest time without a write: ${load.takeGaps()}`);
+      assertNoProblems(load.failures);
+    });
   const changed = async (tool, by, change, voters) => {
     await tools[tool](by.port, change).catch((error) => {
       // When the leader changes, Apache closes all client connections, so the response can be lost.
@@ -96,7 +91,7 @@ export async function grow({ kinds, verbose = false, long = false }) {
     await load.pause();
     const { wrong } = await compareMembers({ members: ensemble.running, leader: () => ensemble.leader() });
     const lines = Object.values(wrong).flat();
-    if (lines.length > 0) throw new Error(lines.slice(0, 6).join("; "));
+    assertNoProblems(lines);
     load.resume();
   };
   const started = async (...members) => {
@@ -105,7 +100,6 @@ export async function grow({ kinds, verbose = false, long = false }) {
   };
   const line = (member, role) => ensemble.lineOf(member, role);
   let voters = [1, 2, 3, 4, 5];
-  let current = "start";
   try {
     await one.start();
     load = await Load.start(
@@ -162,19 +156,16 @@ export async function grow({ kinds, verbose = false, long = false }) {
     };
     for (const [title, action] of Object.entries(steps)) {
       if (title === moving && !long) continue;
-      current = title;
-      await step(title, action);
+      await stepUnderLoad(title, action);
     }
   } catch (error) {
-    result.failures.push(`${current}: ${error.message}`);
     if (verbose)
       for (const { kind, sid, process } of ensemble.members)
         console.log(`--- ${kind} ${sid}\n${process?.output.split("\n").slice(-25).join("\n")}`);
+    throw error;
   } finally {
     load?.kill();
     await ensemble.kill();
     rmSync(ensemble.dir, { recursive: true, force: true });
   }
-  result.seconds = (performance.now() - startedAt) / 1000;
-  return result;
 }

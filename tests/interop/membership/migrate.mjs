@@ -11,6 +11,7 @@ import { startEnsemble } from "../lib/ensemble.mjs";
 import { fourLetterWord, until } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { prepareServer } from "../lib/server-process.mjs";
+import { assertNoProblems, step } from "../lib/suite.mjs";
 
 const bin = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 const quote = (words) => words.map((word) => `'${word}'`).join(" ");
@@ -35,9 +36,7 @@ esac
 
 const versionAt = async ({ port }) => /version: ([^,]*)/.exec(await fourLetterWord(port, "srvr"))?.[1] ?? "";
 
-export async function migrate() {
-  const startedAt = performance.now();
-  const result = { ok: [], failures: [], seconds: 0 };
+export async function migrate(t) {
   const ensemble = await startEnsemble({ servers: 3, start: false });
   const { members } = ensemble;
   const scripts = new Map();
@@ -47,12 +46,12 @@ export async function migrate() {
     const { stdout, stderr, code } = await run(process.execPath, args, { timeoutMs: 120_000 });
     return { code, said: `${stdout}${stderr}` };
   };
-  const step = async (title, action) => {
-    await action();
-    await load.progress({ timeoutMs: 60_000 });
-    if (load.failures.length > 0) throw new Error(`${title}: ${load.failures.join("; ")}`);
-    result.ok.push(title);
-  };
+  const stepUnderLoad = (title, action) =>
+    step(t, title, async () => {
+      await action();
+      await load.progress({ timeoutMs: 60_000 });
+      assertNoProblems(load.failures);
+    });
   /** Returns the members with the leader last, as docs/migrate.md recommends. */
   const inOrder = async () => {
     const leader = await ensemble.leader({ timeoutMs: 60_000 });
@@ -75,7 +74,7 @@ export async function migrate() {
     load = await Load.start(ensemble.connectString, async () => true, ["vivarium", "kazoo"]);
 
     const [first] = await inOrder();
-    await step("a migration is rolled back if Vivarium fails to start", async () => {
+    await stepUnderLoad("a migration is rolled back if Vivarium fails to start", async () => {
       const { code, said } = await command(first, "--vivarium", "false {}");
       if (code !== 1 || !said.includes("The server runs as before")) throw new Error(`exited with ${code}: ${said}`);
       if ((await versionAt(first)).includes("vivarium")) throw new Error("expected Apache to be running");
@@ -85,7 +84,7 @@ export async function migrate() {
       ["Apache ZooKeeper", ["--back"]],
     ]) {
       for (const member of await inOrder()) {
-        await step(`server ${member.sid} becomes ${to}`, async () => {
+        await stepUnderLoad(`server ${member.sid} becomes ${to}`, async () => {
           const { code, said } = await command(member, ...words);
           if (code !== 0) throw new Error(`exited with ${code}: ${said}`);
           if ((await versionAt(member)).includes("vivarium") !== (to === "Vivarium"))
@@ -95,11 +94,7 @@ export async function migrate() {
     }
     await load.pause();
     const { wrong } = await compareMembers(ensemble);
-    const lines = Object.values(wrong).flat();
-    if (lines.length > 0) throw new Error(lines.slice(0, 6).join("; "));
-    result.ok.push("all have the same trees and digests in the end");
-  } catch (error) {
-    result.failures.push(error.message);
+    await t.test("all members end with the same tree and digests", () => assertNoProblems(Object.values(wrong).flat()));
   } finally {
     load?.kill();
     for (const member of members) {
@@ -109,6 +104,4 @@ export async function migrate() {
     }
     rmSync(ensemble.dir, { recursive: true, force: true });
   }
-  result.seconds = (performance.now() - startedAt) / 1000;
-  return result;
 }

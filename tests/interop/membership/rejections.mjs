@@ -1,6 +1,7 @@
 // Compares the errors that Apache and Vivarium leaders return for invalid reconfig requests. Some requests have several
 // faults, which also tests the order of validation.
 
+import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { superProperties, superUser } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
@@ -13,9 +14,9 @@ const server = (sid, rest = "") => `server.${sid}=10.1.1.${sid}:2888:3888${rest}
 const requests = [
   {},
   { curConfigId: 3n },
-  { curConfigId: 3n, newMembers: "nonsense" },
+  { curConfigId: 3n, newMembers: "invalid" },
   { newMembers: "" },
-  { newMembers: "nonsense" },
+  { newMembers: "invalid" },
   { newMembers: "server.x=a:1:2" },
   { newMembers: "server.1=a:1" },
   { newMembers: "server.1=a:1:1" },
@@ -74,7 +75,7 @@ async function answers(kind, { servers, standaloneEnabled }) {
         const client = await until("a session", () => RawClient.connect({ port, timeOut: 10_000 }));
         if (user) await client.ask("auth", { scheme: "digest", auth: user });
         const answer = await client.call("reconfig", request).catch(() => ({ err: "a closed connection" }));
-        seen.set(`${user ? "super" : "stranger"} ${text(request)}`, answer.err);
+        seen.set(`${user ? "super" : "anonymous"} ${text(request)}`, answer.err);
         await client.close();
       }
     }
@@ -85,9 +86,7 @@ async function answers(kind, { servers, standaloneEnabled }) {
   return seen;
 }
 
-export async function refusals() {
-  const startedAt = performance.now();
-  const result = { ok: [], failures: [], seconds: 0 };
+export async function refusals(t) {
   for (const given of [
     { servers: 1, standaloneEnabled: false },
     { servers: 2, standaloneEnabled: true },
@@ -95,10 +94,7 @@ export async function refusals() {
     const [theirs, ours] = [await answers("apache", given), await answers("vivarium", given)];
     for (const [request, err] of theirs) {
       const title = `${given.servers} servers, ${request}`;
-      if (ours.get(request) === err) result.ok.push(title);
-      else result.failures.push(`${title}: ${ours.get(request)}, Apache's says ${err}`);
+      await t.test(title, () => assert.equal(ours.get(request), err));
     }
   }
-  result.seconds = (performance.now() - startedAt) / 1000;
-  return result;
 }

@@ -2,6 +2,7 @@
 // with the tool's error.
 
 import { join } from "node:path";
+import { connect } from "../../../packages/client/dist/index.js";
 import { javaArgs } from "../lib/apache.mjs";
 import { run } from "../lib/command.mjs";
 import { superUser } from "../lib/dump-tree.mjs";
@@ -45,7 +46,6 @@ async function kazoo(port, { joining = [], leaving = [], members = [] }) {
 }
 
 async function vivarium(port, { joining = [], leaving = [], members = [] }) {
-  const { connect } = await import("../../../packages/client/dist/index.js");
   const zk = await connect(`127.0.0.1:${port}`, { auth: [{ scheme: "digest", auth: superUser }] });
   try {
     return (await zk.reconfig({ joining: joining.join(), leaving: leaving.join(), newMembers: members.join() })).config;

@@ -1,8 +1,9 @@
 // node-zookeeper-client, written in JavaScript. Arguments: host:port (through the proxy), control port, direct host:port.
 
+import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { Checks, Inbox, same } from "../lib/checks.mjs";
+import { Checks, Inbox } from "../lib/checks.mjs";
 import { until } from "../lib/net.mjs";
 import { cacheDir } from "../lib/paths.mjs";
 
@@ -24,7 +25,7 @@ async function refused(code, promise) {
     () => undefined,
     (problem) => problem,
   );
-  same(code, error?.getCode?.());
+  assert.deepEqual(error?.getCode?.(), code);
 }
 
 function connect(to, more = {}) {
@@ -51,14 +52,14 @@ const zk = await connect(address);
 
 await checks.check("create", async () => {
   await removeAll(zk, root);
-  same([root], await ask(zk, "create", root, Buffer.from("root")));
-  same([`${root}/deep/path`], await ask(zk, "mkdirp", `${root}/deep/path`));
+  assert.deepEqual(await ask(zk, "create", root, Buffer.from("root")), [root]);
+  assert.deepEqual(await ask(zk, "mkdirp", `${root}/deep/path`), [`${root}/deep/path`]);
 });
 await checks.check("read and set", async () => {
   const [data, stat] = await ask(zk, "getData", root);
-  same(["root", 0, 4], [data.toString(), stat.version, stat.dataLength]);
+  assert.deepEqual([data.toString(), stat.version, stat.dataLength], ["root", 0, 4]);
   const [changed] = await ask(zk, "setData", root, Buffer.from("two"), 0);
-  same(1, changed.version);
+  assert.deepEqual(changed.version, 1);
   await refused(Exception.BAD_VERSION, ask(zk, "setData", root, Buffer.from("x"), 0));
 });
 await checks.check("errors", async () => {
@@ -66,19 +67,19 @@ await checks.check("errors", async () => {
   await refused(Exception.NO_NODE, ask(zk, "create", `${root}/a/b`));
   await refused(Exception.NO_NODE, ask(zk, "getData", `${root}/none`));
   await refused(Exception.NOT_EMPTY, ask(zk, "remove", root, -1));
-  same([null], await ask(zk, "exists", `${root}/none`));
+  assert.deepEqual(await ask(zk, "exists", `${root}/none`), [null]);
 });
 await checks.check("list", async () => {
   for (const name of ["b", "a", "日本"]) await ask(zk, "create", `${root}/deep/${name}`);
   const [children, stat] = await ask(zk, "getChildren", `${root}/deep`);
-  same(["a", "b", "path", "日本"], children.toSorted());
-  same(4, stat.numChildren);
+  assert.deepEqual(children.toSorted(), ["a", "b", "path", "日本"]);
+  assert.deepEqual(stat.numChildren, 4);
 });
 await checks.check("sequential and ephemeral", async () => {
-  same([`${root}/s-0000000001`], await ask(zk, "create", `${root}/s-`, CreateMode.PERSISTENT_SEQUENTIAL));
+  assert.deepEqual(await ask(zk, "create", `${root}/s-`, CreateMode.PERSISTENT_SEQUENTIAL), [`${root}/s-0000000001`]);
   await ask(zk, "create", `${root}/eph`, CreateMode.EPHEMERAL);
   const [stat] = await ask(zk, "exists", `${root}/eph`);
-  same(zk.getSessionId().toString("hex"), stat.ephemeralOwner.toString("hex"));
+  assert.deepEqual(stat.ephemeralOwner.toString("hex"), zk.getSessionId().toString("hex"));
   await refused(Exception.NO_CHILDREN_FOR_EPHEMERALS, ask(zk, "create", `${root}/eph/x`));
 });
 await checks.check("watches", async () => {
@@ -86,7 +87,7 @@ await checks.check("watches", async () => {
   const path = `${root}/watched`;
   const expect = async (type) => {
     const event = await events.next();
-    same([type, path], [event.type, event.path]);
+    assert.deepEqual([event.type, event.path], [type, path]);
   };
   await ask(zk, "exists", path, events.put);
   await ask(zk, "create", path);
@@ -110,31 +111,31 @@ await checks.check("transaction", async () => {
     .check(`${root}/t`, 1)
     .remove(`${root}/s-0000000001`, -1);
   const [results] = await ask(transaction, "commit");
-  same(4, results.length);
-  same(`${root}/t`, results[0].path);
+  assert.deepEqual(results.length, 4);
+  assert.deepEqual(results[0].path, `${root}/t`);
 });
 await checks.check("transaction refused", async () => {
   const transaction = zk.transaction().create(`${root}/never`).check(`${root}/t`, 99).remove(`${root}/none`, -1);
   await refused(Exception.BAD_VERSION, ask(transaction, "commit"));
-  same([null], await ask(zk, "exists", `${root}/never`));
+  assert.deepEqual(await ask(zk, "exists", `${root}/never`), [null]);
 });
 await checks.check("ACLs", async () => {
   const acls = [new ACL(Permission.ALL, new Id("digest", "erin:oqFNz5bBKj4VJ6iP69QE1bm+dqE="))];
   await ask(zk, "create", `${root}/private`, Buffer.from("p"), acls);
   await refused(Exception.NO_AUTH, ask(zk, "getData", `${root}/private`));
   zk.addAuthInfo("digest", Buffer.from("erin:secret"));
-  same("p", (await ask(zk, "getData", `${root}/private`))[0].toString());
+  assert.deepEqual((await ask(zk, "getData", `${root}/private`))[0].toString(), "p");
   await ask(zk, "create", `${root}/authed`, null, ACL.CREATOR_ALL_ACL);
   const [read] = await ask(zk, "getACL", `${root}/authed`);
-  same("digest", read[0].id.scheme);
+  assert.deepEqual(read[0].id.scheme, "digest");
   const [stat] = await ask(zk, "setACL", `${root}/t`, ACL.READ_ACL_UNSAFE, 0);
-  same(1, stat.aversion);
+  assert.deepEqual(stat.aversion, 1);
   await refused(Exception.NO_AUTH, ask(zk, "setData", `${root}/t`, Buffer.from("x"), -1));
 });
 await checks.check("500 pipelined writes", async () => {
   await ask(zk, "create", `${root}/many`);
   const all = Array.from({ length: 500 }, (_, i) => ask(zk, "setData", `${root}/many`, Buffer.from(String(i)), i));
-  same(500, (await Promise.all(all)).at(-1)[0].version);
+  assert.deepEqual((await Promise.all(all)).at(-1)[0].version, 500);
 });
 await checks.check("reconnect with the same session", async () => {
   const id = zk.getSessionId().toString("hex");
@@ -144,11 +145,11 @@ await checks.check("reconnect with the same session", async () => {
   await checks.proxy("cut");
   await awaitState(zk, State.DISCONNECTED);
   await awaitState(zk, State.SYNC_CONNECTED);
-  same(id, zk.getSessionId().toString("hex"));
-  same(id, (await ask(zk, "exists", `${root}/eph`))[0].ephemeralOwner.toString("hex"));
-  same("p", (await ask(zk, "getData", `${root}/private`))[0].toString());
+  assert.deepEqual(zk.getSessionId().toString("hex"), id);
+  assert.deepEqual((await ask(zk, "exists", `${root}/eph`))[0].ephemeralOwner.toString("hex"), id);
+  assert.deepEqual((await ask(zk, "getData", `${root}/private`))[0].toString(), "p");
   await ask(zk, "create", `${root}/after-cut`);
-  same(Event.NODE_CREATED, (await events.next()).type);
+  assert.deepEqual((await events.next()).type, Event.NODE_CREATED);
 });
 await checks.check("close removes ephemerals", async () => {
   const other = await connect(address);
@@ -156,7 +157,7 @@ await checks.check("close removes ephemerals", async () => {
   const events = new Inbox();
   await ask(zk, "exists", `${root}/closing`, events.put);
   other.close();
-  same(Event.NODE_DELETED, (await events.next()).type);
+  assert.deepEqual((await events.next()).type, Event.NODE_DELETED);
 });
 await checks.check("expired session", async () => {
   const brief = await connect(address, { sessionTimeout: 1000 });

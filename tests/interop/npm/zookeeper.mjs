@@ -1,8 +1,9 @@
 // The npm package `zookeeper`: the C client as a native addon. Arguments as for node-zookeeper-client.mjs.
 
+import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { Checks, Inbox, same } from "../lib/checks.mjs";
+import { Checks, Inbox } from "../lib/checks.mjs";
 import { until } from "../lib/net.mjs";
 import { cacheDir } from "../lib/paths.mjs";
 
@@ -30,7 +31,7 @@ async function refused(code, promise) {
     (problem) => problem,
   );
   // This package reports the error code only in the message: "-101 no node".
-  same(code, Number.parseInt(error?.message, 10));
+  assert.deepEqual(Number.parseInt(error?.message, 10), code);
 }
 
 const create = (client, path, data = "", flags = 0) => client.create(path, data, flags);
@@ -50,12 +51,12 @@ const zk = await connect(address);
 
 await checks.check("create", async () => {
   await removeAll(zk, root);
-  same(root, await create(zk, root, "root"));
+  assert.deepEqual(await create(zk, root, "root"), root);
 });
 await checks.check("read and set", async () => {
   const [stat, data] = await zk.get(root, false);
-  same(["root", 0, 4], [data.toString(), stat.version, stat.dataLength]);
-  same(1, (await zk.set(root, "two", 0)).version);
+  assert.deepEqual([data.toString(), stat.version, stat.dataLength], ["root", 0, 4]);
+  assert.deepEqual((await zk.set(root, "two", 0)).version, 1);
   await refused(constants.ZBADVERSION, zk.set(root, "x", 0));
 });
 await checks.check("errors", async () => {
@@ -66,16 +67,16 @@ await checks.check("errors", async () => {
 });
 await checks.check("list", async () => {
   for (const name of ["b", "a", "日本"]) await create(zk, `${root}/${name}`);
-  same(["a", "b", "日本"], (await zk.get_children(root, false)).toSorted());
+  assert.deepEqual((await zk.get_children(root, false)).toSorted(), ["a", "b", "日本"]);
   const [, stat] = await zk.get_children2(root, false);
-  same(3, stat.numChildren);
+  assert.deepEqual(stat.numChildren, 3);
   await refused(constants.ZNOTEMPTY, zk.delete_(root, -1));
 });
 await checks.check("sequential, ephemeral, container", async () => {
-  same(`${root}/s-0000000003`, await create(zk, `${root}/s-`, "", constants.ZOO_SEQUENCE));
+  assert.deepEqual(await create(zk, `${root}/s-`, "", constants.ZOO_SEQUENCE), `${root}/s-0000000003`);
   await create(zk, `${root}/eph`, "", constants.ZOO_EPHEMERAL);
   const stat = await zk.exists(`${root}/eph`, false);
-  same(zk.client_id, stat.ephemeralOwner);
+  assert.deepEqual(stat.ephemeralOwner, zk.client_id);
   await create(zk, `${root}/container`, "", constants.ZOO_CONTAINER);
 });
 await checks.check("watches", async () => {
@@ -84,24 +85,24 @@ await checks.check("watches", async () => {
   const watch = (type, _state, at) => events.put([type, at]);
   await refused(constants.ZNONODE, zk.w_exists(path, watch));
   await create(zk, path);
-  same([constants.ZOO_CREATED_EVENT, path], await events.next());
+  assert.deepEqual(await events.next(), [constants.ZOO_CREATED_EVENT, path]);
   await zk.w_get(path, watch);
   await zk.set(path, "x", -1);
-  same([constants.ZOO_CHANGED_EVENT, path], await events.next());
+  assert.deepEqual(await events.next(), [constants.ZOO_CHANGED_EVENT, path]);
   await zk.w_get_children(path, watch);
   await create(zk, `${path}/child`);
-  same([constants.ZOO_CHILD_EVENT, path], await events.next());
+  assert.deepEqual(await events.next(), [constants.ZOO_CHILD_EVENT, path]);
   await zk.delete_(`${path}/child`, -1);
   await zk.w_exists(path, watch);
   await zk.delete_(path, -1);
-  same([constants.ZOO_DELETED_EVENT, path], await events.next());
+  assert.deepEqual(await events.next(), [constants.ZOO_DELETED_EVENT, path]);
 });
 await checks.check("ACLs", async () => {
   await create(zk, `${root}/readable`);
   await zk.set_acl(`${root}/readable`, 0, [{ perm: constants.ZOO_PERM_READ, scheme: "world", auth: "anyone" }]);
   await refused(constants.ZNOAUTH, zk.set(`${root}/readable`, "x", -1));
   const acl = (await zk.get_acl(`${root}/readable`)).flat();
-  same("world", acl.find((each) => each.scheme !== undefined)?.scheme);
+  assert.deepEqual(acl.find((each) => each.scheme !== undefined)?.scheme, "world");
 });
 await checks.check("reconnect with the same session", async () => {
   const id = zk.client_id;
@@ -113,10 +114,10 @@ await checks.check("reconnect with the same session", async () => {
   zk.connections.clear();
   await checks.proxy("cut");
   await zk.connections.next();
-  same(id, zk.client_id);
-  same(id, (await zk.exists(`${root}/eph`, false)).ephemeralOwner);
+  assert.deepEqual(zk.client_id, id);
+  assert.deepEqual((await zk.exists(`${root}/eph`, false)).ephemeralOwner, id);
   await create(zk, `${root}/after-cut`);
-  same(constants.ZOO_CREATED_EVENT, await events.next());
+  assert.deepEqual(await events.next(), constants.ZOO_CREATED_EVENT);
 });
 await checks.check("expired session", async () => {
   const brief = await connect(address, { timeout: 1000 });

@@ -4,6 +4,8 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { connect } from "../../../packages/client/dist/index.js";
+import { notHere } from "../../../packages/server/dist/metrics/not-here.js";
 import { startApache } from "../lib/apache.mjs";
 import { aptSource, must, needPrograms, run } from "../lib/command.mjs";
 import { freePort } from "../lib/net.mjs";
@@ -29,7 +31,6 @@ export function metricsOf(page) {
  * context to Apache: Apache would close the connection.
  */
 async function pageOf(start, dataDir) {
-  const { connect } = await import("../../../packages/client/dist/index.js");
   const port = await freePort();
   const config = {
     "metricsProvider.className": className,
@@ -65,7 +66,6 @@ export async function besideApache(dir) {
     await pageOf(startApache, join(dir, "theirs")),
     await pageOf(startVivarium, join(dir, "ours")),
   ];
-  const { notHere } = await import("../../../packages/server/dist/metrics/not-here.js");
   const excused = notHere.flatMap(({ names }) => names);
   const [wanted, given] = [metricsOf(theirs), metricsOf(ours)];
   assert.ok(wanted.length > 100, "expected Apache to export more than 100 metrics");

@@ -1,35 +1,22 @@
-// What operators put around a server: Prometheus, Apache's monitoring script, systemd, the image, the Helm chart.
+// Tests the integrations that operators use: Prometheus, Apache's monitoring script, systemd, the image and the Helm chart.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { test } from "node:test";
+import { isSelected, long, temporaryDir } from "../lib/suite.mjs";
 import { besideApache, checkZooKeeper } from "./metrics.mjs";
 import { chart, entrypoint, image, unit } from "./packaging.mjs";
 import { alertRules, scraping } from "./prometheus.mjs";
 
-/** Each check gets an empty folder and throws what is wrong; those of `longChecks` run with --long. */
-const partOf = (name, title, checks, longChecks = {}) => ({
-  name,
-  title,
-  async run({ long, against }) {
-    const chosen = Object.entries({ ...checks, ...(long && longChecks) });
-    if (!against.includes("vivarium") || chosen.length === 0) return [];
-    const startedAt = Date.now();
-    const [ok, failures] = [[], []];
-    for (const [what, check] of chosen) {
-      const dir = mkdtempSync(join(tmpdir(), "vivarium-operations-"));
-      await check(dir).then(
-        () => ok.push(what),
-        ({ message }) => failures.push(`${what}: ${message}`),
-      );
-      rmSync(dir, { recursive: true, force: true });
-    }
-    return [{ title, results: { vivarium: { ok, failures, seconds: (Date.now() - startedAt) / 1000 } } }];
-  },
-});
+if (isSelected("monitoring")) {
+  test("the Prometheus metrics match Apache's", (t) => besideApache(temporaryDir(t)));
+  test("Apache's check_zookeeper.py works", (t) => checkZooKeeper(temporaryDir(t)));
+  test("each alert rule fires for its condition", (t) => alertRules(temporaryDir(t)));
+  if (long) test("Prometheus scrapes an ensemble and runs the dashboard's queries", (t) => scraping(temporaryDir(t)));
+}
 
-export const operations = [
-  partOf("monitoring", "Prometheus, check_zookeeper.py", { besideApache, checkZooKeeper, alertRules }, { scraping }),
-  partOf("packaging", "systemd unit, the image's variables, Helm chart", { unit, entrypoint }, { chart }),
-  partOf("image", "the Dockerfile, built and run", {}, { image }),
-];
+if (isSelected("packaging")) {
+  test("the systemd unit is valid", () => unit());
+  test("the image's entry point starts an ensemble", (t) => entrypoint(temporaryDir(t)));
+  if (long) test("the Helm chart renders valid resources", (t) => chart(temporaryDir(t)));
+}
+
+if (isSelected("image")) test("the Dockerfile builds a working image", (t) => image(temporaryDir(t)));

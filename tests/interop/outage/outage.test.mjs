@@ -4,23 +4,23 @@
 //
 // Each client program prints "ready" and waits for a line on stdin. It then prints `kept <timeoutMs> <sessions out of
 // 20>`.
+import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { test } from "node:test";
 import { clients } from "../clients.mjs";
-import { javaArgs, startApache } from "../lib/apache.mjs";
-import { must } from "../lib/command.mjs";
+import { javaArgs } from "../lib/apache.mjs";
 import { sleep } from "../lib/net.mjs";
-import { cached, interopDir, repoDir } from "../lib/paths.mjs";
+import { cached, interopDir } from "../lib/paths.mjs";
 import { startProxy } from "../lib/proxy.mjs";
-import { startVivarium } from "../lib/vivarium.mjs";
+import { against, servers } from "../lib/suite.mjs";
 
 const TIMEOUTS_MS = [4000, 8000, 10_000];
 const AWAY = 0.6;
 const SESSIONS = 20;
-const servers = { apache: startApache, vivarium: startVivarium };
 
 const programs = {
   "@vivarium/client": async () => [process.execPath, [join(interopDir, "outage", "sessions-vivarium.mjs")]],
@@ -36,7 +36,6 @@ const programs = {
 
 /** A running client program, with one proxy per session timeout. */
 class Sufferer {
-  kept = {};
   #child;
   #proxies;
   #lines = [];
@@ -109,30 +108,17 @@ async function runAgainst(kind) {
   }
 }
 
-const isWhole = ({ kept }) => kept === SESSIONS;
-const text = ({ timeoutMs, kept }) => `${kept} of ${SESSIONS} sessions of ${timeoutMs} ms kept`;
+const summary = ({ timeoutMs, kept }) => `${kept} of ${SESSIONS} sessions of ${timeoutMs} ms kept`;
 
-/** The row of the table that `run.mjs` prints. Only our own client is judged; what the others keep is told beside it. */
-export const outage = {
-  name: "outage",
-  async run({ against }) {
-    await must("npx", ["tsc", "-b", join(repoDir, "packages", "client")], { cwd: repoDir });
+for (const kind of against) {
+  test(`@vivarium/client keeps its sessions through an outage of ${kind}`, async (t) => {
     for (const { name, prepare } of clients) if (["java", "kazoo"].includes(name)) await prepare();
-    const results = {};
-    for (const kind of against) {
-      const startedAt = Date.now();
-      const answers = await runAgainst(kind);
-      for (const [at, title] of Object.keys(programs).entries()) {
-        console.log(`all servers away, ${title} against ${kind}: ${answers[at].map(text).join(", ")}`);
-      }
-      const [ours] = answers;
-      const seconds = (Date.now() - startedAt) / 1000;
-      results[kind] = {
-        ok: ours.filter(isWhole).map(text),
-        failures: ours.filter((each) => !isWhole(each)).map(text),
-        seconds,
-      };
-    }
-    return [{ title: "@vivarium/client (all servers away)", results }];
-  },
-};
+    const results = await runAgainst(kind);
+    // The other clients' results are reported only for comparison.
+    for (const [at, title] of Object.keys(programs).entries())
+      t.diagnostic(`${title}: ${results[at].map(summary).join(", ")}`);
+    const [ours] = results;
+    for (const { timeoutMs, kept } of ours)
+      await t.test(`session timeout ${timeoutMs} ms`, () => assert.equal(kept, SESSIONS));
+  });
+}

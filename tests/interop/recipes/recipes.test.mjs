@@ -2,15 +2,14 @@
 // in both orders, and each side must see the other's group members and services.
 
 import { rmSync } from "node:fs";
-import { join } from "node:path";
-import { startApache } from "../lib/apache.mjs";
+import { test } from "node:test";
+import { connect, text } from "../../../packages/client/dist/index.js";
+import * as recipes from "../../../packages/recipes/dist/index.js";
+import { recipePartners } from "../clients.mjs";
 import { sleep } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { startVivarium } from "../lib/vivarium.mjs";
+import { against, servers, step } from "../lib/suite.mjs";
 import { Partner } from "./partner.mjs";
 import { passValues } from "./values.mjs";
-
-const servers = { apache: startApache, vivarium: startVivarium };
 
 /** How long the second contender is observed, to confirm that it is blocked. */
 const WAIT_MS = 300;
@@ -93,7 +92,7 @@ async function exclude(first, second) {
 const meetings = { curator: ["member", "service"], kazoo: ["member"], go: [] };
 
 /** Vivarium registers as "ours" and the partner as "theirs". Each side must see both. */
-async function meet(recipe, { format, partner, zk, recipes }) {
+async function meet(recipe, { format, partner, zk }) {
   const path = `/${format}/${recipe}`;
   const group = new recipes.Group(zk, path, { format });
   const discovery = new recipes.Discovery(zk, path);
@@ -109,83 +108,46 @@ async function meet(recipe, { format, partner, zk, recipes }) {
   const seenByThem = await partner.see(recipe, path);
   await Promise.all([partner.give(), own.close(), cache.close()]);
   for (const names of [seen, seenByThem]) {
-    if (names.sort().join(" ") !== "ours theirs") throw new Error(`Vivarium sees ${seen}, the partner sees ${seenByThem}`);
+    if (names.sort().join(" ") !== "ours theirs")
+      throw new Error(`Vivarium sees ${seen}, the partner sees ${seenByThem}`);
   }
 }
 
-async function play({ format, partner, zk, recipes }) {
+async function testExclusion(t, { format, partner, zk }) {
   const take = ours(recipes);
-  const ok = [];
-  const failures = [];
-  for (const recipe of meetings[format]) {
-    await meet(recipe, { format, partner, zk, recipes }).then(
-      () => ok.push(`${recipe}: we see ${format}'s, and are seen`),
-      (error) => failures.push(`${recipe} of ${format}: ${error.message}`),
-    );
-  }
   for (const [own, theirs] of matches[format]) {
     const path = `/${format}/${own}-${theirs}`;
-    const we = () => take[own](zk, path, format);
-    const they = async () => {
+    const acquireOurs = () => take[own](zk, path, format);
+    const acquireTheirs = async () => {
       await partner.take(theirs, path);
       return () => partner.give();
     };
-    for (const [order, first, second] of [
-      ["ours first", we, they],
-      ["theirs first", they, we],
-    ]) {
-      // Whoever comes before there is a barrier passes.
-      if ((first === we ? own : theirs) === "passage") continue;
-      const name = `${own} and ${format}'s ${theirs}, ${order}`;
-      await exclude(first, second).then(
-        () => ok.push(name),
-        (error) => failures.push(`${name}: ${error.message}`),
-      );
-      if (failures.length > 0) return { ok, failures };
-    }
-  }
-  return { ok, failures };
-}
-
-/** One format on one server. @param {(address: string) => Promise<{file: string, args: string[]}>} command */
-async function runOne(format, command, serverName) {
-  const startedAt = Date.now();
-  const { connect, text } = await import(join(repoDir, "packages", "client", "dist", "index.js"));
-  const recipes = await import(join(repoDir, "packages", "recipes", "dist", "index.js"));
-  const server = await servers[serverName]({ config: { tickTime: 500 } });
-  const partner = new Partner(await command(server.hostPort));
-  const zk = await connect(server.hostPort, { sessionTimeoutMs: 8000 });
-  try {
-    const { ok, failures } = await play({ format, partner, zk, recipes });
-    if (failures.length === 0) ok.push(...(await passValues({ format, partner, zk, recipes, codec: text })));
-    return { ok, failures, seconds: (Date.now() - startedAt) / 1000 };
-  } finally {
-    await partner.stop();
-    await zk.close();
-    await server.stop();
-    rmSync(server.dataDir, { recursive: true, force: true });
+    // "passage" waits at a barrier. It cannot go first, because it does not block until the barrier is set.
+    const title = `${own} and ${format}'s ${theirs}`;
+    if (own !== "passage") await step(t, `${title}, Vivarium first`, () => exclude(acquireOurs, acquireTheirs));
+    if (theirs !== "passage") await step(t, `${title}, ${format} first`, () => exclude(acquireTheirs, acquireOurs));
   }
 }
 
-/** The rows of the table that `run.mjs` prints: a format each. */
-export const recipes = {
-  name: "recipes",
-  /** @param {{against: string[], partners: Record<string, {prepare: () => Promise<void>, command: (address: string) => any}>}} options */
-  async run({ against, partners, verbose = false }) {
-    const rows = [];
-    for (const [format, { prepare, command }] of Object.entries(partners)) {
+for (const [format, { prepare, command }] of Object.entries(recipePartners)) {
+  for (const kind of against) {
+    test(`recipes interoperate with ${format}'s against ${kind}`, async (t) => {
       await prepare();
-      const results = {};
-      for (const name of against) {
-        results[name] = await runOne(format, command, name).catch((error) => ({
-          ok: [],
-          failures: [String(error.stack)],
-          seconds: 0,
-        }));
-        if (verbose) for (const line of results[name].ok) console.log(`ok ${name}: ${line}`);
+      const server = await servers[kind]({ config: { tickTime: 500 } });
+      const partner = new Partner(await command(server.hostPort));
+      const zk = await connect(server.hostPort, { sessionTimeoutMs: 8000 });
+      try {
+        for (const recipe of meetings[format]) {
+          await step(t, `each side sees the other's ${recipe}`, () => meet(recipe, { format, partner, zk }));
+        }
+        await testExclusion(t, { format, partner, zk });
+        await passValues(t, { format, partner, zk, recipes, codec: text });
+      } finally {
+        await partner.stop();
+        await zk.close();
+        await server.stop();
+        rmSync(server.dataDir, { recursive: true, force: true });
       }
-      rows.push({ title: `recipes beside ${format}'s`, results });
-    }
-    return rows;
-  },
-};
+    });
+  }
+}

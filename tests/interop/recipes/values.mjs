@@ -1,5 +1,8 @@
 // Passes values between Vivarium and a partner through shared queues and counters, in both directions.
 
+import assert from "node:assert/strict";
+import { step } from "../lib/suite.mjs";
+
 /** How long to wait for a value. */
 const TIMEOUT_MS = 10_000;
 
@@ -38,22 +41,17 @@ const passed = {
   go: [],
 };
 
-/** @returns {Promise<string[]>} what went well; throws at the first that did not */
-export async function passValues({ format, partner, zk, recipes, codec }) {
-  const ok = [];
+/** Runs one subtest per queue or counter that the partner supports. */
+export async function passValues(t, { format, partner, zk, recipes, codec }) {
   for (const name of passed[format]) {
     const path = `/${format}-values/${name}`;
     const own = ours[name]({ zk, path, options: { format, codec }, recipes });
     const isCounter = name === "long" || name === "count";
-    const expect = async (step, getting, value) => {
-      const found = await getting;
-      if (found !== value) throw new Error(`${name}: ${step}: "${found}" instead of "${value}"`);
-      ok.push(`${name} and ${format}'s, ${step}`);
-    };
-    await own.put("5");
-    await expect("ours first", partner.get(name, path), "5");
-    await partner.put(name, path, "3");
-    await expect("theirs first", own.get(), isCounter ? "8" : "3");
+    await step(t, `${name} values pass to and from ${format}`, async () => {
+      await own.put("5");
+      assert.equal(await partner.get(name, path), "5");
+      await partner.put(name, path, "3");
+      assert.equal(await own.get(), isCounter ? "8" : "3");
+    });
   }
-  return ok;
 }

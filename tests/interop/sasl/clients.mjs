@@ -3,11 +3,17 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import {
+  AuthFailedError,
+  CREATOR_ALL_ACL,
+  connect,
+  SessionClosedRequireSaslAuthError,
+} from "../../../packages/client/dist/index.js";
 import { secureC } from "../c/secure.mjs";
 import { clients } from "../clients.mjs";
 import { javaArgs } from "../lib/apache.mjs";
 import { must, needFiles } from "../lib/command.mjs";
-import { cached, interopDir, repoDir } from "../lib/paths.mjs";
+import { cached, interopDir } from "../lib/paths.mjs";
 import { Shell, zkCliConnected } from "../lib/shell.mjs";
 
 /**
@@ -110,9 +116,6 @@ const ours = {
   title: "@vivarium/client",
   can: () => true,
   async owner({ address, path }, login) {
-    const { connect, CREATOR_ALL_ACL, AuthFailedError, SessionClosedRequireSaslAuthError } = await import(
-      join(repoDir, "packages", "client", "dist", "index.js")
-    );
     const sasl = login !== undefined && "keyTab" in login ? { ...login, mechanism: "GSSAPI" } : login;
     const by = login?.token === undefined ? { sasl } : { auth: [{ scheme: "token", auth: login.token }] };
     const options = { connectTimeoutMs: 5000, ...(login === undefined ? {} : by) };

@@ -4,9 +4,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "../../../packages/client/dist/index.js";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { sleep, until } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
 import { REALM } from "./kdc.mjs";
 
 const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule required";
@@ -37,7 +37,6 @@ const kinds = {
 
 /** Writes one node through any server that has a quorum. */
 async function write(ensemble) {
-  const { connect } = await import(join(repoDir, "packages", "client", "dist", "index.js"));
   const zk = await connect(ensemble.connectString, { connectTimeoutMs: 30_000 });
   try {
     await until("a write", () => zk.create("/n-", "", { mode: 2 }));
@@ -97,17 +96,8 @@ function checks(kdc, keyTab) {
   return all;
 }
 
-/** One cell of the table. */
-export async function runEnsembles(kdc, only = "") {
-  const startedAt = Date.now();
-  const result = { ok: [], failures: [], seconds: 0 };
+/** Runs each ensemble as a subtest. */
+export async function runEnsembles(t, kdc) {
   const keyTab = await kdc.keyTab(principal);
-  for (const [title, check] of Object.entries(checks(kdc, keyTab)).filter(([name]) => name.includes(only))) {
-    await check().then(
-      () => result.ok.push(title),
-      (error) => result.failures.push(`${title}: ${error.message.slice(0, 3000)}`),
-    );
-  }
-  result.seconds = (Date.now() - startedAt) / 1000;
-  return result;
+  for (const [title, action] of Object.entries(checks(kdc, keyTab))) await t.test(title, action);
 }

@@ -2,13 +2,14 @@
 // the setting that allows it. The other SASL tests run with zookeeper.fips-mode=false.
 
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { test } from "node:test";
+import { connect } from "../../../packages/client/dist/index.js";
 import { startApache } from "../lib/apache.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { until } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
+import { temporaryDir } from "../lib/suite.mjs";
 
 const ADVICE = /zookeeper\.fips-mode=false/;
 const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule required";
@@ -17,7 +18,6 @@ QuorumServer { ${digestModule} user_zk="secret"; };
 QuorumLearner { ${digestModule} username="zk" password="secret"; };`;
 
 async function clientIsTold({ dir, properties }, more) {
-  const { connect } = await import(join(repoDir, "packages", "client", "dist", "index.js"));
   const server = await startApache({
     dataDir: mkdtempSync(join(dir, "data-")),
     properties: {
@@ -47,9 +47,11 @@ async function memberIsTold({ dir, properties }, ours) {
   try {
     for (const member of ensemble.members) await member.start({ wait: false });
     const { process } = ensemble.member(ours);
-    await until("the advice in Vivarium's log", () => ADVICE.test(process.output), { timeoutMs: 60_000 }).catch((error) => {
-      throw new Error(`${error.message}: ${process.output.slice(-1500)}`);
-    });
+    await until("the advice in Vivarium's log", () => ADVICE.test(process.output), { timeoutMs: 60_000 }).catch(
+      (error) => {
+        throw new Error(`${error.message}: ${process.output.slice(-1500)}`);
+      },
+    );
   } finally {
     await ensemble.kill();
   }
@@ -57,29 +59,19 @@ async function memberIsTold({ dir, properties }, ours) {
 
 const checks = {
   "the client names the setting": (setup) => clientIsTold(setup, {}),
-  "the client names the setting when SASL is required": (setup) => clientIsTold(setup, { "zookeeper.sessionRequireClientSASLAuth": true }),
+  "the client names the setting when SASL is required": (setup) =>
+    clientIsTold(setup, { "zookeeper.sessionRequireClientSASLAuth": true }),
   "the client names the setting when failed logins are allowed": (setup) =>
     clientIsTold(setup, { "zookeeper.allowSaslFailedClients": true }),
   "the server names the setting when it connects to Apache": (setup) => memberIsTold(setup, 2),
   "the server names the setting when Apache connects to it": (setup) => memberIsTold(setup, 1),
 };
 
-export const fips = {
-  name: "fips",
-  async run() {
-    const startedAt = Date.now();
-    const result = { ok: [], failures: [], seconds: 0 };
-    const dir = mkdtempSync(join(tmpdir(), "interop-fips-"));
+for (const [title, action] of Object.entries(checks)) {
+  test(title, (t) => {
+    const dir = temporaryDir(t);
     const file = join(dir, "jaas.conf");
     writeFileSync(file, jaas);
-    for (const [title, check] of Object.entries(checks)) {
-      await check({ dir, properties: { "java.security.auth.login.config": file } }).then(
-        () => result.ok.push(title),
-        (error) => result.failures.push(`${title}: ${error.message}`),
-      );
-    }
-    rmSync(dir, { recursive: true, force: true });
-    result.seconds = (Date.now() - startedAt) / 1000;
-    return [{ title: "DIGEST-MD5 against Apache in FIPS mode", results: { vivarium: result } }];
-  },
-};
+    return action({ dir, properties: { "java.security.auth.login.config": file } });
+  });
+}

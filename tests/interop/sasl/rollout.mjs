@@ -1,9 +1,9 @@
 // Tests the procedure in docs/security.md that enables SASL quorum authentication with rolling restarts under load.
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ran, Trial } from "../ensembles/scenario.mjs";
+import { Trial } from "../ensembles/scenario.mjs";
+import { temporaryDir } from "../lib/suite.mjs";
 
 const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 
@@ -22,22 +22,22 @@ const rounds = {
 export const movingToSasl = {
   title: "SASL between servers is enabled by rolling restarts",
   async run(options) {
-    const dir = mkdtempSync(join(tmpdir(), "interop-moving-"));
+    const dir = temporaryDir(options.t);
     const file = join(dir, "jaas.conf");
     writeFileSync(file, jaas);
     const properties = { "java.security.auth.login.config": file, "zookeeper.fips-mode": false };
     const trial = new Trial({ kinds: ["vivarium", "vivarium", "apache"], properties, ...options });
-    const result = await ran(trial, async () => {
+    await trial.run(async () => {
       await trial.begin([1, 2, 3], ["vivarium", "kazoo"]);
       for (const [title, settings] of Object.entries(rounds)) {
         await trial.step(title, () => trial.restartAll(settings));
         if (title !== "servers require SASL") continue;
         for (const kind of ["apache", "vivarium"]) {
-          await trial.step(`with SASL required, led by ${kind}`, () => trial.lead(kind).then(() => trial.moveSession()));
+          await trial.step(`with SASL required, led by ${kind}`, () =>
+            trial.lead(kind).then(() => trial.moveSession()),
+          );
         }
       }
     });
-    rmSync(dir, { recursive: true, force: true });
-    return result;
   },
 };

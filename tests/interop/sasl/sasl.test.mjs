@@ -1,20 +1,19 @@
 // Tests SASL with each client (zkCli, C, kazoo, @vivarium/client), mechanism and server. A client must get the same
 // identity, or the same rejection, from Apache and from Vivarium.
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { test } from "node:test";
 import { prepareSecureC } from "../c/secure.mjs";
 import { prepareLoad } from "../ensembles/load.mjs";
-import { startApache } from "../lib/apache.mjs";
-import { startVivarium } from "../lib/vivarium.mjs";
+import { against, servers, temporaryDir, verbose } from "../lib/suite.mjs";
+import { everybody, prepareKazoo } from "./clients.mjs";
 import { runEnsembles } from "./ensemble.mjs";
 import { REALM, startKdc } from "./kdc.mjs";
 import { movingToSasl } from "./rollout.mjs";
 import { makeTokens } from "./tokens.mjs";
-import { everybody, prepareKazoo } from "./clients.mjs";
 
-const servers = { apache: startApache, vivarium: startVivarium };
 const bob = { user: "bob", password: "bob's secret" };
 const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 
@@ -37,7 +36,7 @@ function stages({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
           title: "SCRAM-SHA-256",
           login: { ...bob, mechanism: "SCRAM-SHA-256" },
           expected: "sasl:bob",
-          against: ["vivarium"],
+          only: "vivarium",
         },
       ],
     },
@@ -65,7 +64,7 @@ function stages({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
     {
       jaas: users,
       properties: tokens.settings,
-      against: ["vivarium"],
+      only: "vivarium",
       logins: [
         { title: "a bearer token", login: { token: tokens.good }, expected: "token:bob" },
         { title: "an expired token", login: { token: tokens.expired }, expected: "refused" },
@@ -76,7 +75,7 @@ function stages({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
 }
 
 /** Starts a server with one configuration, and tries each of its logins with every client that supports it. */
-async function runStage(stage, { name, dir, kdc, results }) {
+async function runStage(t, stage, { name, dir, kdc }) {
   const jaas = join(dir, "server.jaas");
   writeFileSync(jaas, stage.jaas);
   const properties = {
@@ -87,15 +86,12 @@ async function runStage(stage, { name, dir, kdc, results }) {
   };
   const server = await servers[name]({ config: { tickTime: 500 }, properties, env: kdc.env });
   try {
-    for (const { title, login, expected, against = ["apache", "vivarium"] } of stage.logins) {
-      if (!against.includes(name)) continue;
+    for (const { title, login, expected, only = name } of stage.logins) {
+      if (only !== name) continue;
       for (const who of everybody.filter(({ can }) => can(login))) {
         const path = `/${Math.random().toString(36).slice(2)}`;
         const target = { address: server.hostPort.replace("127.0.0.1", "localhost"), path, dir, krb5: kdc.config };
-        const owner = await who.owner(target, login).catch((error) => error.message);
-        const { ok, failures } = results.get(who)[name];
-        if (owner === expected) ok.push(title);
-        else failures.push(`${title}: ${owner}, not ${expected}`);
+        await t.test(`${who.title}: ${title}`, async () => assert.equal(await who.owner(target, login), expected));
       }
     }
   } finally {
@@ -104,46 +100,44 @@ async function runStage(stage, { name, dir, kdc, results }) {
   }
 }
 
-export const sasl = {
-  name: "sasl",
-  title: "SASL",
-  async run({ against, verbose = false }) {
-    await prepareKazoo();
-    await prepareSecureC();
-    const dir = mkdtempSync(join(tmpdir(), "interop-sasl-"));
-    const kdc = await startKdc(dir);
-    // Our own client, in this process, asks the same realm.
-    process.env.KRB5_CONFIG = kdc.config;
-    const fresh = () => ({ ok: [], failures: [], seconds: 0 });
-    let ensembles;
-    const results = new Map(everybody.map((who) => [who, Object.fromEntries(against.map((name) => [name, fresh()]))]));
-    try {
-      const keys = {
-        tokens: makeTokens(join(dir, "jwks.json")),
-        clientKeyTab: await kdc.keyTab("bob"),
-        oldKeyTab: await kdc.keyTab("zookeeper/localhost", "old"),
-        serverKeyTab: await kdc.keyTab("zookeeper/localhost"),
-      };
-      for (const name of against) {
-        const startedAt = Date.now();
+/** Runs an action with a fresh Kerberos realm. */
+async function withKdc(t, action) {
+  // This also installs the Kerberos libraries that the servers and clients need.
+  await prepareKazoo();
+  await prepareSecureC();
+  const dir = temporaryDir(t);
+  const kdc = await startKdc(dir);
+  // @vivarium/client runs in this process, and must use the same realm.
+  process.env.KRB5_CONFIG = kdc.config;
+  try {
+    await action({ dir, kdc });
+  } finally {
+    kdc.stop();
+  }
+}
+
+test(`clients authenticate against ${against.join(" and ")}`, (t) =>
+  withKdc(t, async ({ dir, kdc }) => {
+    const keys = {
+      tokens: makeTokens(join(dir, "jwks.json")),
+      clientKeyTab: await kdc.keyTab("bob"),
+      oldKeyTab: await kdc.keyTab("zookeeper/localhost", "old"),
+      serverKeyTab: await kdc.keyTab("zookeeper/localhost"),
+    };
+    for (const name of against) {
+      await t.test(name, async (subtest) => {
         for (const stage of stages(keys)) {
-          if (stage.against?.includes(name) ?? true) await runStage(stage, { name, dir, kdc, results });
+          if ((stage.only ?? name) === name) await runStage(subtest, stage, { name, dir, kdc });
         }
-        const seconds = (Date.now() - startedAt) / 1000;
-        for (const each of results.values()) each[name].seconds = seconds;
-      }
-      if (against.includes("vivarium")) ensembles = await runEnsembles(kdc);
-    } finally {
-      kdc.stop();
-      rmSync(dir, { recursive: true, force: true });
+      });
     }
-    const rows = [...results].map(([{ title }, each]) => ({ title: `SASL: ${title}`, results: each }));
-    if (ensembles !== undefined) rows.push({ title: "SASL: mixed ensembles", results: { vivarium: ensembles } });
-    if (against.includes("vivarium")) {
-      await prepareLoad();
-      rows.push({ title: movingToSasl.title, results: { vivarium: await movingToSasl.run({ verbose }) } });
-    }
-    if (verbose) console.log(JSON.stringify(rows, null, 1));
-    return rows;
-  },
-};
+  }));
+
+if (against.includes("vivarium")) {
+  test("servers in mixed ensembles authenticate to each other", (t) => withKdc(t, ({ kdc }) => runEnsembles(t, kdc)));
+
+  test(movingToSasl.title, async (t) => {
+    await prepareLoad();
+    await movingToSasl.run({ t, verbose });
+  });
+}

@@ -1,17 +1,17 @@
 // Compares `vivarium shell` with zkCli and zk-shell. The same commands are typed into both shells, and their output is
 // compared. Timestamps, zxids and session IDs are replaced by placeholders.
 
+import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { javaArgs, startApache } from "../lib/apache.mjs";
+import { test } from "node:test";
+import { javaArgs } from "../lib/apache.mjs";
 import { run } from "../lib/command.mjs";
 import { repoDir } from "../lib/paths.mjs";
-import { startVivarium } from "../lib/vivarium.mjs";
+import { against, servers } from "../lib/suite.mjs";
 import { everythingProperties } from "../lib/write-everything.mjs";
 import { besideZkShell } from "./zk-shell.mjs";
 import { lines } from "./zkcli-lines.mjs";
-
-const servers = { apache: startApache, vivarium: startVivarium };
 
 /** Commands typed after each line. Their output separates the results on stdout and stderr. */
 const MARK = {
@@ -74,58 +74,31 @@ function withoutIds(text) {
     .replace(/(time = )\w{3} \w{3} \d\d [\d:]{8} \w+ \d{4}/g, "$1<time>");
 }
 
-async function compare(serverName, verbose) {
-  const startedAt = Date.now();
-  const theirs = await type(zkCli, serverName);
-  const own = await type(ours, serverName);
-  const ok = [];
-  const failures = [];
-  for (const [at, [line, reason]] of lines.entries()) {
-    const [wanted, got] = [JSON.stringify(theirs.answers[at]), JSON.stringify(own.answers[at])];
-    const isSame = wanted === got;
-    if (isSame === (reason === undefined)) ok.push(line);
-    else if (isSame) failures.push(`${line}: the same, though it is said to differ: ${reason}`);
-    else failures.push(`${line}: zkCli ${wanted}, ours ${got}`);
-    if (verbose)
-      console.log(`${isSame ? "same  " : "differ"} ${line}\n       ${wanted}${isSame ? "" : `\n       ${got}`}`);
-  }
-  const [wanted, got] = [JSON.stringify(theirs.events), JSON.stringify(own.events)];
-  if (wanted === got) ok.push("events");
-  else failures.push(`events: zkCli ${wanted}, ours ${got}`);
-  return { ok, failures, seconds: (Date.now() - startedAt) / 1000 };
+/** The outputs must be equal, unless the list of commands gives a reason why they differ. */
+function assertAsListed(own, theirs, reason) {
+  if (reason === undefined) assert.deepEqual(own, theirs);
+  else assert.notDeepEqual(own, theirs, `the output is equal, but is listed as different: ${reason}`);
 }
 
-async function compareWithZkShell(serverName, verbose) {
-  const startedAt = Date.now();
-  const server = await servers[serverName]({ config: { tickTime: 500 }, properties: everythingProperties });
-  const ok = [];
-  const failures = [];
-  try {
-    for (const { line, reason, theirs, own } of await besideZkShell(server)) {
-      const isSame = theirs === own;
-      if (isSame === (reason === undefined)) ok.push(line);
-      else if (isSame) failures.push(`${line}: the same, though it is said to differ: ${reason}`);
-      else failures.push(`${line}: zk-shell ${JSON.stringify(theirs)}, ours ${JSON.stringify(own)}`);
-      if (verbose) console.log(`${isSame ? "same  " : "differ"} ${line}`);
+for (const kind of against) {
+  test(`vivarium shell prints the same as zkCli against ${kind}`, async (t) => {
+    const theirs = await type(zkCli, kind);
+    const own = await type(ours, kind);
+    for (const [at, [line, reason]] of lines.entries()) {
+      await t.test(line, () => assertAsListed(own.answers[at], theirs.answers[at], reason));
     }
-  } finally {
-    await server.stop();
-    rmSync(server.dataDir, { recursive: true, force: true });
-  }
-  return { ok, failures, seconds: (Date.now() - startedAt) / 1000 };
-}
+    await t.test("watch events", () => assert.deepEqual(own.events, theirs.events));
+  });
 
-export const shell = {
-  name: "shell",
-  async run({ against, verbose }) {
-    const [zkCliResults, zkShellResults] = [{}, {}];
-    for (const name of against) {
-      zkCliResults[name] = await compare(name, verbose);
-      zkShellResults[name] = await compareWithZkShell(name, verbose);
+  test(`vivarium shell prints the same as zk-shell against ${kind}`, async (t) => {
+    const server = await servers[kind]({ config: { tickTime: 500 }, properties: everythingProperties });
+    try {
+      for (const { line, reason, theirs, own } of await besideZkShell(server)) {
+        await t.test(line, () => assertAsListed(own, theirs, reason));
+      }
+    } finally {
+      await server.stop();
+      rmSync(server.dataDir, { recursive: true, force: true });
     }
-    return [
-      { title: "vivarium shell beside zkCli", results: zkCliResults },
-      { title: "vivarium shell beside zk-shell", results: zkShellResults },
-    ];
-  },
-};
+  });
+}

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { Jvm } from "./jvm.mjs";
 import { freePorts, SESSION_MS } from "./deployment.mjs";
+import { Jvm } from "./jvm.mjs";
 
 const version = "4.17.2";
 const jvm = new Jvm({ program: "Ledgers", artifacts: [`org.apache.bookkeeper:bookkeeper-server:${version}`] });
@@ -120,13 +120,19 @@ class Bookies {
     const id = await this.#openLedger();
     const [, port] = /:(\d+)/.exec(await ask("where", id));
     await site.kill(`bookie${port}`);
-    await site.check("the writer continues after a bookie is killed", () => ask("add", ENTRIES).then(() => ask("close")));
-    await site.soon("the bookie's node is deleted", () => this.#available(this.#ports.filter((other) => other !== Number(port))));
+    await site.check("the writer continues after a bookie is killed", () =>
+      ask("add", ENTRIES).then(() => ask("close")),
+    );
+    await site.soon("the bookie's node is deleted", () =>
+      this.#available(this.#ports.filter((other) => other !== Number(port))),
+    );
     await site.soon("autorecovery moves all ledgers off it", async () => {
       for (const each of [id, ...this.#ledgers]) assert.doesNotMatch(await ask("where", each), new RegExp(`:${port}`));
       await this.#has(id, 2 * ENTRIES);
     });
-    await site.check("autorecovery was elected auditor", async () => assert.match(await ask("auditor"), /^127\.0\.0\.1:/));
+    await site.check("autorecovery was elected auditor", async () =>
+      assert.match(await ask("auditor"), /^127\.0\.0\.1:/),
+    );
     await site.stop("recovery");
     await work();
     this.#start(port);

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { needVersion } from "../lib/command.mjs";
-import { LOGIN } from "./security.mjs";
 import { freePorts, PATIENCE_MS, SESSION_MS } from "./deployment.mjs";
+import { LOGIN } from "./security.mjs";
 
 const version = "18.16.1";
 const ROWS = 10;

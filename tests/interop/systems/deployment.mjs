@@ -1,4 +1,3 @@
-
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -69,7 +68,7 @@ export class Site {
 
   /** Runs a check that must pass eventually. */
   soon(title, action) {
-    return this.check(title, () => this.persist("it", action));
+    return this.check(title, () => this.persist("the check to pass", action));
   }
 
   start(name, [command, ...args]) {

@@ -2,8 +2,8 @@
 // log splitting.
 
 import assert from "node:assert/strict";
-import { Jvm } from "./jvm.mjs";
 import { freePorts, SESSION_MS } from "./deployment.mjs";
+import { Jvm } from "./jvm.mjs";
 
 const version = "2.6.3";
 const opened =
@@ -128,9 +128,7 @@ class Servers {
     await this.#site.soon("the new master creates a table", () => this.#ask("create", "passing"));
     await this.#site.check("the new master drops the table", () => this.#ask("drop", "passing"));
     await this.#kill(server);
-    await this.#site.soon("a killed region server is detected", () =>
-      this.#settled({ backups: 0, servers: 1 }),
-    );
+    await this.#site.soon("a killed region server is detected", () => this.#settled({ backups: 0, servers: 1 }));
     await work();
     for (const port of [master, server]) this.#start(port);
   }

@@ -3,18 +3,18 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { acts, Users } from "./scenarios.mjs";
 import { bookkeeper } from "./bookkeeper.mjs";
 import { clickhouse } from "./clickhouse.mjs";
+import { Site } from "./deployment.mjs";
 import { hbase } from "./hbase.mjs";
 import { kafka } from "./kafka.mjs";
-import { Keepers } from "./zookeeper-servers.mjs";
 import { patroni } from "./patroni.mjs";
 import { pulsar } from "./pulsar.mjs";
+import { acts, Users } from "./scenarios.mjs";
 import { columns, setups } from "./setups.mjs";
-import { Site } from "./deployment.mjs";
 import { solr } from "./solr.mjs";
 import { keyOf, tableOf, writeDocs } from "./table.mjs";
+import { Keepers } from "./zookeeper-servers.mjs";
 
 const systems = { kafka, hbase, bookkeeper, solr, clickhouse, patroni, pulsar };
 const sides = { both: "apache,one,three", apache: "apache", vivarium: "one,three" };
@@ -81,7 +81,7 @@ function chosen(option, given, known) {
 export async function runSystems(options) {
   const list = chosen("only", options.only, systems).map((name) => systems[name]);
   const [side] = chosen("against", options.against, sides);
-  const [on, played] = [chosen("on", options.on ?? sides[side], columns), chosen("acts", options.acts, acts)];
+  const [on, played] = [chosen("on", options.on ?? sides[side], columns), chosen("scenarios", options.scenarios, acts)];
   const playsOf = ({ plays }) => Object.entries(plays).filter(([act, at]) => played.includes(act) && on.includes(at));
   const needed = setups.filter((setup) => playsOf(setup).length > 0);
   if (needed.length === 0) refuse(`${played} does not run on ${on}: use --on three.`);

@@ -9,8 +9,8 @@ import { asFlags, quickJvm } from "../lib/apache.mjs";
 import { Inbox } from "../lib/checks.mjs";
 import { must } from "../lib/command.mjs";
 import { cached, interopDir } from "../lib/paths.mjs";
-import { clientProperties } from "./security.mjs";
 import { PATIENCE_MS } from "./deployment.mjs";
+import { clientProperties } from "./security.mjs";
 
 const FETCH_MS = 900_000;
 /** The systems' logging backends. They are replaced by slf4j-simple, which needs no configuration file. */
@@ -57,7 +57,7 @@ export class Jvm {
       const args = ["-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib"];
       await must("mvn", args, { cwd: this.#dir, timeoutMs: FETCH_MS });
     });
-    const sources = ["Orders", program].map((name) => join(interopDir, "systems", "java", `${name}.java`));
+    const sources = ["CommandLoop", program].map((name) => join(interopDir, "systems", "java", `${name}.java`));
     await this.#whenChanged("compiled", pom + sources.map((file) => readFileSync(file)).join(), () =>
       must("javac", ["-proc:none", "-cp", this.#classpath, "-d", join(this.#dir, "classes"), ...sources]),
     );

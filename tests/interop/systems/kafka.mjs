@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { PASSWORD } from "../tls/stores.mjs";
+import { freePorts, SESSION_MS } from "./deployment.mjs";
 import { Jvm } from "./jvm.mjs";
 import { STORES } from "./security.mjs";
-import { freePorts, SESSION_MS } from "./deployment.mjs";
 
 const version = "3.9.1";
 const jvm = new Jvm({ program: "Topics", artifacts: [`org.apache.kafka:kafka_2.13:${version}`] });
@@ -128,7 +128,10 @@ class Brokers {
       for (const id of [0, 1]) assert.equal(await ask("settingOf", id, "message.max.bytes"), "2000000");
     });
     await ask("configureDirectly", "users", "alice", "SCRAM-SHA-256=[password=right]");
-    await site.soon("a user written to ZooKeeper authenticates but is not authorized", refused("right", /TopicAuthorization/));
+    await site.soon(
+      "a user written to ZooKeeper authenticates but is not authorized",
+      refused("right", /TopicAuthorization/),
+    );
     await site.check("a wrong password is refused", refused("wrong", /SaslAuthentication/));
     await ask("allow");
     await site.soon("an ACL lets the user write", () => ask("produceAsAlice", "right"));

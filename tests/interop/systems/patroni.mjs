@@ -150,6 +150,8 @@ class Databases {
   async end() {
     const [primary, replica] = await this.#roles();
     await this.#site.stop(replica.name, primary.name);
-    await this.#site.soon("both stop, and the leader node is deleted", () => assert.rejects(this.#roles(), { name: "NoNodeError" }));
+    await this.#site.soon("both stop, and the leader node is deleted", () =>
+      assert.rejects(this.#roles(), { name: "NoNodeError" }),
+    );
   }
 }

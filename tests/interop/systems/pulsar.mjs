@@ -2,8 +2,8 @@
 // leader election.
 
 import assert from "node:assert/strict";
-import { Jvm } from "./jvm.mjs";
 import { SESSION_MS } from "./deployment.mjs";
+import { Jvm } from "./jvm.mjs";
 
 const version = "4.0.6";
 const jvm = new Jvm({

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
+import { freePorts, PATIENCE_MS, SESSION_MS } from "./deployment.mjs";
 import { Jvm } from "./jvm.mjs";
 import { LOGIN } from "./security.mjs";
-import { freePorts, PATIENCE_MS, SESSION_MS } from "./deployment.mjs";
 
 const version = "9.9.0";
 const jvm = new Jvm({

@@ -20,7 +20,7 @@ export function tableOf(systems, results) {
     if (result === undefined) return "not run";
     return `${result.failure === undefined ? "passed" : "FAILED after"} ${result.passed}`;
   };
-  const head = ["system", "version", "what was done", ...Object.values(columns)];
+  const head = ["system", "version", "scenario", ...Object.values(columns)];
   const rows = systems.flatMap((system) =>
     Object.entries(acts).map(([act, { about }], index) => [
       ...(index === 0 ? [system.title, system.version] : ["", ""]),
@@ -35,7 +35,7 @@ export function tableOf(systems, results) {
 
 /** @param {Results} results replace the stored results of the same cells, even if they are failures */
 export function writeDocs(systems, results) {
-  const [file, page] = [join(interopDir, "systems", "seen.json"), join(repoDir, "docs", "powered-by.md")];
+  const [file, page] = [join(interopDir, "systems", "results.json"), join(repoDir, "docs", "powered-by.md")];
   const seen = { ...JSON.parse(readFileSync(file, "utf8")), ...results };
   writeFileSync(file, `${JSON.stringify(seen, null, 2)}\n`);
   writeFileSync(page, replaceBetweenMarks(readFileSync(page, "utf8"), tableOf(systems, seen), "systems"));

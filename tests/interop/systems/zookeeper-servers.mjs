@@ -1,4 +1,3 @@
-
 import assert from "node:assert/strict";
 import { connect } from "../../../packages/client/dist/index.js";
 import { superProperties, superUser } from "../lib/dump-tree.mjs";

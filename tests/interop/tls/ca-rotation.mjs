@@ -1,14 +1,14 @@
 // Tests the CA rotation in docs/tls.md on a mixed ensemble under load. It must need no restart and no election.
 
+import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { connect as connectClient } from "../../../packages/client/dist/index.js";
-import { ran, Trial } from "../ensembles/scenario.mjs";
-import { same } from "../lib/checks.mjs";
+import { Trial } from "../ensembles/scenario.mjs";
 import { freePort, sleep, until } from "../lib/net.mjs";
+import { temporaryDir } from "../lib/suite.mjs";
 import { Authority } from "./certificate-authority.mjs";
 import { probe } from "./openssl-probes.mjs";
 import { NETTY } from "./stores.mjs";
@@ -93,7 +93,7 @@ async function renew(trial, { keys, trusted, old, renewed, securePorts }) {
   await trial.step("existing TLS connections were not interrupted", async () => {
     await Promise.all(writers.map((stop) => stop()));
   });
-  await trial.step("no election took place", async () => same(firstEpoch, await epoch()));
+  await trial.step("no election took place", async () => assert.deepEqual(await epoch(), firstEpoch));
   await trial.step("servers reconnect with the new certificates", async () => {
     await trial.killAndRestart(await trial.follower("vivarium"));
     await trial.killAndRestart(await ensemble.leader());
@@ -103,7 +103,7 @@ async function renew(trial, { keys, trusted, old, renewed, securePorts }) {
 export const renewing = {
   title: "the CA of a mixed ensemble is rotated under load",
   async run(options) {
-    const dir = mkdtempSync(join(tmpdir(), "interop-renewing-"));
+    const dir = temporaryDir(options.t);
     const [keys, trusted] = [join(dir, "server.pem"), join(dir, "trusted.pem")];
     const securePorts = await Promise.all(kinds.map(freePort));
     const config = {
@@ -118,12 +118,12 @@ export const renewing = {
     };
     const configOf = ({ sid }) => ({ secureClientPort: securePorts[sid - 1] });
     const trial = new Trial({ kinds, config, configOf, ...options });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       const [old, renewed] = [await Authority.found(dir, "old"), await Authority.found(dir, "renewed")];
       replace(keys, await old.issue("server"));
       replace(trusted, old.certificate);
       await trial.begin([1, 2, 3], ["vivarium", "kazoo"]);
       await renew(trial, { keys, trusted, old, renewed, securePorts });
-    }).finally(() => rmSync(dir, { recursive: true, force: true }));
+    });
   },
 };

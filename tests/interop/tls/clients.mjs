@@ -2,10 +2,11 @@
 // the identity in that ACL (such as "x509:CN=bob"), "anonymous" if it has none, or "refused".
 
 import { join } from "node:path";
+import { CREATOR_ALL_ACL, connect, InvalidAclError } from "../../../packages/client/dist/index.js";
 import { secureC } from "../c/secure.mjs";
 import { javaArgs } from "../lib/apache.mjs";
 import { must } from "../lib/command.mjs";
-import { cached, interopDir, repoDir } from "../lib/paths.mjs";
+import { cached, interopDir } from "../lib/paths.mjs";
 import { Shell } from "../lib/shell.mjs";
 import { storeSettings, testdata } from "./stores.mjs";
 
@@ -32,7 +33,7 @@ const zkCli = {
       await shell.printed(/state:SyncConnected|channel is disconnected/, { timeoutMs: 60_000 });
       if (shell.text.includes("channel is disconnected")) return "refused";
       await shell.type(`create ${path} x auth:me:cdrwa`, /Created|Acl is not valid/);
-      if (!shell.text.includes("Created")) return "stranger";
+      if (!shell.text.includes("Created")) return "anonymous";
       await shell.type(`getAcl ${path}`, OWNER);
       const [, scheme, id] = OWNER.exec(shell.text);
       // zkCli separates ACL entries with commas, so it percent-encodes the commas in a name.
@@ -48,7 +49,7 @@ const kazoo = {
   async owner({ address, path }, certificate) {
     const python = join(cached("kazoo"), "bin", "python");
     const files = certificate === undefined ? [] : [certificate.pem, certificate.keyFile];
-    const program = join(interopDir, "tls", "own.py");
+    const program = join(interopDir, "tls", "login.py");
     const { stdout } = await must(python, [program, address, path, testdata("ca.pem"), ...files]);
     return stdout.trim();
   },
@@ -64,9 +65,6 @@ const c = {
 const ours = {
   title: "@vivarium/client",
   async owner({ address, path }, certificate) {
-    const { connect, CREATOR_ALL_ACL, InvalidAclError } = await import(
-      join(repoDir, "packages", "client", "dist", "index.js")
-    );
     const own = certificate === undefined ? {} : { certFile: certificate.pem, keyFile: certificate.pem };
     const tls = { caFile: testdata("ca.pem"), ...own };
     const zk = await connect(address, { tls, connectTimeoutMs: 5000 }).catch(() => undefined);
@@ -76,7 +74,7 @@ const ours = {
       const { acl } = await zk.getACL(path);
       return acl.map(({ id }) => `${id.scheme}:${id.id}`).join(" ");
     } catch (error) {
-      if (error instanceof InvalidAclError) return "stranger";
+      if (error instanceof InvalidAclError) return "anonymous";
       throw error;
     } finally {
       await zk.close();

@@ -1,11 +1,11 @@
 // Uses `openssl s_client` to test which certificates, TLS versions and cipher suites a server with OCSP enabled
 // accepts.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import assert from "node:assert/strict";
 import { join } from "node:path";
 import { run } from "../lib/command.mjs";
 import { freePort, until } from "../lib/net.mjs";
+import { temporaryDir } from "../lib/suite.mjs";
 import { Authority } from "./certificate-authority.mjs";
 import { NETTY } from "./stores.mjs";
 
@@ -17,12 +17,16 @@ async function probesOf(authority, responderUrl) {
   const revoked = await authority.issue("revoked", { responderUrl });
   await authority.revoke(revoked);
   const expired = await authority.issue("expired", { responderUrl, isExpired: true });
-  const unheard = await authority.issue("unheard", { responderUrl: `http://127.0.0.1:${await freePort()}/` });
+  const unheard = await authority.issue("unreachable", { responderUrl: `http://127.0.0.1:${await freePort()}/` });
   return [
     { title: "TLS 1.3, good by OCSP", certificate: good, flags: ["-tls1_3"], expected: "served" },
     { title: "revoked by OCSP", certificate: revoked, expected: "refused" },
     { title: "unreachable OCSP responder", certificate: unheard, expected: "refused" },
-    { title: "no OCSP responder in the certificate", certificate: await authority.issue("silent"), expected: "refused" },
+    {
+      title: "no OCSP responder in the certificate",
+      certificate: await authority.issue("silent"),
+      expected: "refused",
+    },
     { title: "expired", certificate: expired, expected: "refused" },
     { title: "TLS 1.1", certificate: good, flags: weak("-tls1_1", "ALL"), expected: "refused" },
     { title: "TLS 1.0", certificate: good, flags: weak("-tls1", "ALL"), expected: "refused" },
@@ -44,10 +48,8 @@ export async function probe(port, { certificate, flags = [] }) {
  * @param {import("node:test").TestContext} t
  * @param start startApache or startVivarium
  */
-export async function probing(start) {
-  const startedAt = Date.now();
-  const [ok, failures] = [[], []];
-  const dir = mkdtempSync(join(tmpdir(), "interop-probing-"));
+export async function probing(t, start) {
+  const dir = temporaryDir(t);
   const authority = await Authority.found(dir, "authority");
   const responder = await authority.startResponder();
   let server;
@@ -66,16 +68,10 @@ export async function probing(start) {
     // Apache opens the secure port after the plaintext port.
     await until("the secure port", async () => (await probe(port, probes[0])) === "served", { everyMs: 500 });
     for (const each of probes) {
-      const outcome = await probe(port, each);
-      if (outcome === each.expected) ok.push(each.title);
-      else failures.push(`${each.title}: ${outcome}, not ${each.expected}`);
+      await t.test(each.title, async () => assert.equal(await probe(port, each), each.expected));
     }
-  } catch (error) {
-    failures.push(error.message);
   } finally {
     await server?.stop();
     responder.stop();
-    rmSync(dir, { recursive: true, force: true });
   }
-  return { ok, failures, seconds: (Date.now() - startedAt) / 1000 };
 }

@@ -1,6 +1,6 @@
 // Tests the procedure in docs/tls.md that enables and disables TLS between servers with rolling restarts under load.
 
-import { ran, Trial } from "../ensembles/scenario.mjs";
+import { Trial } from "../ensembles/scenario.mjs";
 import { storeSettings, testdata } from "./stores.mjs";
 
 const rounds = {
@@ -20,7 +20,7 @@ export const movingToTls = {
   async run(options) {
     // The highest ID wins an election between up-to-date servers, so this order lets both implementations lead.
     const trial = new Trial({ kinds: ["vivarium", "vivarium", "apache"], config: stores, ...options });
-    return ran(trial, async () => {
+    return trial.run(async () => {
       await trial.begin([1, 2, 3], ["vivarium", "kazoo"]);
       for (const [title, config] of Object.entries(rounds)) {
         await trial.step(title, () => trial.restartAll(config));

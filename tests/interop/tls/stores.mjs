@@ -19,7 +19,7 @@ export async function makeP12(owner, file) {
 /** Returns the paths of each test client's certificate in PEM, PKCS #12 and JKS format. */
 export async function prepareStores(dir) {
   const owners = {};
-  for (const name of ["bob", "stranger"]) {
+  for (const [owner, name] of Object.entries({ bob: "bob", untrusted: "stranger" })) {
     const pem = testdata(`${name}.pem`);
     const p12 = join(dir, `${name}.p12`);
     const jks = join(dir, `${name}.jks`);
@@ -31,7 +31,7 @@ export async function prepareStores(dir) {
     const [key] = readFileSync(pem, "utf8").match(/-----BEGIN PRIVATE KEY.*?END PRIVATE KEY-----\n/s);
     const keyFile = join(dir, `${name}.key`);
     writeFileSync(keyFile, key);
-    owners[name] = { pem, p12, jks, keyFile };
+    owners[owner] = { pem, p12, jks, keyFile };
   }
   return owners;
 }

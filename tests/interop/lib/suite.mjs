@@ -1,0 +1,73 @@
+// Options and helpers for the interop suites. `run.mjs` passes the options in the environment variable INTEROP_OPTIONS.
+
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { startApache } from "./apache.mjs";
+import { startVivarium } from "./vivarium.mjs";
+
+/** @typedef {import("node:test").TestContext} TestContext */
+
+const options = JSON.parse(process.env.INTEROP_OPTIONS ?? "{}");
+
+/** The functions that start a standalone server, by implementation. */
+export const servers = { apache: startApache, vivarium: startVivarium };
+
+/** @type {("apache" | "vivarium")[]} the implementations to test (`--against`) */
+export const against = options.against ?? Object.keys(servers);
+export const long = options.long ?? false;
+export const verbose = options.verbose ?? false;
+
+/** Whether to include a suite's slow tests: with `--long`, or when `--only` names the suite. */
+export const includeSlow = long || (options.isNamed ?? false);
+
+/** For files that contain several suites: whether this run is for the named one. */
+export const isSelected = (suite) => options.suite === undefined || options.suite === suite;
+
+/**
+ * Creates a temporary directory that is deleted when the test ends.
+ * @param {TestContext} t
+ */
+export function temporaryDir(t) {
+  const dir = mkdtempSync(join(tmpdir(), "interop-"));
+  t.after(() => rmSync(dir, { recursive: true, force: true, maxRetries: 3 }));
+  return dir;
+}
+
+/**
+ * Runs a subtest that later steps depend on. Unlike `t.test`, it throws if the subtest fails.
+ * @param {TestContext} t
+ */
+export async function step(t, title, action) {
+  let hasPassed = false;
+  await t.test(title, async () => {
+    await action();
+    hasPassed = true;
+  });
+  if (!hasPassed) throw new Error(`step failed: ${title}`);
+}
+
+const MAX_PROBLEMS_SHOWN = 20;
+
+/** Fails with a list of the problems, if there are any. */
+export function assertNoProblems(problems) {
+  const hidden = problems.length - MAX_PROBLEMS_SHOWN;
+  const lines = [...problems.slice(0, MAX_PROBLEMS_SHOWN), ...(hidden > 0 ? [`and ${hidden} more`] : [])];
+  assert.equal(problems.length, 0, lines.join("\n"));
+}
+
+/**
+ * Reports each `ok <check>` and `FAIL <check> <reason>` line of a client program as a subtest. The program must run at
+ * least one check, print its summary and exit with 0.
+ * @param {TestContext} t
+ * @param {Awaited<ReturnType<typeof import("./command.mjs").run>>} result
+ */
+export async function reportChecks(t, { stdout, stderr, code, signal, timedOut }) {
+  if (verbose) console.log(stdout + stderr);
+  const checks = [...stdout.matchAll(/^(ok|FAIL) (.*)$/gm)];
+  for (const [, outcome, text] of checks) await t.test(text.slice(0, 100), () => assert.ok(outcome === "ok", text));
+  const exit = `the program ${timedOut ? "timed out" : `exited with ${code ?? signal}`}: ${stderr.slice(-600)}`;
+  assert.ok(code === 0 && /^passed /m.test(stdout), exit);
+  assert.notEqual(checks.length, 0, "the program ran no check");
+}

@@ -1,0 +1,16 @@
+// Tests certificate validation with OpenSSL's client and OCSP responder, and CA rotation in a mixed ensemble.
+
+import { test } from "node:test";
+import { prepareLoad } from "../ensembles/load.mjs";
+import { against, long, servers, verbose } from "../lib/suite.mjs";
+import { renewing } from "./ca-rotation.mjs";
+import { probing } from "./openssl-probes.mjs";
+
+for (const kind of against) test(`openssl s_client and OCSP against ${kind}`, (t) => probing(t, servers[kind]));
+
+if (long && against.includes("vivarium")) {
+  test(renewing.title, async (t) => {
+    await prepareLoad();
+    await renewing.run({ t, verbose });
+  });
+}
