@@ -25,10 +25,10 @@ system_properties sysp | voting_view | watches wchc | watches_by_path wchp | wat
 const superDigest = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 
 /** Edge-case requests. With `only: "status"`, the body is not compared. */
-const questions = [
+const edgeCases = [
   { path: "/commands" },
   { path: "/commands/" },
-  { path: "/commands/nonsense" },
+  { path: "/commands/unknown" },
   { path: "/commands/RUOK" },
   { path: "/commands/ruok/" },
   { path: "/commands/ruok/x" },
@@ -47,7 +47,7 @@ const questions = [
 ];
 
 /** JSON paths of the values that must be equal on both servers after `prepare`. */
-const certain = [
+const deterministicPaths = [
   "connections.0.packets_received connections.0.last_operation connections.0.session_timeout connections.0.last_cxid",
   "connections.0.last_zxid tracemask read_only datadir node_count max_client_cnxns tick_time server_id error",
   "server_stats.last_processed_zxid server_stats.server_state server_stats.num_alive_client_connections",
@@ -56,15 +56,15 @@ const certain = [
 
 async function prepare(port) {
   const client = await RawClient.connect({ port, timeOut: 40_000 });
-  await client.ask("create", { path: "/a", data: "x" });
-  await client.ask("create", { path: "/e", data: "x", flags: 1 });
-  await client.ask("exists", { path: "/a", watch: true });
-  await client.ask("getData", { path: "/e", watch: true });
+  await client.request("create", { path: "/a", data: "x" });
+  await client.request("create", { path: "/e", data: "x", flags: 1 });
+  await client.request("exists", { path: "/a", watch: true });
+  await client.request("getData", { path: "/e", watch: true });
   return client;
 }
 
 /** Starts a server and sends it all requests. Returns the responses by request name. */
-async function answersOf(start) {
+async function responsesOf(start) {
   const adminPort = await freePort();
   const config = { "admin.enableServer": true, "admin.serverPort": adminPort, "admin.serverAddress": "127.0.0.1" };
   const server = await start({
@@ -73,25 +73,29 @@ async function answersOf(start) {
   });
   try {
     const client = await prepare(server.port);
-    const answers = new Map();
-    const ask = async ({ path, method = "GET", authorization, body, type }) => {
+    const responses = new Map();
+    const send = async ({ path, method = "GET", authorization, body, type }) => {
       const headers = { ...(authorization && { authorization }), ...(type && { "content-type": type }) };
-      const answer = await fetch(`http://127.0.0.1:${adminPort}${path}`, { method, headers, body });
+      const response = await fetch(`http://127.0.0.1:${adminPort}${path}`, { method, headers, body });
       const name = [method, path, authorization].filter(Boolean).join(" ");
-      answers.set(name, { status: answer.status, type: answer.headers.get("content-type"), text: await answer.text() });
+      responses.set(name, {
+        status: response.status,
+        type: response.headers.get("content-type"),
+        text: await response.text(),
+      });
     };
     // Commands that reset counters go last.
     const inOrder = commands.flat().sort((a, b) => /reset|[co]rst|srst/.test(a) - /reset|[co]rst|srst/.test(b));
-    for (const name of inOrder) await ask({ path: `/commands/${name}` });
-    for (const question of questions) await ask(question);
+    for (const name of inOrder) await send({ path: `/commands/${name}` });
+    for (const edgeCase of edgeCases) await send(edgeCase);
     client.destroy();
-    return { answers, session: BigInt.asIntN(64, client.sessionId).toString() };
+    return { responses, session: BigInt.asIntN(64, client.sessionId).toString() };
   } finally {
     await server.stop();
   }
 }
 
-const onlyStatus = new Set(questions.filter(({ only }) => only === "status").map(nameOf));
+const onlyStatus = new Set(edgeCases.filter(({ only }) => only === "status").map(nameOf));
 function nameOf({ path, method = "GET", authorization }) {
   return [method, path, authorization].filter(Boolean).join(" ");
 }
@@ -100,16 +104,18 @@ function nameOf({ path, method = "GET", authorization }) {
  * Whether the servers may return different keys for a command. Metrics differ as docs/metrics.md describes, and system
  * properties depend on the runtime, so only the common keys are compared.
  */
-const isOpen = (name) => /(monitor|mntr|environment|envi?|system_properties|sysp)$/.test(name);
+const hasVaryingKeys = (name) => /(monitor|mntr|environment|envi?|system_properties|sysp)$/.test(name);
 
-function compare(name, theirs, own, sessions) {
-  if (theirs.status !== own.status) return [`status ${own.status}, Apache's ${theirs.status}`];
+function compare(name, expected, actual, sessions) {
+  if (expected.status !== actual.status) return [`status ${actual.status}, Apache's ${expected.status}`];
   if (onlyStatus.has(name)) return [];
-  if (!theirs.type?.includes("json"))
-    return linksOf(theirs.text) === linksOf(own.text) ? [] : ["the list of commands differs"];
-  if (!own.type?.includes("json")) return [`type ${own.type}`];
-  const [wanted, given] = [theirs, own].map(({ text }, at) => JSON.parse(text.replaceAll(sessions[at], "1234567")));
-  return differences(wanted, given, isOpen(name), "");
+  if (!expected.type?.includes("json"))
+    return linksOf(expected.text) === linksOf(actual.text) ? [] : ["the list of commands differs"];
+  if (!actual.type?.includes("json")) return [`type ${actual.type}`];
+  const [expectedBody, actualBody] = [expected, actual].map(({ text }, at) =>
+    JSON.parse(text.replaceAll(sessions[at], "1234567")),
+  );
+  return differences(expectedBody, actualBody, hasVaryingKeys(name), "");
 }
 
 /** Removes the links to commands that Apache 3.9 does not have from the index page. */
@@ -120,24 +126,27 @@ const linksOf = (text) =>
 
 const kindOf = (value) => (Array.isArray(value) ? "list" : value === null ? "null" : typeof value);
 
-function differences(theirs, own, isOpenObject, at) {
-  if (kindOf(theirs) !== kindOf(own)) return [`${at} is ${JSON.stringify(own)}, Apache's ${JSON.stringify(theirs)}`];
-  if (certain.includes(at.replace(/^\./, "")) && theirs !== own) return [`${at} is ${own}, Apache's ${theirs}`];
-  if (kindOf(theirs) === "list") {
-    if (theirs.length !== own.length) return [`${at} has ${own.length} items, Apache's ${theirs.length}`];
-    return theirs.flatMap((item, index) => differences(item, own[index], isOpenObject, `${at}.${index}`));
+function differences(expected, actual, allowsOtherKeys, at) {
+  if (kindOf(expected) !== kindOf(actual))
+    return [`${at} is ${JSON.stringify(actual)}, Apache's ${JSON.stringify(expected)}`];
+  if (deterministicPaths.includes(at.replace(/^\./, "")) && expected !== actual)
+    return [`${at} is ${actual}, Apache's ${expected}`];
+  if (kindOf(expected) === "list") {
+    if (expected.length !== actual.length) return [`${at} has ${actual.length} items, Apache's ${expected.length}`];
+    return expected.flatMap((item, index) => differences(item, actual[index], allowsOtherKeys, `${at}.${index}`));
   }
-  if (kindOf(theirs) !== "object") return [];
+  if (kindOf(expected) !== "object") return [];
   // The keys of the expiry sets are timestamps, so they depend on when the request was sent.
   if (at.endsWith("expiry_time_to_session_ids")) return [];
-  const keys = [Object.keys(theirs), Object.keys(own)].map((list) => list.sort().join(" "));
-  if (!isOpenObject && keys[0] !== keys[1]) return [`${at || "the response"} has keys ${keys[1]}, Apache's ${keys[0]}`];
-  return Object.keys(theirs)
-    .filter((key) => key in own)
-    .flatMap((key) => differences(theirs[key], own[key], false, `${at}.${key}`));
+  const keys = [Object.keys(expected), Object.keys(actual)].map((list) => list.sort().join(" "));
+  if (!allowsOtherKeys && keys[0] !== keys[1])
+    return [`${at || "the response"} has keys ${keys[1]}, Apache's ${keys[0]}`];
+  return Object.keys(expected)
+    .filter((key) => key in actual)
+    .flatMap((key) => differences(expected[key], actual[key], false, `${at}.${key}`));
 }
 
-const owner = { authorization: "digest super:test" };
+const superUserHeaders = { authorization: "digest super:test" };
 
 /** Starts a server, creates one node and downloads a snapshot. */
 async function withSnapshot(start, path) {
@@ -151,20 +160,21 @@ async function withSnapshot(start, path) {
   await client.call("create", { path, data: path });
   client.destroy();
   const commands = `http://127.0.0.1:${adminPort}/commands`;
-  const answer = await fetch(`${commands}/snapshot`, { headers: owner });
-  return { server, commands, path, snapshot: await answer.arrayBuffer() };
+  const response = await fetch(`${commands}/snapshot`, { headers: superUserHeaders });
+  return { server, commands, path, snapshot: await response.arrayBuffer() };
 }
 
 /** Restores each server's snapshot into the other server. Returns the problems found. */
-async function exchange() {
+async function exchangeSnapshots() {
   const both = [await withSnapshot(startApache, "/apache"), await withSnapshot(startVivarium, "/vivarium")];
   try {
     const problems = [];
     for (const [to, from] of [both, both.toReversed()]) {
-      const headers = { ...owner, "content-type": "application/octet-stream" };
-      const answer = await fetch(`${to.commands}/restore`, { method: "POST", headers, body: from.snapshot });
-      const { last_zxid: zxid } = await answer.json();
-      if (answer.status !== 200 || zxid !== 2) problems.push(`into ${to.server.name}: ${answer.status}, zxid ${zxid}`);
+      const headers = { ...superUserHeaders, "content-type": "application/octet-stream" };
+      const response = await fetch(`${to.commands}/restore`, { method: "POST", headers, body: from.snapshot });
+      const { last_zxid: zxid } = await response.json();
+      if (response.status !== 200 || zxid !== 2)
+        problems.push(`into ${to.server.name}: ${response.status}, zxid ${zxid}`);
       const client = await RawClient.connect({ port: to.server.port, timeOut: 10_000 });
       const kept = await client.call("exists", { path: from.path, watch: false });
       const lost = await client.call("exists", { path: to.path, watch: false });
@@ -179,18 +189,18 @@ async function exchange() {
 }
 
 test("both admin servers respond alike to each request", async (t) => {
-  const apache = await answersOf(startApache);
-  const vivarium = await answersOf(startVivarium);
+  const apache = await responsesOf(startApache);
+  const vivarium = await responsesOf(startVivarium);
   const sessions = [apache.session, vivarium.session];
-  for (const [name, theirs] of apache.answers) {
-    await t.test(name, () => assertNoProblems(compare(name, theirs, vivarium.answers.get(name), sessions)));
+  for (const [name, expected] of apache.responses) {
+    await t.test(name, () => assertNoProblems(compare(name, expected, vivarium.responses.get(name), sessions)));
   }
 });
 
-test("each server restores the other's snapshot", async () => assertNoProblems(await exchange()));
+test("each server restores the other's snapshot", async () => assertNoProblems(await exchangeSnapshots()));
 
 /** The protocol and curl options of each client. The port accepts HTTP and HTTPS, and requires client certificates. */
-const visitors = {
+const httpsClients = {
   "HTTP on a unified port": ["http"],
   "HTTPS without a certificate": ["https"],
   "HTTPS with a certificate": ["https", "--cert", testdata("bob.pem")],
@@ -207,21 +217,21 @@ const secureConfig = {
 };
 
 /** Returns each client's response to a public command and to one that requires authentication. */
-async function secureAnswers(start) {
+async function httpsResponses(start) {
   const port = await freePort();
   const at = { "admin.enableServer": true, "admin.serverPort": port, "admin.serverAddress": "127.0.0.1" };
   const server = await start({ config: { ...at, ...secureConfig } });
   try {
-    const answers = {};
-    for (const [who, [protocol, ...options]] of Object.entries(visitors)) {
+    const responses = {};
+    for (const [clientName, [protocol, ...options]] of Object.entries(httpsClients)) {
       for (const command of ["ruok", "snapshot?streaming=false"]) {
         const address = `${protocol}://localhost:${port}/commands/${command}`;
         const common = ["-s", "-m", "10", "-w", "%{http_code}", "--cacert", testdata("ca.pem")];
         const { stdout } = await run("curl", [...common, ...options, "-H", "Authorization: x509", address]);
-        answers[`${command}: ${who}`] = stdout;
+        responses[`${command}: ${clientName}`] = stdout;
       }
     }
-    return answers;
+    return responses;
   } finally {
     await server.stop();
   }
@@ -229,6 +239,6 @@ async function secureAnswers(start) {
 
 test("both admin servers authenticate HTTPS clients alike", async (t) => {
   await needPrograms(["curl"], ["curl"]);
-  const [theirs, own] = [await secureAnswers(startApache), await secureAnswers(startVivarium)];
-  for (const name of Object.keys(own)) await t.test(name, () => assert.equal(own[name], theirs[name]));
+  const [expected, actual] = [await httpsResponses(startApache), await httpsResponses(startVivarium)];
+  for (const name of Object.keys(actual)) await t.test(name, () => assert.equal(actual[name], expected[name]));
 });

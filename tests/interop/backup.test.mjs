@@ -28,13 +28,13 @@ async function writeAll(server, options) {
 test("backups move from Apache to Vivarium and back", async (t) => {
   const home = temporaryDir(t);
   const check = (name, problems) => t.test(name, () => assertNoProblems(problems));
-  const at = (name) => join(home, name);
-  const vivarium = async (expected, ...words) => {
-    const { code, stdout, stderr } = await run(process.execPath, [program, ...words]);
-    const isGood = code === 0 && expected.test(stdout + stderr);
+  const pathOf = (name) => join(home, name);
+  const vivarium = async (expected, ...args) => {
+    const { code, stdout, stderr } = await run(process.execPath, [program, ...args]);
+    const succeeded = code === 0 && expected.test(stdout + stderr);
     await check(
-      `vivarium ${words.slice(0, 2).join(" ")}`.replaceAll(`${home}/`, ""),
-      isGood ? [] : [`${code}: ${stderr}`],
+      `vivarium ${args.slice(0, 2).join(" ")}`.replaceAll(`${home}/`, ""),
+      succeeded ? [] : [`${code}: ${stderr}`],
     );
   };
   /** Starts a server on a data directory, runs `work`, and returns dumps of the tree from before and after. */
@@ -49,29 +49,29 @@ test("backups move from Apache to Vivarium and back", async (t) => {
     }
   };
 
-  const apache = await withServer(startApache, at("apache"), {}, async (server) => {
+  const apache = await withServer(startApache, pathOf("apache"), {}, async (server) => {
     await writeAll(server, { root: "/first" });
-    await vivarium(/New full backup/, "backup", at("apache"), "--to", at("of-apache"));
+    await vivarium(/A new backup/, "backup", pathOf("apache"), "--to", pathOf("of-apache"));
     await writeAll(server, { root: "/second", withDeletions: false });
-    await vivarium(/Incremental backup/, "backup", at("apache"), "--to", at("of-apache"));
+    await vivarium(/Continued/, "backup", pathOf("apache"), "--to", pathOf("of-apache"));
   });
-  await vivarium(/: intact/, "backup", "verify", at("of-apache"));
-  await vivarium(/Restored/, "restore", at("of-apache"), "--to", at("ours"));
+  await vivarium(/: whole/, "backup", "verify", pathOf("of-apache"));
+  await vivarium(/Restored/, "restore", pathOf("of-apache"), "--to", pathOf("ours"));
 
   const adminPort = await freePort();
-  writeFileSync(at("super.txt"), superUser);
+  writeFileSync(pathOf("super.txt"), superUser);
   const admin = { "admin.enableServer": true, "admin.serverPort": adminPort, "admin.serverAddress": "127.0.0.1" };
-  const fromAdmin = ["backup", `http://127.0.0.1:${adminPort}`, "--auth-file", at("super.txt")];
-  const ours = await withServer(startVivarium, at("ours"), admin, async (server) => {
+  const fromAdmin = ["backup", `http://127.0.0.1:${adminPort}`, "--auth-file", pathOf("super.txt")];
+  const restored = await withServer(startVivarium, pathOf("ours"), admin, async (server) => {
     await writeAll(server, { root: "/third", withDeletions: false });
-    await vivarium(/New full backup/, ...fromAdmin, "--to", at("of-ours"));
+    await vivarium(/A new backup/, ...fromAdmin, "--to", pathOf("of-ours"));
   });
-  await check("Apache's tree is restored into Vivarium", compareTrees(apache.after, ours.before));
-  await vivarium(/Restored/, "restore", at("of-ours"), "--to", at("back"));
+  await check("Apache's tree is restored into Vivarium", compareTrees(apache.after, restored.before));
+  await vivarium(/Restored/, "restore", pathOf("of-ours"), "--to", pathOf("back"));
   // Apache's admin server provides only a snapshot, so this backup cannot be incremental.
-  const back = await withServer(startApache, at("back"), admin, () =>
-    vivarium(/New full backup/, ...fromAdmin, "--to", at("by-admin")),
+  const back = await withServer(startApache, pathOf("back"), admin, () =>
+    vivarium(/A new backup/, ...fromAdmin, "--to", pathOf("by-admin")),
   );
-  await vivarium(/: whole/, "backup", "verify", at("by-admin"));
-  await check("Vivarium's tree is restored into Apache", compareTrees(ours.after, back.before));
+  await vivarium(/: whole/, "backup", "verify", pathOf("by-admin"));
+  await check("Vivarium's tree is restored into Apache", compareTrees(restored.after, back.before));
 });

@@ -31,7 +31,7 @@ async function buildPerlModule() {
 }
 
 /** Installs the prerequisites of each section, by heading. */
-const needs = {
+const prerequisites = {
   C: () => prepareClient("c"),
   Python: () => prepareClient("kazoo"),
   Perl: buildPerlModule,
@@ -50,9 +50,9 @@ async function runProgram({ heading, commands, expected }, { server, gateway }) 
     ZOOKEEPER_HOME: apacheHome(),
     CARGO_TARGET_DIR: cached("bindings", "target"),
   };
-  const here = commands.replace("127.0.0.1:2181", server.hostPort).replace("http://127.0.0.1:9998", gateway.base);
-  await needs[heading]?.();
-  const { stdout } = await must("sh", ["-ec", here], { cwd: cached("bindings"), env, timeoutMs: 900_000 });
+  const script = commands.replace("127.0.0.1:2181", server.hostPort).replace("http://127.0.0.1:9998", gateway.base);
+  await prerequisites[heading]?.();
+  const { stdout } = await must("sh", ["-ec", script], { cwd: cached("bindings"), env, timeoutMs: 900_000 });
   assert.equal(stdout, expected);
   const { status } = await fetch(`${gateway.base}/v1/nodes/greeting`, { method: "DELETE" });
   assert.equal(status, 404, "the program's ephemeral node still exists");

@@ -18,7 +18,7 @@ const pem = (name) => join(clientDir, "src", "testdata", `${name}.pem`);
 const mutual = { caFile: pem("ca"), certFile: pem("client"), keyFile: pem("client-key") };
 
 /** Resolves with the error of a connection attempt that must fail. */
-const refusalOf = (connecting) =>
+const connectErrorOf = (connecting) =>
   connecting.then(
     () => Promise.reject(new Error("expected the connection to fail")),
     (error) => error,
@@ -74,10 +74,10 @@ testWithTls("mutual TLS: the certificate is the identity", async ({ secure }) =>
 
 testWithTls("connecting fails without a client certificate or a trusted CA", async ({ secure }) => {
   const options = { connectTimeoutMs: 1500 };
-  await refusalOf(connect(secure, { ...options, tls: { caFile: mutual.caFile } }));
-  const error = await refusalOf(connect(secure, { ...options, tls: { ...mutual, caFile: undefined } }));
+  await connectErrorOf(connect(secure, { ...options, tls: { caFile: mutual.caFile } }));
+  const error = await connectErrorOf(connect(secure, { ...options, tls: { ...mutual, caFile: undefined } }));
   assert.deepEqual(/certificate/.test(error.message), true);
-  await refusalOf(connect(secure, options));
+  await connectErrorOf(connect(secure, options));
 });
 
 testWithTls("a session reconnects with renewed certificates", async ({ secure, dir }) => {

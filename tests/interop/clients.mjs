@@ -21,10 +21,10 @@ import { cached, interopDir, repoDir } from "./lib/paths.mjs";
  * @property {(target: Target) => Promise<{file: string, args: string[], env?: NodeJS.ProcessEnv}>} command
  */
 
-const words = ({ address, controlPort, direct }) => [address, controlPort, direct];
+const programArgs = ({ address, controlPort, direct }) => [address, controlPort, direct];
 
-const isOlder = (made, sources) =>
-  !existsSync(made) || sources.some((source) => statSync(source).mtimeMs > statSync(made).mtimeMs);
+const isOlder = (output, sources) =>
+  !existsSync(output) || sources.some((source) => statSync(source).mtimeMs > statSync(output).mtimeMs);
 
 /** Reads a file if it exists. */
 const contents = (file) => (existsSync(file) ? readFileSync(file, "utf8") : undefined);
@@ -52,7 +52,7 @@ const javaProgram = (name, title, mainClass) => ({
   prepare: compileJava,
   command: async (target) => ({
     file: "java",
-    args: await javaArgs(mainClass, words(target), {
+    args: await javaArgs(mainClass, programArgs(target), {
       logLevel: "off",
       extraClasspath: [javaClasses()],
       properties: { direct: target.direct },
@@ -78,7 +78,7 @@ const kazoo = {
   },
   command: async (target) => ({
     file: join(cached("kazoo"), "bin", "python"),
-    args: [join(interopDir, "kazoo", "client.py"), ...words(target)],
+    args: [join(interopDir, "kazoo", "client.py"), ...programArgs(target)],
   }),
 };
 
@@ -103,7 +103,7 @@ const goZookeeper = {
       await must("go", ["build", "-o", program, folder], { cwd: source });
     }
   },
-  command: async (target) => ({ file: join(cached("go"), "client"), args: words(target) }),
+  command: async (target) => ({ file: join(cached("go"), "client"), args: programArgs(target) }),
 };
 
 const cClient = {
@@ -117,12 +117,12 @@ const cClient = {
     if (!isOlder(program, [source])) return;
     await must("gcc", ["-O1", "-Wall", "-DTHREADED", "-o", program, source, "-lzookeeper_mt", "-lpthread"]);
   },
-  command: async (target) => ({ file: join(cached("c"), "client"), args: words(target) }),
+  command: async (target) => ({ file: join(cached("c"), "client"), args: programArgs(target) }),
 };
 
 const nodeProgram = (file) => async (target) => ({
   file: process.execPath,
-  args: [join(interopDir, ...file.split("/")), ...words(target)],
+  args: [join(interopDir, ...file.split("/")), ...programArgs(target)],
 });
 
 let npmInstalled;

@@ -16,7 +16,7 @@ import { everythingProperties, writeEverything } from "./lib/write-everything.mj
 
 const compression = "zookeeper.snapshot.compression.method";
 
-const rows = [
+const cases = [
   { title: "plain snapshots", properties: {} },
   { title: "gzip snapshots", properties: { [compression]: "gz" } },
   { title: "snappy snapshots", properties: { [compression]: "snappy" }, bigDataBytes: 100_000 },
@@ -28,7 +28,7 @@ const rows = [
 ];
 
 /** A data directory that Apache and Vivarium servers open in turn. */
-class Chain {
+class SharedDirectory {
   constructor({ properties, ownLogDir = false, bigDataBytes = 0, underLoad = false }) {
     this.home = mkdtempSync(join(tmpdir(), "interop-move-"));
     this.logHome = ownLogDir ? join(this.home, "logs") : this.home;
@@ -60,9 +60,9 @@ class Chain {
 
   async stop(how) {
     await this.server[how]();
-    const wrong = this.server.output.split("\n").filter((line) => /digest.*(not match|mismatch)/i.test(line));
+    const problems = this.server.output.split("\n").filter((line) => /digest.*(not match|mismatch)/i.test(line));
     // On a busy machine, Apache sometimes logs a mismatch for a directory that only Apache has written. Ignore those.
-    this.record(`${this.turn}: no digest mismatch logged`, this.sawVivarium ? wrong : []);
+    this.record(`${this.turn}: no digest mismatch logged`, this.sawVivarium ? problems : []);
   }
 
   dump() {
@@ -72,21 +72,23 @@ class Chain {
   /** Checks that each snapshot's digest equals the one logged for its zxid, regardless of which server wrote either. */
   checkDigests() {
     const logged = new Map(readLogs(this.logHome).map(({ zxid, digest }) => [zxid, digest]));
-    const wrong = [];
+    const problems = [];
     for (const file of filesOf(this.home, "snapshot")) {
       const found = snapshotDigest(file);
       const expected = found && logged.get(found.zxid);
       if (expected !== undefined && expected !== found.digest) {
-        wrong.push(`${basename(file)} has digest ${found.digest} at zxid ${found.zxid}, but the log has ${expected}`);
+        problems.push(
+          `${basename(file)} has digest ${found.digest} at zxid ${found.zxid}, but the log has ${expected}`,
+        );
       }
     }
-    const bare = readLogs(this.logHome).filter(
+    const unexpected = readLogs(this.logHome).filter(
       ({ type, digest }) => type !== -1 && (digest !== undefined) !== this.hasDigests,
     );
-    this.record(`${this.turn}: digests agree`, wrong);
+    this.record(`${this.turn}: digests agree`, problems);
     this.record(
       `${this.turn}: ${this.hasDigests ? "every transaction has" : "no transaction has"} a digest`,
-      bare.map(({ zxid, type }) => `zxid ${zxid} of type ${type}`),
+      unexpected.map(({ zxid, type }) => `zxid ${zxid} of type ${type}`),
     );
   }
 
@@ -99,10 +101,10 @@ class Chain {
 async function load({ server, turns }) {
   const root = `/turn-${turns}/load`;
   const clients = await Promise.all([1, 2, 3].map(() => RawClient.connect({ port: server.port, timeOut: 20_000 })));
-  await clients[0].ask("create", { path: root });
-  const writes = clients.flatMap((client, who) =>
+  await clients[0].request("create", { path: root });
+  const writes = clients.flatMap((client, clientIndex) =>
     Array.from({ length: 400 }, (_, i) => {
-      const path = `${root}/${who}-${i % 150}`;
+      const path = `${root}/${clientIndex}-${i % 150}`;
       if (i < 150) return client.call("create", { path, data: `${i}`, flags: i % 10 === 0 ? 1 : 0 });
       if (i % 3 === 0) return client.call("delete", { path });
       return client.call("setData", { path, data: "x".repeat(i) });
@@ -114,16 +116,16 @@ async function load({ server, turns }) {
 }
 
 /** Leaves state for the next server: a session to resume, and nodes that are not yet due for deletion. */
-async function leaveWork(chain) {
-  const client = await RawClient.connect({ port: chain.server.port, timeOut: 20_000 });
-  const root = `/moving-${chain.turns}`;
-  await client.ask("create", { path: root });
-  await client.ask("create", { path: `${root}/resumed`, flags: 1 });
-  await client.ask("createContainer", { path: `${root}/container`, flags: 4 });
-  await client.ask("create", { path: `${root}/container/child` });
-  await client.ask("createTTL", { path: `${root}/ttl`, flags: 5, ttl: 1200n });
-  const brief = await RawClient.connect({ port: chain.server.port, timeOut: 1500 });
-  await brief.ask("create", { path: `${root}/brief`, flags: 1 });
+async function leavePendingState(directory) {
+  const client = await RawClient.connect({ port: directory.server.port, timeOut: 20_000 });
+  const root = `/moving-${directory.turns}`;
+  await client.request("create", { path: root });
+  await client.request("create", { path: `${root}/resumed`, flags: 1 });
+  await client.request("createContainer", { path: `${root}/container`, flags: 4 });
+  await client.request("create", { path: `${root}/container/child` });
+  await client.request("createTTL", { path: `${root}/ttl`, flags: 5, ttl: 1200n });
+  const brief = await RawClient.connect({ port: directory.server.port, timeOut: 1500 });
+  await brief.request("create", { path: `${root}/brief`, flags: 1 });
   brief.destroy();
   client.destroy();
   return { root, sessionId: client.sessionId, passwd: client.passwd };
@@ -133,54 +135,54 @@ async function leaveWork(chain) {
  * Checks that the new server resumes the session and deletes the TTL node, the container and the expired session's
  * node.
  */
-async function finishWork(chain, { root, sessionId, passwd }) {
-  const { port } = chain.server;
-  const wrong = [];
+async function checkPendingState(directory, { root, sessionId, passwd }) {
+  const { port } = directory.server;
+  const problems = [];
   const client = await RawClient.connect({ port, sessionId, passwd, timeOut: 20_000 });
-  if (client.sessionId !== sessionId) wrong.push(`session 0x${sessionId.toString(16)} was not resumed`);
+  if (client.sessionId !== sessionId) problems.push(`session 0x${sessionId.toString(16)} was not resumed`);
   else {
     client.keepAlive(500);
     const reply = await client.call("exists", { path: `${root}/resumed` });
     if (reply.value?.stat.ephemeralOwner !== sessionId)
-      wrong.push(`${root}/resumed is not owned by the resumed session`);
-    await client.ask("delete", { path: `${root}/container/child` });
+      problems.push(`${root}/resumed is not owned by the resumed session`);
+    await client.request("delete", { path: `${root}/container/child` });
     for (const name of ["container", "ttl", "brief"]) {
       const isGone = async () => (await client.call("exists", { path: `${root}/${name}` })).err === -101;
       await until(`${root}/${name}'s deletion`, isGone, { timeoutMs: 10_000 }).catch((error) =>
-        wrong.push(error.message),
+        problems.push(error.message),
       );
     }
     await client.close();
   }
   const after = await RawClient.connect({ port });
   const left = await after.call("exists", { path: `${root}/resumed` });
-  if (left.err !== -101) wrong.push(`${root}/resumed outlived its session`);
+  if (left.err !== -101) problems.push(`${root}/resumed outlived its session`);
   await after.close();
-  chain.record(`${chain.turn}: session, TTL, container and expiry carried over`, wrong);
+  directory.record(`${directory.turn}: session, TTL, container and expiry carried over`, problems);
 }
 
-async function runChain(chain, names) {
+async function runHandovers(directory, names) {
   let before;
-  let work;
+  let pending;
   for (const name of names) {
-    await chain.start(name);
-    if (before) chain.record(`${chain.turn}: same tree`, compareTrees(before, await chain.dump()));
-    if (work) await finishWork(chain, work);
+    await directory.start(name);
+    if (before) directory.record(`${directory.turn}: same tree`, compareTrees(before, await directory.dump()));
+    if (pending) await checkPendingState(directory, pending);
     const options = {
-      root: `/turn-${chain.turns}`,
-      withDeletions: chain.turns === 1,
-      bigDataBytes: chain.bigDataBytes,
+      root: `/turn-${directory.turns}`,
+      withDeletions: directory.turns === 1,
+      bigDataBytes: directory.bigDataBytes,
     };
-    await writeEverything(chain.server, options);
-    if (chain.underLoad) await load(chain);
-    work = await leaveWork(chain);
-    before = await chain.dump();
-    await chain.stop(chain.turns % 2 === 1 ? "kill" : "stop");
-    chain.checkDigests();
+    await writeEverything(directory.server, options);
+    if (directory.underLoad) await load(directory);
+    pending = await leavePendingState(directory);
+    before = await directory.dump();
+    await directory.stop(directory.turns % 2 === 1 ? "kill" : "stop");
+    directory.checkDigests();
   }
 }
 
-const cuts = {
+const corruptions = {
   "one byte cut off": (file, { end }) => truncateSync(file, end - 1),
   "half the record cut off": (file, { end, entry }) => truncateSync(file, end - Math.ceil(entry.length / 2)),
   "only its checksum left": (file, { end, entry }) => truncateSync(file, end - entry.length - 5),
@@ -192,39 +194,39 @@ const cuts = {
 };
 
 /** Damages the last log record after a kill. The next server must show the state from just before that record. */
-async function runTorn(chain, names) {
+async function runTorn(directory, names) {
   let name = names[0];
-  await chain.start(name);
-  await writeEverything(chain.server, { withDeletions: false });
-  for (const [about, cut] of Object.entries(cuts)) {
-    const client = await RawClient.connect({ port: chain.server.port, timeOut: 20_000 });
-    await client.ask("auth", { scheme: "digest", auth: superUser });
-    const before = await chain.dump();
-    await client.ask("create", { path: "/tail", data: "x".repeat(100) });
+  await directory.start(name);
+  await writeEverything(directory.server, { withDeletions: false });
+  for (const [about, corrupt] of Object.entries(corruptions)) {
+    const client = await RawClient.connect({ port: directory.server.port, timeOut: 20_000 });
+    await client.request("auth", { scheme: "digest", auth: superUser });
+    const before = await directory.dump();
+    await client.request("create", { path: "/tail", data: "x".repeat(100) });
     client.destroy();
-    await chain.stop("kill");
-    const file = filesOf(chain.logHome, "log").at(-1);
-    cut(file, readLog(file).at(-1));
+    await directory.stop("kill");
+    const file = filesOf(directory.logHome, "log").at(-1);
+    corrupt(file, readLog(file).at(-1));
     name = names[(names.indexOf(name) + 1) % names.length];
-    await chain.start(name);
-    chain.record(`${chain.turn}: ${about}`, compareTrees(before, await chain.dump()));
+    await directory.start(name);
+    directory.record(`${directory.turn}: ${about}`, compareTrees(before, await directory.dump()));
   }
-  await chain.stop("stop");
+  await directory.stop("stop");
 }
 
 /** Runs one case with the servers in this order, and returns the results of its checks. */
 async function runCase(testCase, order) {
-  const chain = new Chain(testCase);
+  const directory = new SharedDirectory(testCase);
   try {
-    await (testCase.torn ? runTorn(chain, [...new Set(order)]) : runChain(chain, order));
+    await (testCase.torn ? runTorn(directory, [...new Set(order)]) : runHandovers(directory, order));
   } catch (error) {
-    const output = chain.server?.output.trim().split("\n").slice(-4) ?? [];
-    chain.record(`${chain.turn}: completes`, [error.stack, ...output]);
-    await chain.server?.kill();
+    const output = directory.server?.output.trim().split("\n").slice(-4) ?? [];
+    directory.record(`${directory.turn}: completes`, [error.stack, ...output]);
+    await directory.server?.kill();
   }
-  if (verbose && chain.results.some(hasFailed)) console.log(`kept the data directory ${chain.home}`);
-  else chain.remove();
-  return chain.results;
+  if (verbose && directory.results.some(hasFailed)) console.log(`kept the data directory ${directory.home}`);
+  else directory.remove();
+  return directory.results;
 }
 
 const hasFailed = ({ problems }) => problems.length > 0;
@@ -239,7 +241,7 @@ const orders = {
   vivarium: ["apache", "vivarium", "apache", "vivarium"],
 };
 
-for (const testCase of rows) {
+for (const testCase of cases) {
   for (const kind of against) {
     if (testCase.startsWithVivarium && kind === "apache") continue;
     const order = testCase.startsWithVivarium ? orders.vivarium.toReversed() : orders[kind];

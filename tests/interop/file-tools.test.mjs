@@ -25,8 +25,8 @@ const apache = async (tool, ...args) =>
  * Runs a `vivarium` command with `--json`. The exit code is ignored, because `diff` exits with 1 when it finds
  * differences.
  */
-async function ours(...words) {
-  const { stdout, stderr } = await run(process.execPath, [program, ...words, "--json"]);
+async function vivariumJson(...args) {
+  const { stdout, stderr } = await run(process.execPath, [program, ...args, "--json"]);
   if (stderr !== "") throw new Error(stderr);
   return stdout
     .trimEnd()
@@ -45,11 +45,13 @@ async function transactions(logs) {
 
 async function transactionsOf(log) {
   const pattern = /session (0x\w+) cxid (0x\w+) zxid (0x\w+) (\w+)(?: '?(\/[^,\s]*))?/g;
-  const theirs = [...(await apache("persistence.TxnLogToolkit", log)).matchAll(pattern)];
-  const own = await ours("log", "dump", log);
+  const expected = [...(await apache("persistence.TxnLogToolkit", log)).matchAll(pattern)];
+  const actual = await vivariumJson("log", "dump", log);
   return [
-    theirs.map(([, session, cxid, zxid, op, path = ""]) => [session, cxid, zxid, op, path].join(" ")),
-    own.map(({ session, cxid, zxid, op, path = "" }) => [session, `0x${cxid.toString(16)}`, zxid, op, path].join(" ")),
+    expected.map(([, session, cxid, zxid, op, path = ""]) => [session, cxid, zxid, op, path].join(" ")),
+    actual.map(({ session, cxid, zxid, op, path = "" }) =>
+      [session, `0x${cxid.toString(16)}`, zxid, op, path].join(" "),
+    ),
   ];
 }
 
@@ -60,12 +62,12 @@ async function transactionsOf(log) {
 const comparableData = (path, data) => (path.endsWith("/zookeeper_stats") ? "(quota usage)" : data);
 
 async function nodes(snapshot) {
-  const theirs = (await apache("SnapshotFormatter", "-d", snapshot))
+  const expected = (await apache("SnapshotFormatter", "-d", snapshot))
     .split(/^----$/m)
     .filter((text) => /^\//m.test(text));
-  const own = await ours("snapshot", "tree", snapshot);
+  const actual = await vivariumJson("snapshot", "tree", snapshot);
   return [
-    theirs.map((text) => {
+    expected.map((text) => {
       const [, path] = /^(\/.*)$/m.exec(text);
       const field = (name) => new RegExp(`^ {2}${name} = (.*)$`, "m").exec(text)?.[1];
       const zxids = ["cZxid", "mZxid", "pZxid", "ephemeralOwner"].map((name) => BigInt(field(name)));
@@ -73,7 +75,7 @@ async function nodes(snapshot) {
       const versions = ["cversion", "dataVersion", "aclVersion"].map(field);
       return [path, ...zxids, ...times, ...versions, comparableData(path, field("data"))].join(" ");
     }),
-    own.map(({ path, data, encoding, ...stat }) => {
+    actual.map(({ path, data, encoding, ...stat }) => {
       const zxids = [stat.czxid, stat.mzxid, stat.pzxid, stat.ephemeralOwner].map(BigInt);
       const times = [stat.ctime, stat.mtime].map((ms) => Math.floor(ms / 1000));
       const base64 = encoding ? data : Buffer.from(data ?? "").toString("base64");
@@ -86,8 +88,8 @@ async function nodes(snapshot) {
 /** Returns the nodes that exist in only one snapshot. Apache's tool omits nodes without data and descendants. */
 async function differences(left, right) {
   const text = await apache("SnapshotComparer", "-l", left, "-r", right, "-b", "0", "-n", "0");
-  const own = await ours("snapshot", "diff", left, right);
-  const onlyIn = own.filter((each) => each.left === null || each.right === null);
+  const actual = await vivariumJson("snapshot", "diff", left, right);
+  const onlyIn = actual.filter((each) => each.left === null || each.right === null);
   const isBelow = (path, top) => path.startsWith(`${top}/`);
   const counts = ({ path, left: before, right: after }) =>
     (before ?? after).data || onlyIn.some((each) => isBelow(each.path, path));
@@ -97,13 +99,13 @@ async function differences(left, right) {
   ];
 }
 
-async function sums(snapshot) {
+async function summaries(snapshot) {
   const text = await apache("SnapshotRecursiveSummary", snapshot, "/", "2");
-  const own = await ours("snapshot", "summary", snapshot, "--depth", "2");
+  const actual = await vivariumJson("snapshot", "summary", snapshot, "--depth", "2");
   return [
     [...text.matchAll(/(\/\S*)\s+\S*\s+children: (\d+)\s+\S*\s+data: (\d+)/g)].map((found) => found.slice(1).join(" ")),
     // Apache's tool omits leaf nodes.
-    own.filter(({ nodes }) => nodes > 1).map(({ path, nodes, dataBytes }) => [path, nodes - 1, dataBytes].join(" ")),
+    actual.filter(({ nodes }) => nodes > 1).map(({ path, nodes, dataBytes }) => [path, nodes - 1, dataBytes].join(" ")),
   ];
 }
 
@@ -125,13 +127,13 @@ async function compareOn(t, name) {
       transactions: () => transactions(logs),
       nodes: () => nodes(newest),
       differences: () => differences(snapshots[0], newest),
-      sums: () => sums(newest),
+      summaries: () => summaries(newest),
     };
     for (const [what, compare] of Object.entries(comparisons)) {
       await t.test(what, async () => {
-        const [theirs, own] = (await compare()).map((lines) => new Set(lines));
-        assert.notEqual(theirs.size, 0, "Apache's tool listed nothing");
-        assert.deepEqual(own, theirs);
+        const [expected, actual] = (await compare()).map((lines) => new Set(lines));
+        assert.notEqual(expected.size, 0, "Apache's tool listed nothing");
+        assert.deepEqual(actual, expected);
       });
     }
   } finally {

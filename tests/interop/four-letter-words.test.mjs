@@ -9,14 +9,14 @@ import { fourLetterWord, sleep } from "./lib/net.mjs";
 import { RawClient } from "./lib/raw-client.mjs";
 import { assertNoProblems, servers } from "./lib/suite.mjs";
 
-const all = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
+const allWords = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
 const traceMask = "\0\0\0\0\0\0\x01\x32";
-const asked = (word) => (word === "stmk" ? word + traceMask : word);
+const requestFor = (word) => (word === "stmk" ? word + traceMask : word);
 
 const summary = (name) => ["avg", "min", "max", "cnt", "sum"].map((kind) => `${kind}_${name}`);
 
 /** Metrics whose values depend only on the operations. */
-const certain = [
+const deterministicMetrics = [
   ..."server_state znode_count watch_count ephemerals_count approximate_data_size global_sessions".split(" "),
   ..."num_alive_connections outstanding_requests last_client_response_size".split(" "),
   ..."max_client_response_size min_client_response_size cnt_readlatency cnt_updatelatency".split(" "),
@@ -25,7 +25,7 @@ const certain = [
 ].map((name) => `zk_${name}`);
 
 /** Metrics that only Vivarium has, or Apache from 3.10 on. */
-const ownMetrics = [
+const vivariumOnlyMetrics = [
   "resident_memory_bytes",
   "memory_limit_bytes",
   "memory_data_limit_bytes",
@@ -49,7 +49,7 @@ const ownMetrics = [
   "cluster_id",
   "cluster_id_state",
 ].map((name) => `zk_${name}`);
-const isOurs = (name) => ownMetrics.includes(name) || name.startsWith("zk_op_count_");
+const isVivariumOnly = (name) => vivariumOnlyMetrics.includes(name) || name.startsWith("zk_op_count_");
 /** Matches the Apache metrics that Vivarium intentionally lacks (docs/metrics.md). */
 const unsupported = new RegExp(
   `^zk_((avg|min|max|cnt|sum|p\\d+)_)?(\\w+_)??(${notHere.flatMap(({ names }) => names).join("|")})$`,
@@ -59,58 +59,58 @@ const unsupported = new RegExp(
 async function prepare(server) {
   const client = await RawClient.connect({ port: server.port, timeOut: 10_000 });
   // Trigger every kind of watch event. One event matches two watches of the same client, which count as one.
-  await client.ask("addWatch", { path: "/watched", mode: 0 });
+  await client.request("addWatch", { path: "/watched", mode: 0 });
   await client.call("exists", { path: "/watched", watch: true });
-  await client.ask("create", { path: "/watched" });
-  await client.ask("setData", { path: "/watched", data: "x" });
-  await client.ask("create", { path: "/watched/child" });
-  await client.ask("delete", { path: "/watched/child" });
-  await client.ask("delete", { path: "/watched" });
-  await client.ask("removeWatches", { path: "/watched", type: 3 });
-  await client.ask("create", { path: "/a", data: "x" });
-  await client.ask("create", { path: "/e", data: "x", flags: 1 });
-  await client.ask("exists", { path: "/a", watch: true });
-  await client.ask("getData", { path: "/e", watch: true });
-  await client.ask("getChildren", { path: "/", watch: true });
+  await client.request("create", { path: "/watched" });
+  await client.request("setData", { path: "/watched", data: "x" });
+  await client.request("create", { path: "/watched/child" });
+  await client.request("delete", { path: "/watched/child" });
+  await client.request("delete", { path: "/watched" });
+  await client.request("removeWatches", { path: "/watched", type: 3 });
+  await client.request("create", { path: "/a", data: "x" });
+  await client.request("create", { path: "/e", data: "x", flags: 1 });
+  await client.request("exists", { path: "/a", watch: true });
+  await client.request("getData", { path: "/e", watch: true });
+  await client.request("getChildren", { path: "/", watch: true });
   return client;
 }
 
-async function answersOf(start, properties) {
+async function responsesOf(start, properties) {
   const server = await start({ config: { tickTime: 500, ...properties } });
   try {
     const client = await prepare(server);
-    const answers = {};
+    const responses = {};
     const halfClosed = {};
     // Commands that reset counters go last.
     const resetting = ["srst", "crst"];
-    for (const group of [all.filter((word) => !resetting.includes(word)), resetting]) {
-      for (const word of group) answers[word] = await fourLetterWord(server.port, asked(word));
-      for (const word of group) halfClosed[word] = await askAndSayNoMore(server.port, asked(word));
+    for (const group of [allWords.filter((word) => !resetting.includes(word)), resetting]) {
+      for (const word of group) responses[word] = await fourLetterWord(server.port, requestFor(word));
+      for (const word of group) halfClosed[word] = await sendAndHalfClose(server.port, requestFor(word));
     }
     client.destroy();
     await sleep(50);
-    return { answers, halfClosed, session: client.sessionId.toString(16) };
+    return { responses, halfClosed, session: client.sessionId.toString(16) };
   } finally {
     await server.stop();
   }
 }
 
 /** Sends a command and half-closes the connection immediately, as `echo ruok | nc -N` does. */
-function askAndSayNoMore(port, text) {
+function sendAndHalfClose(port, text) {
   return new Promise((resolve, reject) => {
-    let answer = "";
+    let response = "";
     const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true }, () => socket.end(text));
     socket.setTimeout(5000, () => socket.destroy(new Error("the response did not end within 5 s")));
     socket.on("data", (chunk) => {
-      answer += chunk;
+      response += chunk;
     });
     socket.on("error", reject);
-    socket.on("close", () => resolve(answer));
+    socket.on("close", () => resolve(response));
   });
 }
 
 /** Removes the parts of a response in which two correct servers may differ. */
-function shapeOf(word, text, session) {
+function normalize(word, text, session) {
   const plain = text
     .replaceAll(`0x${session}`, "0xSESSION")
     .replace(/^(Zookeeper version: ).*/m, "$1any")
@@ -146,7 +146,7 @@ const keysOf = (text, separator) =>
     .trimEnd()
     .split("\n")
     .map((line) => line.split(separator, 1)[0]);
-const figuresOf = (text) =>
+const metricsOf = (text) =>
   new Map(
     text
       .trimEnd()
@@ -156,56 +156,58 @@ const figuresOf = (text) =>
 const kindOf = (value) => (/^-?\d+$/.test(value) ? "integer" : /^-?\d+\.\d{1,4}$/.test(value) ? "double" : "text");
 
 function assertSameResponse(word, apache, vivarium) {
-  const both = (parse) => [vivarium, apache].map(({ answers, session }) => parse(answers[word], session));
+  const both = (parse) => [vivarium, apache].map(({ responses, session }) => parse(responses[word], session));
   if (word === "mntr") {
-    const [own, theirs] = both(figuresOf);
-    assertNoProblems(compareFigures(theirs, own));
+    const [actual, expected] = both(metricsOf);
+    assertNoProblems(compareMetrics(expected, actual));
   } else if (word === "envi") assert.deepEqual(...both((text) => keysOf(text, "=")));
-  else assert.equal(...both((text, session) => shapeOf(word, text, session)));
+  else assert.equal(...both((text, session) => normalize(word, text, session)));
 }
 
-function compareFigures(theirs, own) {
+function compareMetrics(expected, actual) {
   const problems = [];
-  for (const name of theirs.keys()) {
-    if (own.has(name) === unsupported.test(name))
-      problems.push(`${name} is ${own.has(name) ? "listed as unsupported, but present" : "missing"}`);
-    else if (!own.has(name)) continue;
-    else if (kindOf(theirs.get(name)) !== kindOf(own.get(name)))
-      problems.push(`${name} is ${own.get(name)}, Apache's ${theirs.get(name)}`);
+  for (const name of expected.keys()) {
+    if (actual.has(name) === unsupported.test(name))
+      problems.push(`${name} is ${actual.has(name) ? "listed as unsupported, but present" : "missing"}`);
+    else if (!actual.has(name)) continue;
+    else if (kindOf(expected.get(name)) !== kindOf(actual.get(name)))
+      problems.push(`${name} is ${actual.get(name)}, Apache's ${expected.get(name)}`);
   }
-  for (const name of own.keys()) if (!theirs.has(name) && !isOurs(name)) problems.push(`${name} is unknown to Apache`);
-  for (const name of certain) {
-    if (theirs.get(name) !== own.get(name)) problems.push(`${name} is ${own.get(name)}, Apache's ${theirs.get(name)}`);
+  for (const name of actual.keys())
+    if (!expected.has(name) && !isVivariumOnly(name)) problems.push(`${name} is unknown to Apache`);
+  for (const name of deterministicMetrics) {
+    if (expected.get(name) !== actual.get(name))
+      problems.push(`${name} is ${actual.get(name)}, Apache's ${expected.get(name)}`);
   }
   return problems;
 }
 
 /** A half-closed connection must get as many lines as an open one. */
-function compareHalfClosed({ answers, halfClosed }) {
+function compareHalfClosed({ responses, halfClosed }) {
   const lineCount = (text) => text.split("\n").length;
-  return all
-    .filter((word) => !/^(cons|stat|dump)$/.test(word) && lineCount(answers[word]) !== lineCount(halfClosed[word]))
-    .map((word) => `${word}: ${lineCount(halfClosed[word])} of ${lineCount(answers[word])} lines`);
+  return allWords
+    .filter((word) => !/^(cons|stat|dump)$/.test(word) && lineCount(responses[word]) !== lineCount(halfClosed[word]))
+    .map((word) => `${word}: ${lineCount(halfClosed[word])} of ${lineCount(responses[word])} lines`);
 }
 
-async function refusalsOf(start, config) {
+async function rejectionsOf(start, config) {
   const server = await start({ config: { tickTime: 500, ...config } });
   try {
-    const answers = {};
-    for (const word of all) {
-      const text = await fourLetterWord(server.port, asked(word));
-      answers[word] = word === "srvr" ? keysOf(text, ":") : text;
+    const responses = {};
+    for (const word of allWords) {
+      const text = await fourLetterWord(server.port, requestFor(word));
+      responses[word] = word === "srvr" ? keysOf(text, ":") : text;
     }
-    return answers;
+    return responses;
   } finally {
     await server.stop();
   }
 }
 
 test("each four-letter word responds like Apache's", async (t) => {
-  const apache = await answersOf(servers.apache);
-  const vivarium = await answersOf(servers.vivarium, { "metrics.perNamespace": true });
-  for (const word of all) await t.test(word, () => assertSameResponse(word, apache, vivarium));
+  const apache = await responsesOf(servers.apache);
+  const vivarium = await responsesOf(servers.vivarium, { "metrics.perNamespace": true });
+  for (const word of allWords) await t.test(word, () => assertSameResponse(word, apache, vivarium));
   await t.test("a half-closed connection gets the complete response", () =>
     assertNoProblems(compareHalfClosed(vivarium)),
   );
@@ -213,5 +215,5 @@ test("each four-letter word responds like Apache's", async (t) => {
 
 test("commands outside the whitelist are rejected like Apache's", async () => {
   const config = { "4lw.commands.whitelist": "ruok" };
-  assert.deepEqual(await refusalsOf(servers.vivarium, config), await refusalsOf(servers.apache, config));
+  assert.deepEqual(await rejectionsOf(servers.vivarium, config), await rejectionsOf(servers.apache, config));
 });

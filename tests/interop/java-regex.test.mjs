@@ -39,8 +39,8 @@ function drawCases(seed) {
       const replacers = [false, true].map((all) => compileJavaReplacement(regex, { replacement, all }));
       for (let count = 0; count < TEXTS_PER_PATTERN; count++) {
         const text = draw(characters, below(8));
-        const ours = [regex.whole.test(text), ...replacers.map((replace) => encode(replace(text)))].join();
-        cases.push({ input: [pattern, replacement, text], ours });
+        const actual = [regex.whole.test(text), ...replacers.map((replace) => encode(replace(text)))].join();
+        cases.push({ input: [pattern, replacement, text], actual });
       }
     } catch (error) {
       if (!(error instanceof JavaRegexError)) throw error;
@@ -56,10 +56,10 @@ test(`translated regular expressions give the JDK's results (seed ${seed})`, asy
   const file = join(temporaryDir(t), "cases");
   writeFileSync(file, cases.map(({ input }) => input.map(encode).join()).join("\n"));
   const { stdout } = await must("java", [...quickJvm, join(interopDir, "java", "src", "RegexOracle.java"), file]);
-  const theirs = stdout.split("\n");
+  const expected = stdout.split("\n");
   assertNoProblems(
-    cases.flatMap(({ input, ours }, at) =>
-      ours === theirs[at] ? [] : [`${JSON.stringify(input)} gives ${ours}, but ${theirs[at]} in Java`],
+    cases.flatMap(({ input, actual }, at) =>
+      actual === expected[at] ? [] : [`${JSON.stringify(input)} gives ${actual}, but ${expected[at]} in Java`],
     ),
   );
 });

@@ -28,14 +28,14 @@ async function schemathesis() {
   await needPrograms(["python3"], ["python3", "python3-venv"]);
   const venv = cached("schemathesis");
   const stamp = join(venv, "installed");
-  const isThere = () => {
+  const isInstalled = () => {
     try {
       return readFileSync(stamp, "utf8") === VERSION;
     } catch {
       return false;
     }
   };
-  if (!isThere()) {
+  if (!isInstalled()) {
     console.log("interop: fetching schemathesis with pip");
     await must("python3", ["-m", "venv", venv]);
     await must(join(venv, "bin", "python"), ["-m", "pip", "install", "-q", `schemathesis==${VERSION}`]);
@@ -57,8 +57,8 @@ test("the gateway conforms to its OpenAPI document", async (t) => {
   const gateway = await startGateway(server, ["--admin", `http://127.0.0.1:${adminPort}/commands`]);
   try {
     const limits = ["--max-examples", String(examples), "--seed", "1", "--exclude-path-regex", "/v1/events"];
-    const words = ["--config-file", config, "run", `${gateway.base}/v1/openapi.json`, ...limits];
-    const { code, stdout } = await run(program, words, { cwd: cached("schemathesis") });
+    const args = ["--config-file", config, "run", `${gateway.base}/v1/openapi.json`, ...limits];
+    const { code, stdout } = await run(program, args, { cwd: cached("schemathesis") });
     assert.equal(code, 0, stdout.slice(-6000));
     t.diagnostic(`${/(\d+) generated/.exec(stdout)?.[1] ?? "0"} requests`);
   } finally {

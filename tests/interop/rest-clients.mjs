@@ -9,10 +9,10 @@ import { cached } from "./lib/paths.mjs";
 
 /** Each program's arguments and expected output. */
 const programs = [
-  { words: ["test.py"], prints: /^Ran 17 tests .*\s+OK$/m },
-  { words: ["demo_queue.py"], prints: /1\n2\n3\n4\n5\nDone\./ },
-  { words: ["demo_master_election.py"], prints: /(I'm the master.*?){15}/s },
-  { words: ["zk_dump_tree.py", "--fullpath"], prints: /^ {4}\/zookeeper\/quota$/m },
+  { args: ["test.py"], expectedOutput: /^Ran 17 tests .*\s+OK$/m },
+  { args: ["demo_queue.py"], expectedOutput: /1\n2\n3\n4\n5\nDone\./ },
+  { args: ["demo_master_election.py"], expectedOutput: /(I'm the master.*?){15}/s },
+  { args: ["zk_dump_tree.py", "--fullpath"], expectedOutput: /^ {4}\/zookeeper\/quota$/m },
 ];
 
 /** Applies the only changes that the programs need. */
@@ -57,12 +57,12 @@ export async function runRestClients(t, { base, cwd }) {
   }
   // simplejson became the standard `json` module in Python 2.6.
   writeFileSync(join(cwd, "simplejson.py"), "from json import *\n");
-  for (const { words, prints } of programs) {
-    await t.test(words[0], async () => {
-      const { code, stdout, stderr } = await run(python, words, { cwd, timeoutMs: 120_000 });
+  for (const { args, expectedOutput } of programs) {
+    await t.test(args[0], async () => {
+      const { code, stdout, stderr } = await run(python, args, { cwd, timeoutMs: 120_000 });
       const output = stdout + stderr;
       assert.equal(code, 0, output.slice(-1500));
-      assert.match(output, prints);
+      assert.match(output, expectedOutput);
     });
   }
 }

@@ -20,56 +20,63 @@ const stat = "czxid mzxid ctime mtime version cversion aversion ephemeralOwner d
  */
 const examples = [
   ...[
-    { ask: ["-d", "data1", ...octets, "/znodes/v1/?op=create&name=cluster1&dataformat=utf8"], status: 201 },
-    { ask: ["-d", "data2", ...octets, "/znodes/v1/cluster1?op=create&name=leader&dataformat=utf8"], status: 201 },
-  ].map((one) => ({ ...one, is: ({ path, uri }) => path.startsWith("/cluster1") && uri.startsWith("http://") })),
-  { ask: ["/znodes/v1/"], status: 200, is: (node) => stat.every((name) => typeof node[name] === "number") },
+    { curlArgs: ["-d", "data1", ...octets, "/znodes/v1/?op=create&name=cluster1&dataformat=utf8"], status: 201 },
+    { curlArgs: ["-d", "data2", ...octets, "/znodes/v1/cluster1?op=create&name=leader&dataformat=utf8"], status: 201 },
+  ].map((one) => ({ ...one, isValid: ({ path, uri }) => path.startsWith("/cluster1") && uri.startsWith("http://") })),
+  { curlArgs: ["/znodes/v1/"], status: 200, isValid: (node) => stat.every((name) => typeof node[name] === "number") },
   {
-    ask: ["/znodes/v1/?view=children"],
+    curlArgs: ["/znodes/v1/?view=children"],
     status: 200,
-    is: ({ children, child_uri_template: template }) =>
+    isValid: ({ children, child_uri_template: template }) =>
       children.includes("cluster1") && template.endsWith("/znodes/v1/{child}"),
   },
   {
-    ask: ["-H", "Accept: application/xml", "/znodes/v1/cluster1/leader"],
+    curlArgs: ["-H", "Accept: application/xml", "/znodes/v1/cluster1/leader"],
     status: 200,
-    is: (text) => text.includes("<stat><path>/cluster1/leader</path>") && text.includes("<data64>ZGF0YTI=</data64>"),
+    isValid: (text) =>
+      text.includes("<stat><path>/cluster1/leader</path>") && text.includes("<data64>ZGF0YTI=</data64>"),
   },
   {
-    ask: ["/znodes/v1/cluster1/leader?dataformat=utf8"],
+    curlArgs: ["/znodes/v1/cluster1/leader?dataformat=utf8"],
     status: 200,
-    is: ({ dataUtf8, version }) => dataUtf8 === "data2" && version === 0,
+    isValid: ({ dataUtf8, version }) => dataUtf8 === "data2" && version === 0,
   },
   {
-    ask: ["-T", "FILE", "/znodes/v1/cluster1/leader?dataformat=utf8"],
+    curlArgs: ["-T", "FILE", "/znodes/v1/cluster1/leader?dataformat=utf8"],
     status: 200,
-    is: ({ version }) => version === 1,
+    isValid: ({ version }) => version === 1,
   },
-  { ask: ["-T", "FILE", "/znodes/v1/cluster1/leader?version=0"], status: 412 },
-  { ask: ["-d", "", ...octets, "/znodes/v1/?op=create&name=cluster1"], status: 409 },
-  { ask: ["/znodes/v1/none"], status: 404, is: ({ request, message }) => Boolean(request && message) },
-  { ask: ["-d", "", ...octets, "/sessions/v1/?op=create&expire=10"], status: 201, is: ({ id }) => id.length === 36 },
-  { ask: ["-d", "", ...octets, "/znodes/v1/?op=create&name=e&ephemeral=true&session=SESSION"], status: 201 },
-  { ask: ["/znodes/v1/e"], status: 200, is: ({ ephemeralOwner }) => ephemeralOwner !== 0 },
-  { ask: ["-X", "PUT", ...octets, "/sessions/v1/SESSION"], status: 200 },
-  { ask: ["-X", "DELETE", ...octets, "/sessions/v1/SESSION"], status: 204 },
-  { ask: ["/znodes/v1/e"], status: 404 },
-  { ask: ["-d", "", ...octets, "/znodes/v1/?op=create&name=e&ephemeral=true&session=SESSION"], status: 401 },
-  { ask: ["-X", "DELETE", "/znodes/v1/cluster1"], status: 409 },
-  { ask: ["-X", "DELETE", "/znodes/v1/cluster1/leader"], status: 204 },
+  { curlArgs: ["-T", "FILE", "/znodes/v1/cluster1/leader?version=0"], status: 412 },
+  { curlArgs: ["-d", "", ...octets, "/znodes/v1/?op=create&name=cluster1"], status: 409 },
+  { curlArgs: ["/znodes/v1/none"], status: 404, isValid: ({ request, message }) => Boolean(request && message) },
+  {
+    curlArgs: ["-d", "", ...octets, "/sessions/v1/?op=create&expire=10"],
+    status: 201,
+    isValid: ({ id }) => id.length === 36,
+  },
+  { curlArgs: ["-d", "", ...octets, "/znodes/v1/?op=create&name=e&ephemeral=true&session=SESSION"], status: 201 },
+  { curlArgs: ["/znodes/v1/e"], status: 200, isValid: ({ ephemeralOwner }) => ephemeralOwner !== 0 },
+  { curlArgs: ["-X", "PUT", ...octets, "/sessions/v1/SESSION"], status: 200 },
+  { curlArgs: ["-X", "DELETE", ...octets, "/sessions/v1/SESSION"], status: 204 },
+  { curlArgs: ["/znodes/v1/e"], status: 404 },
+  { curlArgs: ["-d", "", ...octets, "/znodes/v1/?op=create&name=e&ephemeral=true&session=SESSION"], status: 401 },
+  { curlArgs: ["-X", "DELETE", "/znodes/v1/cluster1"], status: 409 },
+  { curlArgs: ["-X", "DELETE", "/znodes/v1/cluster1/leader"], status: 204 },
 ];
 
 async function testExamples(t, base, file) {
   let session = "";
-  for (const { ask, status, is } of examples) {
-    const words = ask.map((word) => word.replace(/^\//, `${base}/`).replace("FILE", file).replace("SESSION", session));
-    await t.test(`curl ${ask.join(" ")}`, async () => {
-      const { stdout } = await must("curl", ["-s", "-w", "\n%{http_code}", ...words]);
+  for (const { curlArgs, status, isValid } of examples) {
+    const args = curlArgs.map((word) =>
+      word.replace(/^\//, `${base}/`).replace("FILE", file).replace("SESSION", session),
+    );
+    await t.test(`curl ${curlArgs.join(" ")}`, async () => {
+      const { stdout } = await must("curl", ["-s", "-w", "\n%{http_code}", ...args]);
       const [, text, code] = /^(.*)\n(\d+)$/s.exec(stdout);
       const value = text.startsWith("{") ? JSON.parse(text) : text;
       session = value.id ?? session;
       assert.equal(Number(code), status, `expected status ${status}, got ${code}: ${text.slice(0, 300)}`);
-      if (is !== undefined) assert.ok(is(value), `unexpected body: ${text.slice(0, 300)}`);
+      if (isValid !== undefined) assert.ok(isValid(value), `unexpected body: ${text.slice(0, 300)}`);
     });
   }
 }

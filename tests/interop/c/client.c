@@ -19,7 +19,7 @@ static int control_port, passed, total;
 static jmp_buf failed;
 static char why[512];
 
-/* Leaves the current check. */
+/* Fails the current check and returns from it. */
 static void fail(const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
@@ -67,7 +67,7 @@ static void proxy(const char *command) {
     close(fd);
 }
 
-/* The last event of a session and of a znode, with how many there were. */
+/* The last session event and the last znode event, with their counts. */
 struct events {
     pthread_mutex_t lock;
     int session_state, sessions, nodes, type;

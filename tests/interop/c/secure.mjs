@@ -13,8 +13,8 @@ const program = () => join(cached("c"), "secure");
 const configured = (template) => template.replace(/^#cmakedefine (\w+)/gm, "#define $1");
 
 export async function prepareSecureC() {
-  const own = join(interopDir, "c", "secure.c");
-  if (existsSync(program()) && statSync(program()).mtimeMs > statSync(own).mtimeMs) return;
+  const source = join(interopDir, "c", "secure.c");
+  if (existsSync(program()) && statSync(program()).mtimeMs > statSync(source).mtimeMs) return;
   await needPrograms(["gcc", "xz"], ["gcc", "libc6-dev", "xz-utils"]);
   await needFiles(["/usr/include/openssl/ssl.h", "/usr/include/sasl/sasl.h"], libraries);
   console.log("interop: fetching and building the C client with OpenSSL and Cyrus SASL");
@@ -25,12 +25,12 @@ export async function prepareSecureC() {
   const archive = readdirSync(dir).find((name) => /\.orig\.tar\.\w+$/.test(name));
   await must("tar", ["xf", archive, "--strip-components=1"], { cwd: dir });
   const client = join(dir, "zookeeper-client", "zookeeper-client-c");
-  const made = join(client, "generated");
-  mkdirSync(made, { recursive: true });
+  const generated = join(client, "generated");
+  mkdirSync(generated, { recursive: true });
   const jute = join(dir, "zookeeper-jute", "src", "main", "resources", "zookeeper.jute");
   const compiler = ["-cp", await javaClasspath(), "org.apache.jute.compiler.generated.Rcc", "-l", "c", jute];
-  await must("java", compiler, { cwd: made });
-  writeFileSync(join(made, "config.h"), configured(readFileSync(join(client, "cmake_config.h.in"), "utf8")));
+  await must("java", compiler, { cwd: generated });
+  writeFileSync(join(generated, "config.h"), configured(readFileSync(join(client, "cmake_config.h.in"), "utf8")));
   const names =
     "zookeeper recordio zk_log zk_hashtable addrvec mt_adaptor zk_sasl hashtable/hashtable hashtable/hashtable_itr";
   const sources = [...names.split(" ").map((name) => `src/${name}.c`), "generated/zookeeper.jute.c"];
@@ -44,14 +44,14 @@ export async function prepareSecureC() {
     "-Isrc",
   ];
   const linked = ["-lssl", "-lcrypto", "-lsasl2", "-lpthread", "-lm"];
-  await must("gcc", ["-O1", "-w", ...flags, "-o", program(), own, ...sources, ...linked], { cwd: client });
+  await must("gcc", ["-O1", "-w", ...flags, "-o", program(), source, ...sources, ...linked], { cwd: client });
 }
 
 /**
  * Runs `secure.c`. It gets an IP address, because the C client would try every address of a host name and log each
  * failure.
  */
-export async function secureC({ address, path }, words, env = process.env) {
-  const args = [address.replace("localhost", "127.0.0.1"), path, ...words];
+export async function secureC({ address, path }, extraArgs, env = process.env) {
+  const args = [address.replace("localhost", "127.0.0.1"), path, ...extraArgs];
   return (await must(program(), args, { env })).stdout.trim();
 }

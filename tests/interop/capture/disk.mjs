@@ -65,10 +65,10 @@ function snapshotSummary(file) {
  * @param {{name: string, about: string, server: any, sessions: any[], settings: object, tools?: boolean, drop?:
  *   string[]}} options
  */
-async function keep({ name, about, server, sessions, settings, tools = false, drop = [] }) {
+async function saveFixture({ name, about, server, sessions, settings, tools = false, drop = [] }) {
   const tree = await dumpTree(server.port);
-  const zxid = /Zxid: (0x[0-9a-f]+)/.exec(await server.word("srvr"))[1];
-  const hash = (await server.word("hash")).trim().split("\n").filter(Boolean);
+  const zxid = /Zxid: (0x[0-9a-f]+)/.exec(await server.fourLetterWord("srvr"))[1];
+  const hash = (await server.fourLetterWord("hash")).trim().split("\n").filter(Boolean);
   await server.kill();
   const home = join(target, name);
   rmSync(home, { recursive: true, force: true });
@@ -114,7 +114,7 @@ async function standalone() {
   const server = await startApache({ dataDir: emptyDir(), properties });
   const { sessions } = await writeEverything(server);
   const about = "every transaction type except reconfig, killed with two sessions and their ephemerals alive";
-  const home = await keep({ name: "standalone", about, server, sessions, settings: properties, tools: true });
+  const home = await saveFixture({ name: "standalone", about, server, sessions, settings: properties, tools: true });
   return { home, sessions };
 }
 
@@ -124,7 +124,7 @@ async function reopened({ name, about, from, sessions, more, tools = false, drop
   cpSync(join(from, "version-2"), join(dataDir, "version-2"), { recursive: true });
   const settings = { ...properties, ...more };
   const server = await startApache({ dataDir, properties: settings });
-  await keep({ name, about, server, sessions, settings, tools, drop });
+  await saveFixture({ name, about, server, sessions, settings, tools, drop });
 }
 
 async function fresh({ name, about, more, everything, drop }) {
@@ -134,7 +134,7 @@ async function fresh({ name, about, more, everything, drop }) {
   const { sessions } = await writeEverything(first, everything);
   await first.stop();
   const server = await startApache({ dataDir, properties: settings });
-  await keep({ name, about, server, sessions, settings, drop });
+  await saveFixture({ name, about, server, sessions, settings, drop });
 }
 
 async function rolled() {
@@ -142,7 +142,7 @@ async function rolled() {
   const server = await startApache({ dataDir: emptyDir(), properties: settings });
   const { sessions } = await writeEverything(server, { withDeletions: false });
   const about = "snapCount 16: several logs and snapshots, taken while transactions were running";
-  await keep({ name: "rolled", about, server, sessions, settings });
+  await saveFixture({ name: "rolled", about, server, sessions, settings });
 }
 
 async function ensemble() {
@@ -153,15 +153,15 @@ async function ensemble() {
   const config = { standaloneEnabled: false, reconfigEnabled: true, initLimit: 5, syncLimit: 5, "server.1": member };
   const server = await startApache({ dataDir, port, config, properties });
   const client = await RawClient.connect({ port, timeOut: 20_000 });
-  await client.ask("auth", { scheme: "digest", auth: superUser });
-  await client.ask("create", { path: "/in-ensemble", data: "x" });
-  await client.ask("reconfig", { joining: "server.2=127.0.0.1:40002:40003:observer;127.0.0.1:40004" });
-  await client.ask("create", { path: "/eph", flags: 1 });
+  await client.request("auth", { scheme: "digest", auth: superUser });
+  await client.request("create", { path: "/in-ensemble", data: "x" });
+  await client.request("reconfig", { joining: "server.2=127.0.0.1:40002:40003:observer;127.0.0.1:40004" });
+  await client.request("create", { path: "/eph", flags: 1 });
   await client.call("reconfig", { leaving: "2", curConfigId: 1n });
   client.destroy();
   const about = "a one-server ensemble after a reconfig: epoch 1, transaction type 16, epoch files";
   const sessions = [client];
-  await keep({ name: "ensemble", about, server, sessions, settings: { ...properties, ...config }, tools: true });
+  await saveFixture({ name: "ensemble", about, server, sessions, settings: { ...properties, ...config }, tools: true });
 }
 
 const { home, sessions } = await standalone();

@@ -21,7 +21,7 @@ async function work(port) {
     data: "count=1,bytes=1=;countHardLimit=1",
   });
   await client.call("create", { path: "/zookeeper/quota/a/zookeeper_stats", data: "count=1,bytes=1" });
-  await client.ask("create", { path: "/a/b", data: "x" });
+  await client.request("create", { path: "/a/b", data: "x" });
   await client.call("getData", { path: "/a", watch: false });
   client.destroy();
 }

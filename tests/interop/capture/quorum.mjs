@@ -15,7 +15,7 @@ import { startEnsemble } from "./recorded-release.mjs";
 const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "quorum-3.9.5.json");
 
 /** The maximum number of repeated messages to record per connection and direction. */
-const maxAlike = { PING: 2, notification: 6 };
+const maxRepeats = { PING: 2, notification: 6 };
 
 class Recorder {
   connections = [];
@@ -32,8 +32,8 @@ class Recorder {
     let recorded = this.#byLink.get(link);
     if (recorded === undefined) {
       const { port, dialer, acceptor } = link;
-      const [alike, configs, decoders] = [new Map(), new Map(), new Map()];
-      recorded = { scene: this.#scene, port, dialer, acceptor, messages: [], alike, configs, decoders };
+      const [repeats, configs, decoders] = [new Map(), new Map(), new Map()];
+      recorded = { scene: this.#scene, port, dialer, acceptor, messages: [], repeats, configs, decoders };
       for (const sid of [dialer, acceptor]) {
         recorded.decoders.set(sid, new DirectionDecoder({ port, fromDialer: sid === dialer }));
       }
@@ -47,10 +47,10 @@ class Recorder {
   #keep(recorded, from, { kind, value, bytes }) {
     this.seen.add(kind);
     const counter = `${from} ${kind} ${kind === "PING" ? value.dataSize > 0 : ""}`;
-    const alike = (recorded.alike.get(counter) ?? 0) + 1;
-    recorded.alike.set(counter, alike);
-    const limit = maxAlike[kind] ?? Number.POSITIVE_INFINITY;
-    if (alike > limit) return;
+    const repeats = (recorded.repeats.get(counter) ?? 0) + 1;
+    recorded.repeats.set(counter, repeats);
+    const limit = maxRepeats[kind] ?? Number.POSITIVE_INFINITY;
+    if (repeats > limit) return;
     // The decoded value shows the membership only when it changes. The raw bytes always contain it.
     const isKnown = value.config !== undefined && recorded.configs.get(from) === value.config;
     if (value.config !== undefined) recorded.configs.set(from, value.config);
@@ -84,12 +84,12 @@ async function writes(ensemble, recorder) {
 
   recorder.scene("requests of a follower's client");
   const client = await session(follower);
-  await client.ask("create", { path: "/a", data: "hello" });
-  await client.ask("create", { path: "/a/s-", data: null, flags: 3 });
-  await client.ask("setData", { path: "/a", data: "world", version: 0 });
+  await client.request("create", { path: "/a", data: "hello" });
+  await client.request("create", { path: "/a/s-", data: null, flags: 3 });
+  await client.request("setData", { path: "/a", data: "world", version: 0 });
   await client.call("setData", { path: "/missing", data: "x", version: -1 });
-  await client.ask("auth", { scheme: "digest", auth: "alice:secret" });
-  await client.ask("create2", { path: "/mine", data: "m", acl: [{ perms: 31, scheme: "auth", id: "" }] });
+  await client.request("auth", { scheme: "digest", auth: "alice:secret" });
+  await client.request("create2", { path: "/mine", data: "m", acl: [{ perms: 31, scheme: "auth", id: "" }] });
   await client.call("multi", {
     ops: [
       { op: "create", path: "/m", data: "1" },
@@ -97,19 +97,19 @@ async function writes(ensemble, recorder) {
       { op: "delete", path: "/m", version: 0 },
     ],
   });
-  await client.ask("sync", { path: "/a" });
-  await client.ask("delete", { path: "/m", version: -1 }).catch(() => {});
+  await client.request("sync", { path: "/a" });
+  await client.request("delete", { path: "/m", version: -1 }).catch(() => {});
 
   recorder.scene("requests of an observer's client");
   const observed = await session(observer);
-  await observed.ask("create", { path: "/by-observer", flags: 1 });
-  await observed.ask("sync", { path: "/" });
+  await observed.request("create", { path: "/by-observer", flags: 1 });
+  await observed.request("sync", { path: "/" });
   await observed.close();
 
   recorder.scene("a session moves to another server");
   client.destroy();
   const moved = await session(other, { sessionId: client.sessionId, passwd: client.passwd });
-  await moved.ask("setData", { path: "/a", data: "moved" });
+  await moved.request("setData", { path: "/a", data: "moved" });
   moved.destroy();
 
   recorder.scene("a session that does not exist");
@@ -120,7 +120,7 @@ async function writes(ensemble, recorder) {
 
   recorder.scene("requests of the leader's client");
   const atLeader = await session(leader, { sessionId: client.sessionId, passwd: client.passwd });
-  await atLeader.ask("create", { path: "/by-leader", data: "l" });
+  await atLeader.request("create", { path: "/by-leader", data: "l" });
   await sleep(600);
   await atLeader.close();
 }
@@ -130,18 +130,18 @@ async function leftBehind(ensemble, recorder) {
   recorder.scene("DIFF: a follower was away");
   await follower.kill();
   const client = await session(other);
-  await client.ask("create", { path: "/while-away", data: "1" });
-  await client.ask("delete", { path: "/while-away", version: -1 });
+  await client.request("create", { path: "/while-away", data: "1" });
+  await client.request("delete", { path: "/while-away", version: -1 });
   await client.close();
   await follower.start();
 
   recorder.scene("SNAP: a follower lost its disk");
   await follower.kill();
   follower.wipe();
-  const keeper = await session(other);
-  await keeper.ask("create", { path: "/ephemeral", data: "e", flags: 1 });
+  const owner = await session(other);
+  await owner.request("create", { path: "/ephemeral", data: "e", flags: 1 });
   await follower.start();
-  await keeper.close();
+  await owner.close();
 
   recorder.scene("SNAP: an observer lost its disk");
   const observer = ensemble.members.find(({ isObserver }) => isObserver);
@@ -156,12 +156,12 @@ async function truncated(ensemble, recorder, links) {
   const others = ensemble.members.filter((member) => member !== leader);
   recorder.scene("the leader dies");
   const client = await session(leader);
-  await client.ask("create", { path: "/last-committed", data: "1" });
+  await client.request("create", { path: "/last-committed", data: "1" });
   for (const { sid } of others) links.hold(leader.sid, sid);
   for (const name of ["a", "b"]) client.call("create", { path: `/lost-${name}`, data: name }).catch(() => {});
   await until(
     "the leader to log the proposals",
-    async () => Number(/Outstanding: (\d+)/.exec(await leader.word("srvr"))[1]) > 0,
+    async () => Number(/Outstanding: (\d+)/.exec(await leader.fourLetterWord("srvr"))[1]) > 0,
   ).catch(() => {});
   await sleep(300);
   await leader.kill();
@@ -176,7 +176,7 @@ async function truncated(ensemble, recorder, links) {
   recorder.scene("DIFF: a transaction of the new epoch");
   const [follower] = await ensemble.followers();
   const writer = await session(follower);
-  await writer.ask("create", { path: "/new-epoch", data: "1" });
+  await writer.request("create", { path: "/new-epoch", data: "1" });
   await writer.close();
   await sleep(300);
 }
@@ -211,11 +211,11 @@ async function reconfigured(recorder) {
     await ensemble.start();
     const leader = await ensemble.leader();
     const client = await session(leader);
-    await client.ask("auth", { scheme: "digest", auth: superUser });
+    await client.request("auth", { scheme: "digest", auth: superUser });
     recorder.scene("reconfig");
-    await client.ask("reconfig", { leaving: "3" });
+    await client.request("reconfig", { leaving: "3" });
     const address = `${links.host(3)}:${links.quorumPort}:${links.electionPort}:observer`;
-    await client.ask("reconfig", { joining: `server.3=${address};${ensemble.member(3).port}` });
+    await client.request("reconfig", { joining: `server.3=${address};${ensemble.member(3).port}` });
     await client.close();
     await sleep(1500);
   } finally {

@@ -150,13 +150,13 @@ async function watches(client, other) {
     ["getChildren with watch", "getChildren", { path: "/", watch: true }],
   ]);
   await step("notifications created and children changed", async () => {
-    await other.ask("create", { path: "/w" });
+    await other.request("create", { path: "/w" });
     await client.nextEvent();
     await client.nextEvent();
   });
   await calls(client, [["getData with watch", "getData", { path: "/w", watch: true }]]);
   await step("notification data changed", async () => {
-    await other.ask("setData", { path: "/w", data: "w" });
+    await other.request("setData", { path: "/w", data: "w" });
     await client.nextEvent();
   });
   await calls(client, [
@@ -171,9 +171,9 @@ async function watches(client, other) {
     ["addWatch bad mode", "addWatch", { path: "/a", mode: 7 }],
   ]);
   await step("notification deleted", async () => {
-    await other.ask("create", { path: "/a/deep" });
+    await other.request("create", { path: "/a/deep" });
     await client.nextEvent();
-    await other.ask("delete", { path: "/w" });
+    await other.request("delete", { path: "/w" });
     await client.nextEvent();
   });
   const data = { relativeZxid: 1n, data: ["/a", "/w"], exist: ["/none", "/a"], child: ["/a"] };
@@ -237,7 +237,7 @@ async function reconfig() {
     ["getData of the configuration", "getData", { path: "/zookeeper/config" }],
     ["reconfig", "reconfig", { joining: "server.2=127.0.0.1:40002:40003:observer;127.0.0.1:40004" }],
     ["reconfig BADVERSION", "reconfig", { leaving: "2", curConfigId: 1n }],
-    ["reconfig BADARGUMENTS", "reconfig", { joining: "nonsense" }],
+    ["reconfig BADARGUMENTS", "reconfig", { joining: "invalid" }],
   ]);
   await client.close();
   await server.stop();

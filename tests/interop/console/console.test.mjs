@@ -19,22 +19,23 @@ import { against, includeSlow, long, verbose } from "../lib/suite.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
 import { makeTokens } from "../sasl/tokens.mjs";
 import { dataSteps } from "./data-steps.mjs";
-import { nameAdministrators, operatorSteps, superUser } from "./operator-steps.mjs";
+import { configureAdministrators, operatorSteps, superUser } from "./operator-steps.mjs";
 import { steps } from "./steps.mjs";
 
 /** Returns helpers that start resources for one test. Each adds its cleanup function to `cleanups`. */
-function toolsOf({ hostPort, dataDir }, ends) {
-  const kept = (thing) => {
-    ends.unshift(() => thing.stop());
+function fixturesOf({ hostPort, dataDir }, cleanups) {
+  const withCleanup = (thing) => {
+    cleanups.unshift(() => thing.stop());
     return thing;
   };
   return {
-    after: (end) => ends.unshift(end),
-    cable: async (port) => kept(await startProxy({ port })),
-    startGateway: async (behind, ...words) => kept(await startGateway({ hostPort, dataDir, ...behind }, words)),
+    after: (cleanup) => cleanups.unshift(cleanup),
+    proxyTo: async (port) => withCleanup(await startProxy({ port })),
+    startGateway: async (overrides, ...args) =>
+      withCleanup(await startGateway({ hostPort, dataDir, ...overrides }, args)),
     async otherSite() {
       const site = createServer((_request, response) => response.end("another site")).listen(0, "127.0.0.1");
-      ends.unshift(() => site.close());
+      cleanups.unshift(() => site.close());
       await once(site, "listening");
       return `http://localhost:${site.address().port}`;
     },
@@ -44,17 +45,17 @@ function toolsOf({ hostPort, dataDir }, ends) {
 async function runStep(name, action, { browser, ...given }) {
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   page.setDefaultTimeout(45_000);
-  const [faults, ends] = [[], []];
-  page.on("pageerror", (error) => faults.push(error.message));
+  const [pageErrors, cleanups] = [[], []];
+  page.on("pageerror", (error) => pageErrors.push(error.message));
   try {
-    await action({ page, ...given, ...toolsOf(given.server, ends) });
-    assert.deepEqual(faults, [], `uncaught errors in the page: ${faults}`);
+    await action({ page, ...given, ...fixturesOf(given.server, cleanups) });
+    assert.deepEqual(pageErrors, [], `uncaught errors in the page: ${pageErrors}`);
   } finally {
     if (verbose) {
       await page.screenshot({ path: join(cached("console"), `${name.replaceAll(/\W+/g, "-")}.png`) });
     }
     await page.close();
-    for (const end of ends) await end();
+    for (const cleanup of cleanups) await cleanup();
   }
 }
 
@@ -78,7 +79,7 @@ async function runSteps(t, start, allSteps) {
     `http://127.0.0.1:${adminPort}/commands`,
   ]);
   try {
-    await nameAdministrators(gateway);
+    await configureAdministrators(gateway);
     for (const [name, action] of selected) {
       await t.test(name, () => runStep(name, action, { browser, server, gateway, axe, tokens }));
     }

@@ -5,7 +5,20 @@ import { readFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { put } from "../lib/gateway.mjs";
 import { until } from "../lib/net.mjs";
-import { as, ask, button, confirm, edit, open, putOwn, read, region, row, signIn, type } from "./helpers.mjs";
+import {
+  basicAuth,
+  button,
+  confirm,
+  edit,
+  open,
+  putPrivate,
+  read,
+  region,
+  row,
+  sendToGateway,
+  signIn,
+  type,
+} from "./helpers.mjs";
 
 async function move(page, to) {
   await button(page, "Copy or move").click();
@@ -18,7 +31,7 @@ export const dataSteps = {
   async "each data format is validated, saved and remembered"({ page, gateway }) {
     await put(gateway, "/forms", "x");
     await open(page, gateway, "/nodes/forms");
-    for (const [form, wrong, says, right, saved = right] of [
+    for (const [form, wrong, message, right, saved = right] of [
       ["JSON", "{", /JSON/, "[1]"],
       ["YAML", "a: 1\na: 2", /unique/, "a: 1"],
       ["XML", "<a></b>", /line 1/, "<a/>"],
@@ -28,7 +41,7 @@ export const dataSteps = {
       await page.getByLabel("Shown as").selectOption(form);
       await edit(page);
       await type(page, wrong);
-      await region(page, "Data").getByRole("status").getByText(says).waitFor();
+      await region(page, "Data").getByRole("status").getByText(message).waitFor();
       assert.ok(await button(page, "Save").isDisabled());
       await type(page, right);
       await button(page, "Save").click();
@@ -58,7 +71,10 @@ export const dataSteps = {
     await page.locator(".cm-deletedChunk").getByText("one").waitFor();
     await page.keyboard.press("Control+s");
     await page.getByText("Saved.").waitFor();
-    assert.equal(String(gunzipSync(await (await ask(gateway, "GET", "/nodes/packed")).arrayBuffer())), "none\r\ntwo");
+    assert.equal(
+      String(gunzipSync(await (await sendToGateway(gateway, "GET", "/nodes/packed")).arrayBuffer())),
+      "none\r\ntwo",
+    );
   },
 
   async "children can be sorted, and a password is hidden until it is revealed"({ page, gateway }) {
@@ -75,7 +91,7 @@ export const dataSteps = {
 
   async "a private node keeps its ACL when it is moved, exported, imported and restored"({ page, server, gateway }) {
     await put(gateway, "/safe");
-    await putOwn(gateway, "/safe/own", "anna");
+    await putPrivate(gateway, "/safe/own", "anna");
     await open(page, gateway, "/nodes/safe");
     await move(page, "/vault");
     await page.getByText("Nothing was done: /safe/own is not for you").waitFor();
@@ -86,7 +102,7 @@ export const dataSteps = {
     assert.deepEqual([await read(gateway, "/safe"), await read(gateway, "/vault/own")], [404, 401]);
 
     const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export").click()]);
-    await ask(gateway, "DELETE", "/nodes/vault/own");
+    await sendToGateway(gateway, "DELETE", "/nodes/vault/own");
     await button(page, "Import").click();
     const buffer = gzipSync(readFileSync(await download.path()));
     await page.getByLabel("A file").setInputFiles({ name: "vault.json.gz", mimeType: "application/gzip", buffer });
@@ -94,8 +110,8 @@ export const dataSteps = {
     assert.equal(await read(gateway, "/vault/own"), 401);
     if (server.name === "apache") return;
 
-    assert.equal((await ask(gateway, "GET", "/history/vault/own")).status, 401);
-    await ask(gateway, "DELETE", "/nodes/vault/own");
+    assert.equal((await sendToGateway(gateway, "GET", "/history/vault/own")).status, 401);
+    await sendToGateway(gateway, "DELETE", "/nodes/vault/own");
     await open(page, gateway, "/nodes/vault/own");
     await page.getByText("There is no such node").waitFor();
     await button(page, "History").click();
@@ -113,7 +129,7 @@ export const dataSteps = {
     await page.getByLabel("also of all below").check();
     await button(page, "Save").click();
     await page.getByText("also of 2 nodes below").waitFor();
-    assert.equal((await ask(gateway, "GET", "/nodes/shut/a/b", { headers: as("anna") })).status, 403);
+    assert.equal((await sendToGateway(gateway, "GET", "/nodes/shut/a/b", { headers: basicAuth("anna") })).status, 403);
   },
 
   async "a watch lists the events in a subtree"({ page, gateway }) {
@@ -129,26 +145,26 @@ export const dataSteps = {
     server,
     gateway,
     startGateway,
-    cable,
+    proxyTo,
   }) {
     await put(gateway, "/outage", "old");
-    const toServer = await cable(server.port);
+    const toServer = await proxyTo(server.port);
     const own = await startGateway({ hostPort: `127.0.0.1:${toServer.port}` }, "--console", "write");
-    const toGateway = await cable(Number(new URL(own.base).port));
+    const toGateway = await proxyTo(Number(new URL(own.base).port));
     await open(page, { base: `http://localhost:${toGateway.port}` }, "/nodes/outage");
     await edit(page);
     await type(page, "mine");
-    for (const [link, says, name] of [
+    for (const [link, message, name] of [
       [toGateway, "The gateway does not answer. What", "first"],
       [toServer, "No server answers the gateway", "second"],
     ]) {
       link.down();
-      await page.getByText(says).waitFor();
+      await page.getByText(message).waitFor();
       await button(page, "Read again").click();
       await put(gateway, `/${name}`);
       link.up();
       await row(page, name).waitFor();
-      await page.getByText(says).waitFor({ state: "detached" });
+      await page.getByText(message).waitFor({ state: "detached" });
     }
     await button(page, "Save").click();
     await until("the save", async () => (await read(gateway, "/outage")) === "mine");

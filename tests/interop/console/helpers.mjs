@@ -34,19 +34,19 @@ export async function signIn(page, fields) {
 }
 
 /** Sends a request directly to the gateway, bypassing the browser. */
-export const ask = ({ base }, method, address, { headers, json } = {}) =>
+export const sendToGateway = ({ base }, method, address, { headers, json } = {}) =>
   fetch(`${base}/v1${address}`, { method, headers, body: JSON.stringify(json) });
-export const as = (user) => ({ authorization: `Basic ${btoa(`${user}:pass`)}` });
+export const basicAuth = (user) => ({ authorization: `Basic ${btoa(`${user}:pass`)}` });
 
 /** Creates a node that only this user can access. */
-export async function putOwn(gateway, path, user) {
+export async function putPrivate(gateway, path, user) {
   const operations = [{ op: "create", path, text: "gold", acl: [{ scheme: "auth", id: "", perms: "rwcda" }] }];
-  assert.ok((await ask(gateway, "POST", "/multi", { headers: as(user), json: { operations } })).ok);
+  assert.ok((await sendToGateway(gateway, "POST", "/multi", { headers: basicAuth(user), json: { operations } })).ok);
 }
 
 export async function assertAccessible(page, axe, where) {
   await page.evaluate(axe);
   const { violations } = await page.evaluate(() => globalThis.axe.run());
-  const told = violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html.slice(0, 160)}`);
-  assert.deepEqual(told, [], `${where}: ${told}`);
+  const descriptions = violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html.slice(0, 160)}`);
+  assert.deepEqual(descriptions, [], `${where}: ${descriptions}`);
 }

@@ -7,7 +7,19 @@ import { join } from "node:path";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { put } from "../lib/gateway.mjs";
 import { until } from "../lib/net.mjs";
-import { as, ask, assertAccessible, button, confirm, edit, open, read, region, signIn, type } from "./helpers.mjs";
+import {
+  assertAccessible,
+  basicAuth,
+  button,
+  confirm,
+  edit,
+  open,
+  read,
+  region,
+  sendToGateway,
+  signIn,
+  type,
+} from "./helpers.mjs";
 
 /** Makes "root" a superuser. */
 export const superUser = {
@@ -15,16 +27,16 @@ export const superUser = {
 };
 
 /** Through a separate gateway, node history and closing a session need an identity that the ACL of / names. */
-export async function nameAdministrators(gateway) {
+export async function configureAdministrators(gateway) {
   const acl = [
     { scheme: "world", id: "anyone", perms: "crwda" },
     { scheme: "auth", id: "", perms: "crwda" },
   ];
-  assert.ok((await ask(gateway, "PUT", "/acl/", { headers: as("anna"), json: { acl } })).ok);
+  assert.ok((await sendToGateway(gateway, "PUT", "/acl/", { headers: basicAuth("anna"), json: { acl } })).ok);
 }
 
 async function sessionOf(gateway) {
-  const { id } = await (await ask(gateway, "POST", "/sessions", { json: { timeoutMs: 300_000 } })).json();
+  const { id } = await (await sendToGateway(gateway, "POST", "/sessions", { json: { timeoutMs: 300_000 } })).json();
   return { headers: { "zookeeper-session": id } };
 }
 
@@ -32,12 +44,12 @@ async function sessionOf(gateway) {
 export const operatorSteps = {
   async "a deadlock is shown, and resolved by closing one of its sessions"({ page, gateway }) {
     const [anna, ben] = [await sessionOf(gateway), await sessionOf(gateway)];
-    await ask(gateway, "PUT", "/nodes/annas?kind=ephemeral", anna);
-    await ask(gateway, "POST", "/locks/dead/a?holder=anna", anna);
-    await ask(gateway, "POST", "/locks/dead/b?holder=ben", ben);
+    await sendToGateway(gateway, "PUT", "/nodes/annas?kind=ephemeral", anna);
+    await sendToGateway(gateway, "POST", "/locks/dead/a?holder=anna", anna);
+    await sendToGateway(gateway, "POST", "/locks/dead/b?holder=ben", ben);
     const waits = Promise.allSettled([
-      ask(gateway, "POST", "/locks/dead/b?holder=anna&wait=200", anna),
-      ask(gateway, "POST", "/locks/dead/a?holder=ben&wait=200", ben),
+      sendToGateway(gateway, "POST", "/locks/dead/b?holder=anna&wait=200", anna),
+      sendToGateway(gateway, "POST", "/locks/dead/a?holder=ben&wait=200", ben),
     ]);
     await open(page, gateway, "/locks/");
     await page.getByRole("alert").getByText("ben waits for /dead/a").waitFor();
@@ -63,14 +75,16 @@ export const operatorSteps = {
     after,
   }) {
     await put(gateway, "/role", "old");
-    assert.ok((await ask(gateway, "GET", "/nodes/role", { headers: { authorization: `Bearer ${tokens.good}` } })).ok);
+    assert.ok(
+      (await sendToGateway(gateway, "GET", "/nodes/role", { headers: { authorization: `Bearer ${tokens.good}` } })).ok,
+    );
     const json = {
       readers: { members: ["world:anyone"], paths: { "/**": "r" } },
       writers: { members: ["token:bob"], paths: { "/role": "w" } },
     };
-    assert.ok((await ask(gateway, "PUT", "/nodes/zookeeper/roles", { headers: as("root"), json })).ok);
-    after(() => ask(gateway, "DELETE", "/nodes/zookeeper/roles", { headers: as("root") }));
-    assert.equal((await ask(gateway, "POST", "/sign-in", { json: { token: tokens.forged } })).status, 401);
+    assert.ok((await sendToGateway(gateway, "PUT", "/nodes/zookeeper/roles", { headers: basicAuth("root"), json })).ok);
+    after(() => sendToGateway(gateway, "DELETE", "/nodes/zookeeper/roles", { headers: basicAuth("root") }));
+    assert.equal((await sendToGateway(gateway, "POST", "/sign-in", { json: { token: tokens.forged } })).status, 401);
     await open(page, gateway, "/nodes/role");
     await edit(page);
     await type(page, "new");
@@ -93,19 +107,19 @@ export const operatorSteps = {
     const site = await otherSite();
     const allowing = await startGateway({}, "--allow-origin", site);
     await page.goto(site);
-    const sent = (...asked) =>
+    const sent = (...fetchArgs) =>
       page.evaluate(
         ([address, init]) =>
           fetch(address, init).then(
             ({ status }) => status,
             () => "refused",
           ),
-        asked,
+        fetchArgs,
       );
     assert.equal(await sent(`${gateway.base}/v1/nodes/forged`), "refused");
     await sent(`${gateway.base}/znodes/v1/forged?name=a`, { method: "POST", mode: "no-cors", credentials: "include" });
     assert.equal(await read(gateway, "/forged/a"), 404);
-    assert.equal(await sent(`${allowing.base}/v1/nodes/forged/a`, { method: "PUT", headers: as("anna") }), 201);
+    assert.equal(await sent(`${allowing.base}/v1/nodes/forged/a`, { method: "PUT", headers: basicAuth("anna") }), 201);
   },
 
   async "members can be removed, added and made leader, and the ensemble can be switched"({
@@ -158,7 +172,7 @@ export const operatorSteps = {
     await open(page, gateway, "/nodes/small");
     await button(page, "Dark").click();
     await region(page, "Children").waitFor();
-    const signs = {
+    const readySelectors = {
       n: "dialog",
       m: ".extent",
       Delete: ".extent",
@@ -172,7 +186,7 @@ export const operatorSteps = {
     };
     for (const key of ["n", "m", "Delete", "?", "h", ..."34562"]) {
       await page.keyboard.press(key);
-      await page.locator(signs[key]).first().waitFor();
+      await page.locator(readySelectors[key]).first().waitFor();
       await assertAccessible(page, axe, `after the key ${key}`);
       assert.ok(
         await page.getByRole("main").evaluate((main) => main.scrollWidth <= innerWidth),

@@ -133,9 +133,9 @@ export const steps = {
     await put(gateway, "/tree/a", "1");
     await put(gateway, "/tree/b/c", Buffer.from([0, 1]));
     await open(page, gateway, "/nodes/tree");
-    const coming = page.waitForEvent("download");
+    const downloading = page.waitForEvent("download");
     await button(page, "Export").click();
-    const file = await (await coming).path();
+    const file = await (await downloading).path();
     await fetch(`${gateway.base}/v1/nodes/tree/b?recursive=true`, { method: "DELETE" });
     await put(gateway, "/tree/a", "2");
     await button(page, "Import").click();
@@ -259,8 +259,8 @@ export const steps = {
       for (const place of shown) {
         await open(page, gateway, place);
         await page.reload();
-        const sign = { "/clients/": "td", "/ensemble/": "canvas" }[place] ?? ".row";
-        await page.locator(sign).first().waitFor();
+        const readySelector = { "/clients/": "td", "/ensemble/": "canvas" }[place] ?? ".row";
+        await page.locator(readySelector).first().waitFor();
         await assertAccessible(page, axe, `${place} at ${width} pixels, ${scheme}`);
       }
     }

@@ -20,7 +20,7 @@ function name(random) {
 }
 
 /** Paths that at least one operation must reject. `{hex}` is a string that is not valid UTF-8. */
-const strangePaths = [
+const invalidPaths = [
   "",
   "a",
   "a/b",
@@ -54,7 +54,7 @@ const strangePaths = [
   null,
 ];
 
-export const specialPaths = [
+export const reservedPaths = [
   "/",
   "/zookeeper",
   "/zookeeper/quota",
@@ -67,8 +67,8 @@ export const specialPaths = [
 
 /** Returns a path that is usually valid, and occasionally invalid or reserved. */
 export function anyPath(random, { nulls = true, ...options } = {}) {
-  if (random.chance(0.04)) return random.pick(strangePaths) ?? (nulls ? null : "");
-  if (random.chance(0.05)) return random.pick(specialPaths);
+  if (random.chance(0.04)) return random.pick(invalidPaths) ?? (nulls ? null : "");
+  if (random.chance(0.05)) return random.pick(reservedPaths);
   return path(random, options);
 }
 
@@ -101,7 +101,7 @@ export const badCredentials = [
   { scheme: "", auth: "x" },
   { scheme: null, auth: "x" },
   { scheme: "digest", auth: "" },
-  { scheme: "digest", auth: "nobody" },
+  { scheme: "digest", auth: "noname" },
   { scheme: "digest", auth: ":" },
   { scheme: "digest", auth: "a:b:c" },
   { scheme: "digest", auth: { hex: "ff3aff" } },

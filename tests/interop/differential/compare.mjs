@@ -23,12 +23,12 @@ export const stepName = ({ kind, name }) => (kind === "call" ? String(name) : na
 export class Comparer {
   #rows;
   /** How often each accepted difference occurred, by name. */
-  met = new Map();
+  counts = new Map();
 
   /** @param {{rows?: import("./accepted.mjs").AcceptedDifference[]}} [options] */
   constructor({ rows = accepted } = {}) {
     this.#rows = rows;
-    for (const { name } of rows) this.met.set(name, 0);
+    for (const { name } of rows) this.counts.set(name, 0);
   }
 
   /**
@@ -43,7 +43,7 @@ export class Comparer {
       const difference = firstDifference(a, b);
       if (difference === undefined) continue;
       const row = this.#rows.find(({ matches }) => matches(step, a, b));
-      if (row !== undefined) this.met.set(row.name, this.met.get(row.name) + 1);
+      if (row !== undefined) this.counts.set(row.name, this.counts.get(row.name) + 1);
       else {
         const place = [at, difference.at].filter((part) => part !== "").join(".");
         return { ...difference, at: place, signature: signature(step, { ...difference, at: place }, a ?? b) };

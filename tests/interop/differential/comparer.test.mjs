@@ -11,7 +11,7 @@ import { Comparer, firstDifference } from "./compare.mjs";
 import { sortUnordered } from "./executor.mjs";
 import { readers } from "./four-letter-words.mjs";
 import { generate, weightOf } from "./generate.mjs";
-import { Translator } from "./normalize.mjs";
+import { Normalizer } from "./normalize.mjs";
 import { passwordOf } from "./password.mjs";
 import { encodeCall } from "./requests.mjs";
 
@@ -46,7 +46,7 @@ const connected = ({ firstSession }, change = {}) => {
 };
 
 /** The messages that a fake server sends. `change` injects a difference. */
-function arrivals(server, change = {}) {
+function messages(server, change = {}) {
   const children = change.children ?? server.children;
   return [
     connected(server, change.connect),
@@ -65,8 +65,8 @@ function arrivals(server, change = {}) {
 }
 
 function seen(server, change) {
-  const translator = new Translator();
-  return arrivals(server, change).map((arrival) => translator.arrival(arrival));
+  const normalizer = new Normalizer();
+  return messages(server, change).map((message) => normalizer.message(message));
 }
 
 const compare = (left, right) => new Comparer({ rows: [] }).compare({ kind: "call", name: "getData" }, left, right);
@@ -75,7 +75,7 @@ test("times, session IDs and the order of children are not differences", () => {
   assert.equal(compare(seen(apache), seen(ours)), undefined);
 });
 
-const planted = {
+const injected = {
   "an error code": { err: -101 },
   "a zxid": { zxid: 10n },
   "a version": { stat: { version: 2 } },
@@ -97,7 +97,7 @@ const planted = {
   "a session timeout": { connect: { timeOut: 59_999 } },
   "a password of another session": { connect: { passwd: passwordOf(1n) } },
 };
-for (const [what, change] of Object.entries(planted)) {
+for (const [what, change] of Object.entries(injected)) {
   test(`${what} is a difference`, () => {
     const difference = compare(seen(apache), seen(ours, change));
     assert.ok(difference?.signature, JSON.stringify(difference));
@@ -119,7 +119,7 @@ test("an accepted difference excuses only the item that it matches", () => {
   const rows = [{ name: "even", matches: (_step, left, right) => left % 2 === 0 && right % 2 === 0 }];
   const comparer = new Comparer({ rows });
   assert.equal(comparer.compare({ kind: "x" }, [2, 3, 4], [4, 3, 6]), undefined);
-  assert.equal(comparer.met.get("even"), 2);
+  assert.equal(comparer.counts.get("even"), 2);
   assert.equal(comparer.compare({ kind: "x" }, [2, 3], [4, 5]).at, "1");
 });
 
@@ -173,11 +173,11 @@ test("a long run contains every client operation and every kind of step", () => 
 
 test("wchp output is parsed independently of its order", () => {
   const [left, right] = [apache, ours].map((server) => {
-    const translator = new Translator();
-    translator.arrival(connected(server));
+    const normalizer = new Normalizer();
+    normalizer.message(connected(server));
     const ids = [0n, 1n].map((n) => `0x${(server.firstSession + n).toString(16)}`);
-    const told = server === apache ? ids : ids.toReversed();
-    return readers.wchp(`/a\n${told.map((id) => `\t${id}\n`).join("")}\n\t${ids[1]}\n\n`, translator);
+    const ordered = server === apache ? ids : ids.toReversed();
+    return readers.wchp(`/a\n${ordered.map((id) => `\t${id}\n`).join("")}\n\t${ids[1]}\n\n`, normalizer);
   });
   assert.deepEqual(left, { "/a": ["session 0", "session 1"], "": ["session 1"] });
   assert.deepEqual(right, left);

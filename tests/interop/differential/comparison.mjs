@@ -1,10 +1,10 @@
 // Runs a list of operations on two fresh servers. Compares the results after each step, and the final state at the end.
 
 import { Comparer } from "./compare.mjs";
-import { Player } from "./executor.mjs";
+import { Executor } from "./executor.mjs";
 import { contents, logOf } from "./final-state.mjs";
 import { weightOf } from "./generate.mjs";
-import { epilogue } from "./scenarios.mjs";
+import { internalRequests } from "./scenarios.mjs";
 import { start } from "./servers.mjs";
 
 /** Starts both servers. The JVM starts slowly, so callers should request the next pair early. */
@@ -18,11 +18,11 @@ export async function startPair(names, settings) {
 }
 
 /** One run of a list of operations on both servers. */
-class Duel {
+class Comparison {
   #servers;
   #settings;
   #comparer;
-  #players;
+  #executors;
   #difference;
   operations = 0;
 
@@ -30,7 +30,7 @@ class Duel {
     this.#servers = servers;
     this.#settings = settings;
     this.#comparer = comparer;
-    this.#players = servers.map(({ port }) => new Player(port, { readOnly: this.#isReader }));
+    this.#executors = servers.map(({ port }) => new Executor(port, { readOnly: this.#isReader }));
   }
 
   get #isReader() {
@@ -43,36 +43,40 @@ class Duel {
   }
 
   /** Executes steps until the first difference. */
-  async play(steps, firstIndex = 0) {
+  async execute(steps, firstIndex = 0) {
     for (const [i, step] of steps.entries()) {
       const index = firstIndex + i;
-      this.#judge(index, step, await Promise.all(this.#players.map((player) => player.play(step))));
+      this.#compare(index, step, await Promise.all(this.#executors.map((executor) => executor.execute(step))));
       this.operations += weightOf(step);
-      this.#judge(index, { kind: "server exited" }, this.#servers.map(endOf));
+      this.#compare(index, { kind: "server exited" }, this.#servers.map(exitOutputOf));
       if (this.#difference) return;
     }
   }
 
   /** Compares the final state and stops the servers. */
   async finish(index) {
-    this.#judge(index, { kind: "last events" }, await Promise.all(this.#players.map((player) => player.finish())));
-    await this.#judgeEach(index, (server, { translator }) => contents(server, translator, this.#settings));
-    const lastZxids = this.#players.map(({ lastZxid }) => lastZxid);
-    const isOurs = new Set(this.#servers.map(({ name }) => name)).size > 1;
-    if (isOurs && !this.#isReader && !this.#difference) await this.play(epilogue, index);
+    this.#compare(
+      index,
+      { kind: "last events" },
+      await Promise.all(this.#executors.map((executor) => executor.finish())),
+    );
+    await this.#compareStates(index, (server, { normalizer }) => contents(server, normalizer, this.#settings));
+    const lastZxids = this.#executors.map(({ lastZxid }) => lastZxid);
+    const isMixed = new Set(this.#servers.map(({ name }) => name)).size > 1;
+    if (isMixed && !this.#isReader && !this.#difference) await this.execute(internalRequests, index);
     await Promise.all(this.#servers.map((server) => server.stop()));
-    await this.#judgeEach(index, (server, { translator }, i) => logOf(server.dataDir, translator, lastZxids[i]));
+    await this.#compareStates(index, (server, { normalizer }, i) => logOf(server.dataDir, normalizer, lastZxids[i]));
   }
 
   disconnect() {
-    for (const player of this.#players) player.disconnect();
+    for (const executor of this.#executors) executor.disconnect();
   }
 
-  async #judgeEach(index, look) {
+  async #compareStates(index, readState) {
     if (this.#difference) return;
-    const states = await Promise.all(this.#servers.map((server, i) => look(server, this.#players[i], i)));
+    const states = await Promise.all(this.#servers.map((server, i) => readState(server, this.#executors[i], i)));
     for (const name of Object.keys(states[0])) {
-      this.#judge(
+      this.#compare(
         index,
         { kind: "final", name },
         states.map((state) => state[name]),
@@ -80,7 +84,7 @@ class Duel {
     }
   }
 
-  #judge(index, step, [left, right]) {
+  #compare(index, step, [left, right]) {
     if (this.#difference) return;
     const difference = this.#comparer.compare(step, left, right);
     if (difference) this.#difference = { index, step, ...difference, answers: [left, right] };
@@ -88,20 +92,20 @@ class Duel {
 }
 
 /** Returns the end of a server's output if it has exited, or an empty string. */
-const endOf = (server) => (server.hasExited ? server.output.slice(-3000) : "");
+const exitOutputOf = (server) => (server.hasExited ? server.output.slice(-3000) : "");
 
 /**
  * @param {{steps: import("./executor.mjs").Operation[], pair: Awaited<ReturnType<typeof startPair>>, comparer?: Comparer}} options
  * @returns {Promise<{operations: number, difference?: {index: number, step: object, at: string, left: any, right: any,
  *   signature: string, answers: [any, any]}}>} up to the first difference that is not accepted
  */
-export async function duel({ steps, pair, comparer = new Comparer() }) {
-  const both = new Duel({ ...pair, comparer });
+export async function compareServers({ steps, pair, comparer = new Comparer() }) {
+  const comparison = new Comparison({ ...pair, comparer });
   try {
-    await both.play(steps);
-    if (!both.difference) await both.finish(steps.length);
-    return { operations: both.operations, difference: both.difference };
+    await comparison.execute(steps);
+    if (!comparison.difference) await comparison.finish(steps.length);
+    return { operations: comparison.operations, difference: comparison.difference };
   } finally {
-    both.disconnect();
+    comparison.disconnect();
   }
 }

@@ -1,16 +1,16 @@
 import { connect } from "node:net";
 
-const silenceMs = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /**
  * A client connection that records frames in arrival order without decoding their bodies. A message is one of `{kind:
  * "connect", payload}`, `{kind: "event", payload}`, `{kind: "reply", xid, name, payload}`, `{kind: "stray", payload}`
  * (an unexpected reply), `{kind: "closed"}` and `{kind: "silence"}` (a timeout).
  */
-export class Wire {
+export class Connection {
   #socket;
   #buffered = Buffer.alloc(0);
-  #arrivals = [];
+  #messages = [];
   #pending = [];
   #wake = () => {};
   closed = false;
@@ -60,7 +60,7 @@ export class Wire {
   }
 
   /** Resolves when the server closes the connection or the wait times out. */
-  ended(timeoutMs = silenceMs) {
+  ended(timeoutMs = TIMEOUT_MS) {
     return this.#wait(() => false, timeoutMs);
   }
 
@@ -68,7 +68,7 @@ export class Wire {
    * Waits for a matching event without consuming it. Returns undefined if the connection closes or the wait times out.
    */
   async event(matches) {
-    const find = () => this.#arrivals.find(({ kind, payload }) => kind === "event" && matches(payload))?.payload;
+    const find = () => this.#messages.find(({ kind, payload }) => kind === "event" && matches(payload))?.payload;
     await this.#wait(() => find() !== undefined);
     return find();
   }
@@ -85,10 +85,10 @@ export class Wire {
 
   /** Returns the messages received since the last call. */
   take() {
-    return this.#arrivals.splice(0);
+    return this.#messages.splice(0);
   }
 
-  #wait(isDone, timeoutMs = silenceMs) {
+  #wait(isDone, timeoutMs = TIMEOUT_MS) {
     return new Promise((resolve) => {
       let timer;
       const look = () => {
@@ -98,7 +98,7 @@ export class Wire {
         resolve();
       };
       timer = setTimeout(() => {
-        this.#arrivals.push({ kind: "silence" });
+        this.#messages.push({ kind: "silence" });
         this.#pending = [];
         this.#wake = () => {};
         resolve();
@@ -111,7 +111,7 @@ export class Wire {
   #close() {
     if (this.closed) return;
     this.closed = true;
-    this.#arrivals.push({ kind: "closed" });
+    this.#messages.push({ kind: "closed" });
     this.#socket.destroy();
     this.#wake();
   }
@@ -132,20 +132,20 @@ export class Wire {
   #packet(payload) {
     if (this.#pending[0]?.name === "connect") {
       this.#pending.shift();
-      this.#arrivals.push({ kind: "connect", payload });
+      this.#messages.push({ kind: "connect", payload });
       return;
     }
     const xid = payload.readInt32BE(0);
     if (xid === -1 && payload.length > 16) {
-      this.#arrivals.push({ kind: "event", payload });
+      this.#messages.push({ kind: "event", payload });
       return;
     }
     const at = this.#pending.findIndex((each) => each.xid === xid);
     if (at === -1) {
-      this.#arrivals.push({ kind: "stray", payload });
+      this.#messages.push({ kind: "stray", payload });
       return;
     }
     const [{ name }] = this.#pending.splice(at, 1);
-    this.#arrivals.push({ kind: "reply", xid, name, payload });
+    this.#messages.push({ kind: "reply", xid, name, payload });
   }
 }

@@ -2,8 +2,8 @@
 // deterministic: servers that behave the same produce the same results.
 
 import { decodeConnectResponse, encodeConnect } from "../lib/records.mjs";
-import { Wire } from "./connection.mjs";
-import { Translator } from "./normalize.mjs";
+import { Connection } from "./connection.mjs";
+import { Normalizer } from "./normalize.mjs";
 import { passwordOf } from "./password.mjs";
 import { encodeCall } from "./requests.mjs";
 
@@ -11,7 +11,7 @@ import { encodeCall } from "./requests.mjs";
 const longTimeOutMs = 60_000;
 
 class Slot {
-  wire;
+  connection;
   sessionId = 0n;
   passwd = Buffer.alloc(16);
   lastXid = 0;
@@ -22,14 +22,14 @@ class Slot {
  * @property {"call" | "burst" | "bytes" | "connect" | "drop" | "expire" | "deleted"} kind
  * @property {number} slot which of the sessions
  */
-export class Player {
+export class Executor {
   #port;
   #readOnly;
   #slots = new Map();
   #lastZxid = 0n;
   /** The zxids of transactions that delete several nodes in an unspecified order. */
   #unorderedZxids = new Set();
-  translator = new Translator();
+  normalizer = new Normalizer();
 
   /** @param {{readOnly?: boolean}} [options] the default read-only flag of connect requests */
   constructor(port, { readOnly = false } = {}) {
@@ -41,17 +41,21 @@ export class Player {
    * @param {Operation} operation
    * @returns {Promise<object[]>} the messages received, in order, each with its slot number
    */
-  async play(operation) {
+  async execute(operation) {
     const slot = this.#slot(operation.slot);
     const seen = [];
-    if (operation.kind !== "connect" && operation.kind !== "drop" && (slot.wire === undefined || slot.wire.closed)) {
+    if (
+      operation.kind !== "connect" &&
+      operation.kind !== "drop" &&
+      (slot.connection === undefined || slot.connection.closed)
+    ) {
       seen.push(...(await this.#connect(slot, operation.slot, {})));
     }
     if (operation.kind === "call") await this.#calls(slot, [operation], operation.mayClose);
     else if (operation.kind === "burst") await this.#calls(slot, operation.calls, false);
     else if (operation.kind === "bytes") await this.#bytes(slot, operation);
     else if (operation.kind === "connect") seen.push(...(await this.#connect(slot, operation.slot, operation)));
-    else if (operation.kind === "drop") await slot.wire?.drop();
+    else if (operation.kind === "drop") await slot.connection?.drop();
     else if (operation.kind === "expire") await this.#expire(slot, operation);
     else if (operation.kind === "deleted") seen.push(...(await this.#deleted(slot, operation)));
     else throw new Error(`unknown kind of operation: ${operation.kind}`);
@@ -62,11 +66,11 @@ export class Player {
   /** Pings every open connection and returns the messages that were still in flight. */
   async finish() {
     const seen = [];
-    for (const [number, { wire }] of this.#slots) {
-      if (wire === undefined || wire.closed) continue;
+    for (const [number, { connection }] of this.#slots) {
+      if (connection === undefined || connection.closed) continue;
       const { xid, payload } = encodeCall({ name: "ping" }, { xid: 0, lastZxid: 0n });
-      wire.send([payload], [{ xid, name: "ping" }]);
-      await wire.answered();
+      connection.send([payload], [{ xid, name: "ping" }]);
+      await connection.answered();
       seen.push(...this.#take(number));
     }
     return seen;
@@ -78,7 +82,7 @@ export class Player {
   }
 
   disconnect() {
-    for (const { wire } of this.#slots.values()) wire?.destroy();
+    for (const { connection } of this.#slots.values()) connection?.destroy();
   }
 
   #slot(number) {
@@ -91,18 +95,18 @@ export class Player {
   }
 
   #take(number) {
-    const arrivals = this.#slots.get(number).wire?.take() ?? [];
-    return sortUnordered(this.#translate(number, arrivals), this.#unorderedZxids);
+    const messages = this.#slots.get(number).connection?.take() ?? [];
+    return sortUnordered(this.#normalize(number, messages), this.#unorderedZxids);
   }
 
-  #translate(number, arrivals) {
-    for (const { kind, name, payload } of arrivals) {
+  #normalize(number, messages) {
+    for (const { kind, name, payload } of messages) {
       if (kind !== "reply") continue;
       const [zxid, err] = [payload.readBigInt64BE(4), payload.readInt32BE(12)];
       if (zxid > this.#lastZxid) this.#lastZxid = zxid;
       if (name === "closeSession" && err === 0) this.#unorderedZxids.add(String(zxid));
     }
-    return arrivals.map((arrival) => ({ slot: number, ...this.translator.arrival(arrival) }));
+    return messages.map((message) => ({ slot: number, ...this.normalizer.message(message) }));
   }
 
   async #calls(slot, calls, mayClose) {
@@ -110,28 +114,28 @@ export class Player {
       name: call.name,
       ...encodeCall(call, { xid: ++slot.lastXid, lastZxid: this.#lastZxid }),
     }));
-    slot.wire.send(
+    slot.connection.send(
       encoded.map(({ payload }) => payload),
       encoded.map(({ xid, name }) => ({ xid: name === "ping" ? -2 : xid, name })),
     );
-    await slot.wire.answered();
-    if (calls.at(-1).name === "closeSession") await slot.wire.ended();
+    await slot.connection.answered();
+    if (calls.at(-1).name === "closeSession") await slot.connection.ended();
     else if (mayClose) await this.#probe(slot, calls.at(-1));
   }
 
   /** Detects whether the server closed the connection after its last response. */
   async #probe(slot, { closes = false }) {
-    if (closes) await slot.wire.closes();
-    if (slot.wire.closed) return;
+    if (closes) await slot.connection.closes();
+    if (slot.connection.closed) return;
     const { xid, payload } = encodeCall({ name: "ping" }, { xid: 0, lastZxid: 0n });
-    slot.wire.send([payload], [{ xid, name: "ping" }]);
-    await slot.wire.answered();
+    slot.connection.send([payload], [{ xid, name: "ping" }]);
+    await slot.connection.answered();
   }
 
   /** Sends bytes that are not a valid request frame. The server is expected to close the connection. */
   async #bytes(slot, { hex }) {
-    slot.wire.sendBytes(Buffer.from(hex, "hex"));
-    await slot.wire.ended();
+    slot.connection.sendBytes(Buffer.from(hex, "hex"));
+    await slot.connection.ended();
   }
 
   /**
@@ -142,19 +146,19 @@ export class Player {
    */
   async #connect(slot, number, how) {
     const seen = [];
-    const previous = slot.wire;
+    const previous = slot.connection;
     if (previous !== undefined && !how.keep) {
       await previous.drop();
       seen.push(...this.#take(number));
     }
     const { sessionId, passwd } = this.#credentials(slot, how);
-    const rivals = sessionId === 0n ? [] : this.#openWires(sessionId);
+    const otherConnections = sessionId === 0n ? [] : this.#openConnections(sessionId);
     // Apache closes the owner's connection even if the new connection has the wrong password, so close it first.
-    for (const rival of how.passwd === undefined || how.passwd === "right" ? [] : rivals.splice(0)) {
-      await rival.wire.drop();
-      seen.push(...this.#take(rival.number));
+    for (const other of how.passwd === undefined || how.passwd === "right" ? [] : otherConnections.splice(0)) {
+      await other.connection.drop();
+      seen.push(...this.#take(other.number));
     }
-    const wire = new Wire(this.#port);
+    const connection = new Connection(this.#port);
     const request = encodeConnect({
       lastZxidSeen: { seen: this.#lastZxid, ahead: this.#lastZxid + 1000n }[how.zxid] ?? 0n,
       timeOut: how.timeOut ?? longTimeOutMs,
@@ -162,23 +166,23 @@ export class Player {
       passwd,
       readOnly: how.old ? "absent" : (how.readOnly ?? this.#readOnly),
     });
-    wire.send([request], [{ name: "connect" }]);
-    await wire.answered();
-    const arrivals = wire.take();
-    const response = arrivals[0]?.kind === "connect" ? decodeConnectResponse(arrivals[0].payload) : undefined;
-    if (response?.sessionId === 0n && !wire.closed) await wire.ended();
-    seen.push(...this.#translate(number, [...arrivals, ...wire.take()]));
+    connection.send([request], [{ name: "connect" }]);
+    await connection.answered();
+    const messages = connection.take();
+    const response = messages[0]?.kind === "connect" ? decodeConnectResponse(messages[0].payload) : undefined;
+    if (response?.sessionId === 0n && !connection.closed) await connection.ended();
+    seen.push(...this.#normalize(number, [...messages, ...connection.take()]));
     if (response !== undefined) {
-      for (const rival of rivals) {
-        if (!rival.wire.closed) await rival.wire.ended(2000);
-        seen.push(...this.#take(rival.number));
+      for (const other of otherConnections) {
+        if (!other.connection.closed) await other.connection.ended(2000);
+        seen.push(...this.#take(other.number));
       }
     }
     if (previous !== undefined && !previous.closed) {
       await previous.drop();
       seen.push(...this.#take(number));
     }
-    slot.wire = wire;
+    slot.connection = connection;
     if (response !== undefined && response.sessionId !== 0n) {
       slot.sessionId = response.sessionId;
       slot.passwd = response.passwd;
@@ -188,7 +192,7 @@ export class Player {
 
   #credentials(slot, { session = "new", passwd = "right" }) {
     if (session === "new") return { sessionId: 0n, passwd: Buffer.alloc(16) };
-    const unknown = this.translator.unknownSession();
+    const unknown = this.normalizer.unknownSession();
     const of = session === "own" ? slot : session === "unknown" ? undefined : this.#slot(session.of);
     const sessionId = of?.sessionId ?? unknown;
     const right = of?.passwd ?? passwordOf(unknown);
@@ -197,18 +201,18 @@ export class Player {
   }
 
   /** Returns the open connections of a session. Resuming the session elsewhere must close all of them. */
-  #openWires(sessionId) {
+  #openConnections(sessionId) {
     return [...this.#slots]
-      .filter(([, slot]) => slot.sessionId === sessionId && slot.wire !== undefined && !slot.wire.closed)
-      .map(([number, { wire }]) => ({ number, wire }));
+      .filter(([, slot]) => slot.sessionId === sessionId && slot.connection !== undefined && !slot.connection.closed)
+      .map(([number, { connection }]) => ({ number, connection }));
   }
 
   /** Watches a node, runs the steps that make the server delete it, and waits for the deletion. */
   async #deleted(slot, { path, by }) {
     await this.#calls(slot, [{ name: "exists", fields: { path, watch: true } }], false);
     const seen = [];
-    for (const step of by) seen.push(...(await this.play(step)));
-    await slot.wire.event((payload) => payload.readInt32BE(16) === 2 && payload.includes(path));
+    for (const step of by) seen.push(...(await this.execute(step)));
+    await slot.connection.event((payload) => payload.readInt32BE(16) === 2 && payload.includes(path));
     await this.#allEvents(slot);
     return seen;
   }
@@ -229,27 +233,27 @@ export class Player {
     seen.push(...this.#take(number));
     const [created] = seen.filter(({ kind }) => kind === "reply");
     if (created?.err === 0) {
-      const deleted = await slot.wire.event((payload) => payload.readInt32BE(16) === 2 && payload.includes(path));
+      const deleted = await slot.connection.event((payload) => payload.readInt32BE(16) === 2 && payload.includes(path));
       if (deleted) this.#unorderedZxids.add(String(deleted.readBigInt64BE(4)));
-      await dying.wire.ended();
+      await dying.connection.ended();
       await this.#allEvents(slot);
-    } else await dying.wire.drop();
+    } else await dying.connection.drop();
     this.#slots.delete(number);
   }
 }
 
 /** Sorts adjacent events that belong to the same transaction, if its zxid is in `zxids`. */
-export function sortUnordered(arrivals, zxids) {
+export function sortUnordered(messages, zxids) {
   const result = [];
-  for (let at = 0; at < arrivals.length; ) {
-    const { kind, zxid } = arrivals[at];
+  for (let at = 0; at < messages.length; ) {
+    const { kind, zxid } = messages[at];
     let end = at + 1;
     if (kind === "event" && zxids.has(zxid)) {
-      while (arrivals[end]?.kind === "event" && arrivals[end].zxid === zxid) end++;
+      while (messages[end]?.kind === "event" && messages[end].zxid === zxid) end++;
     }
-    const run = arrivals.slice(at, end).map((arrival) => [JSON.stringify(arrival), arrival]);
+    const run = messages.slice(at, end).map((message) => [JSON.stringify(message), message]);
     run.sort(([a], [b]) => (a < b ? -1 : 1));
-    result.push(...run.map(([, arrival]) => arrival));
+    result.push(...run.map(([, message]) => message));
     at = end;
   }
   return result;

@@ -3,19 +3,19 @@
 import { readLogs } from "../lib/data-dir.mjs";
 import { dumpTree } from "../lib/dump-tree.mjs";
 import { In } from "../lib/jute.mjs";
-import * as words from "./four-letter-words.mjs";
+import * as fourLetterWords from "./four-letter-words.mjs";
 
 /**
  * Reads the state of a running server.
  * @param {import("../lib/server-process.mjs").ServerProcess} server
- * @param {import("./normalize.mjs").Translator} translator
+ * @param {import("./normalize.mjs").Normalizer} normalizer
  * @param {import("./servers.mjs").Settings} [settings]
  * @returns {Promise<Record<string, any>>} each part of the state, by name
  */
-export async function contents(server, translator, { role = "standalone" } = {}) {
-  const state = { tree: await tree(server, translator, role) };
-  for (const [name, read] of Object.entries(words.readers)) {
-    state[`word ${name}`] = read(await server.word(name), translator);
+export async function contents(server, normalizer, { role = "standalone" } = {}) {
+  const state = { tree: await tree(server, normalizer, role) };
+  for (const [name, read] of Object.entries(fourLetterWords.readers)) {
+    state[`word ${name}`] = read(await server.fourLetterWord(name), normalizer);
   }
   if (role === "reader") forgetOutstanding(state);
   return state;
@@ -33,18 +33,18 @@ function forgetOutstanding(state) {
  * Reads a stopped server's log up to a zxid. Records that repeat the previous zxid are counted instead of compared.
  * @returns {Record<string, any>} each part of the state, by name
  */
-export function logOf(dataDir, translator, lastZxid) {
-  const records = log(dataDir, translator).filter(({ zxid }) => BigInt(zxid) <= lastZxid);
+export function logOf(dataDir, normalizer, lastZxid) {
+  const records = log(dataDir, normalizer).filter(({ zxid }) => BigInt(zxid) <= lastZxid);
   const unique = records.filter(({ zxid }, i) => zxid !== records[i - 1]?.zxid);
   return { log: unique, "repeated log records": records.length - unique.length };
 }
 
 /** Dumps the tree. In an ensemble it skips /zookeeper/config, which contains the server's ports. */
-async function tree(server, translator, role) {
+async function tree(server, normalizer, role) {
   const skip = (path) => role !== "standalone" && path === "/zookeeper/config";
   const nodes = await dumpTree(server.port, { skip, readOnly: role === "reader" });
   return Object.fromEntries(
-    Object.entries(nodes).map(([path, { stat, ...rest }]) => [path, { ...rest, stat: translator.stat(stat) }]),
+    Object.entries(nodes).map(([path, { stat, ...rest }]) => [path, { ...rest, stat: normalizer.stat(stat) }]),
   );
 }
 
@@ -55,13 +55,13 @@ async function tree(server, translator, role) {
 const digestBytes = 12;
 
 /** Session ids appear only in the header and in the owner of an ephemeral, times only in the header. */
-function log(dataDir, translator) {
+function log(dataDir, normalizer) {
   return readLogs(dataDir).map(({ zxid, clientId, cxid, type, entry, digest }) => {
     const hasDigest = digest !== undefined;
     const body = entry.subarray(32, hasDigest ? entry.length - digestBytes : entry.length);
     return {
       zxid: String(zxid),
-      session: translator.session(clientId),
+      session: normalizer.session(clientId),
       cxid,
       type,
       hasDigest,

@@ -5,12 +5,12 @@ const lines = (text) => text.split("\n").filter((line) => line !== "");
 const sorted = (list) => [...list].sort((a, b) => (a < b ? -1 : 1));
 
 /** Parses `key<separator>value` lines. The values of keys that match `ignored` are dropped. */
-function pairs(text, separator, vague = /^$/) {
+function pairs(text, separator, ignored = /^$/) {
   return Object.fromEntries(
     lines(text).map((line) => {
       const at = line.indexOf(separator);
       const [key, value] = at === -1 ? [line, ""] : [line.slice(0, at), line.slice(at + separator.length)];
-      return [key, vague.test(key) ? "any" : value];
+      return [key, ignored.test(key) ? "any" : value];
     }),
   );
 }
@@ -36,14 +36,14 @@ function blocks(text, nameOfHead, nameOfItem) {
   return result;
 }
 
-const same = (text) => text;
+const identity = (text) => text;
 
 function srvr(text) {
   return pairs(text, ": ", /^(Zookeeper version|Latency min\/avg\/max|Received|Sent)$/);
 }
 
 /** Parses sessions, their ephemeral nodes and connections. Expiry times and the grouping by them are dropped. */
-function dump(text, translator) {
+function dump(text, normalizer) {
   const [sessions, ephemerals, connections] = text.split(/^ephemeral nodes dump:\n|^Connections dump:\n/m);
   const shape = lines(text).map((line) =>
     line
@@ -53,20 +53,20 @@ function dump(text, translator) {
       .replaceAll(/\(\d+\)/g, "(n)"),
   );
   return {
-    sessions: sorted(hexIds(sessions, translator)),
-    ephemerals: blocks(ephemerals.slice(ephemerals.indexOf("\n")), (head) => idOf(head, translator), same),
-    connections: sorted(hexIds(connections, translator)),
+    sessions: sorted(hexIds(sessions, normalizer)),
+    ephemerals: blocks(ephemerals.slice(ephemerals.indexOf("\n")), (head) => idOf(head, normalizer), identity),
+    connections: sorted(hexIds(connections, normalizer)),
     shape: sorted(new Set(shape.filter((line) => line !== "0x:" && line !== "\t..."))),
   };
 }
 
 const dated = (line) =>
   /^\d+ expire at \w{3} \w{3} \d\d \d\d:\d\d:\d\d \w+ \d{4}:$/.test(line) ? "n expire at a time" : line;
-const hexIds = (text, translator) => [...text.matchAll(/0x[0-9a-f]+/g)].map(([id]) => translator.session(BigInt(id)));
-const idOf = (text, translator) => translator.session(BigInt(text.replace(":", "")));
+const hexIds = (text, normalizer) => [...text.matchAll(/0x[0-9a-f]+/g)].map(([id]) => normalizer.session(BigInt(id)));
+const idOf = (text, normalizer) => normalizer.session(BigInt(text.replace(":", "")));
 
 /** Parses one line per connection. The connection that sent `cons` has no session. */
-function cons(text, translator) {
+function cons(text, normalizer) {
   const result = lines(text).map((line) => {
     const fields = pairs(
       line
@@ -76,7 +76,7 @@ function cons(text, translator) {
       "=",
       /^(queued|est|lresp|.*lat|recved|sent|lop)$/,
     );
-    if (fields.sid) fields.sid = translator.session(BigInt(fields.sid));
+    if (fields.sid) fields.sid = normalizer.session(BigInt(fields.sid));
     return fields;
   });
   return result.sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
@@ -97,25 +97,25 @@ function mntr(text) {
   return Object.fromEntries([...names, "global_sessions"].map((name) => [name, all[`zk_${name}`] ?? "missing"]));
 }
 
-/** @type {Record<string, (text: string, translator: import("./normalize.mjs").Translator) => any>} */
+/** @type {Record<string, (text: string, normalizer: import("./normalize.mjs").Normalizer) => any>} */
 export const readers = {
   srvr,
   stat: (text) => ({
     ...srvr(text.replace(/^ .*\n/gm, "")),
     clients: lines(text).filter((line) => line.startsWith(" /")).length,
   }),
-  wchs: same,
-  wchc: (text, translator) => blocks(text, (head) => idOf(head, translator), same),
-  wchp: (text, translator) => blocks(text, same, (item) => idOf(item, translator)),
+  wchs: identity,
+  wchc: (text, normalizer) => blocks(text, (head) => idOf(head, normalizer), identity),
+  wchp: (text, normalizer) => blocks(text, identity, (item) => idOf(item, normalizer)),
   dump,
   cons,
   mntr,
   conf: (text) => pairs(text, "=", /^(clientPort|data(Log)?Dir|data(Dir|Log)Size|electionPort|quorumPort|server\.\d)$/),
   dirs: (text) => pairs(text, ": ", /size$/),
   envi: (text) => Object.keys(pairs(text, "=")),
-  ruok: same,
-  isro: same,
-  gtmk: same,
-  crst: same,
-  srst: same,
+  ruok: identity,
+  isro: identity,
+  gtmk: identity,
+  crst: identity,
+  srst: identity,
 };

@@ -2,7 +2,7 @@
 // be replayed.
 
 import { openAcl } from "../lib/records.mjs";
-import * as word from "./arguments.mjs";
+import * as values from "./arguments.mjs";
 import { SeededRandom } from "./random.mjs";
 
 const slots = 5;
@@ -11,13 +11,13 @@ const slots = 5;
 
 /** Invalid text in a quota node crashes Apache, so those nodes always get valid data. */
 function pathAndData(random, path) {
-  if (typeof path !== "string" || !/zookeeper_(limits|stats)/.test(path)) return { path, data: word.data(random) };
-  return { path, data: random.pick(word.limits) };
+  if (typeof path !== "string" || !/zookeeper_(limits|stats)/.test(path)) return { path, data: values.data(random) };
+  return { path, data: random.pick(values.limits) };
 }
 
 const createFields = (random, options, flags) => ({
-  ...pathAndData(random, (isSequential(flags) ? word.sequentialPath : word.anyPath)(random, options)),
-  acl: word.acl(random),
+  ...pathAndData(random, (isSequential(flags) ? values.sequentialPath : values.anyPath)(random, options)),
+  acl: values.acl(random),
   flags,
 });
 
@@ -45,25 +45,25 @@ function createContainer(random, options) {
 /** A negative TTL combined with non-TTL flags crashes Apache, so that combination is avoided. */
 function createTTL(random, options) {
   const fields = createFields(random, options, random.chance(0.85) ? random.pick([5, 6]) : createFlags(random));
-  const ttl = word.ttl(random);
+  const ttl = values.ttl(random);
   return { ...fields, ttl: fields.flags < 5 && Number(ttl) < 0 ? 1 : ttl };
 }
 
-const deleteFields = (random, options) => ({ path: word.anyPath(random, options), version: word.version(random) });
+const deleteFields = (random, options) => ({ path: values.anyPath(random, options), version: values.version(random) });
 const setData = (random, options) => ({
-  ...pathAndData(random, word.anyPath(random, options)),
-  version: word.version(random),
+  ...pathAndData(random, values.anyPath(random, options)),
+  version: values.version(random),
 });
 
 /** The root keeps its open ACL, so that the other operations remain possible. */
 function setACL(random, options) {
-  const fields = { path: word.anyPath(random, options), acl: word.acl(random), version: word.version(random) };
+  const fields = { path: values.anyPath(random, options), acl: values.acl(random), version: values.version(random) };
   return fields.path === "/" || fields.path === "" ? { ...fields, path: "/a" } : fields;
 }
 
-const pathOnly = (random) => ({ path: word.anyPath(random) });
+const pathOnly = (random) => ({ path: values.anyPath(random) });
 const read = (random) => ({
-  path: random.chance(0.3) ? watchedPath(random) : word.anyPath(random),
+  path: random.chance(0.3) ? watchedPath(random) : values.anyPath(random),
   watch: random.chance(0.5),
 });
 const check = deleteFields;
@@ -102,14 +102,14 @@ function chain(random) {
   const path = `${parent}/m${random.int(0, 3)}`;
   const make = random.pick(["create", "create", "create2", "createContainer", "createTTL"]);
   const flags = { createContainer: 4, createTTL: 5 }[make] ?? random.pick([0, 0, 1]);
-  const fresh = { path, data: word.data(random), acl: openAcl, flags, ttl: 3_600_000 };
+  const fresh = { path, data: values.data(random), acl: openAcl, flags, ttl: 3_600_000 };
   const parts = [
     { op: make, ...fresh },
-    { op: "setData", path, data: word.data(random), version: 0 },
+    { op: "setData", path, data: values.data(random), version: 0 },
     { op: "check", path, version: random.pick([1, 1, -1]) },
-    { op: "create", path: `${parent}/s-`, data: null, acl: word.acl(random) ?? [], flags: random.pick([2, 3]) },
+    { op: "create", path: `${parent}/s-`, data: null, acl: values.acl(random) ?? [], flags: random.pick([2, 3]) },
     { op: "create2", path: `${path}/s-`, data: null, acl: openAcl, flags: 2 },
-    { op: "setData", path: parent, data: word.data(random), version: -1 },
+    { op: "setData", path: parent, data: values.data(random), version: -1 },
     { op: "delete", path, version: -1 },
     { op: make, ...fresh },
   ];
@@ -122,7 +122,7 @@ function chain(random) {
  */
 function multi(random, options) {
   if (random.chance(0.35)) return { ops: chain(random) };
-  const near = random.chance(0.5) ? word.path(random, options) : undefined;
+  const near = random.chance(0.5) ? values.path(random, options) : undefined;
   const ops = random.list(random.int(0, 6), () => {
     const { op, make } = random.weighted(subOperations);
     const fields = subFields(make(random, options));
@@ -142,9 +142,9 @@ const multiRead = (random) => ({
 
 /** Watch requests avoid null paths. Apache either accepts them or fails midway, and no client sends them. */
 const noNull = { nulls: false };
-const somePaths = (random) => random.list(random.int(0, 4), () => word.anyPath(random, noNull));
+const somePaths = (random) => random.list(random.int(0, 4), () => values.anyPath(random, noNull));
 const setWatches = (random) => ({
-  relativeZxid: word.zxid(random),
+  relativeZxid: values.zxid(random),
   // Only the first list may be null, because Apache fails midway on a later one.
   data: random.chance(0.03) ? null : somePaths(random),
   exist: somePaths(random),
@@ -157,7 +157,7 @@ const setWatches2 = (random) => ({
 });
 /** Prefers a few fixed paths, so that checkWatches and removeWatches often find a watch. */
 const watchedPath = (random, options) =>
-  random.chance(0.6) ? random.pick(["/", "/a", "/b", "/c", "/a/x"]) : word.anyPath(random, options);
+  random.chance(0.6) ? random.pick(["/", "/a", "/b", "/c", "/a/x"]) : values.anyPath(random, options);
 const addWatch = (random) => ({
   path: watchedPath(random, noNull),
   mode: random.chance(0.9) ? random.int(0, 1) : random.pick([2, -1, 99]),
@@ -167,7 +167,7 @@ const watchType = (random) => ({
   type: random.chance(0.9) ? random.int(1, 5) : random.pick([0, 6, -1]),
 });
 const getEphemerals = (random) => ({
-  prefixPath: random.chance(0.5) ? random.pick(["", "/", " ", null, "/a", "/a/x"]) : word.anyPath(random),
+  prefixPath: random.chance(0.5) ? random.pick(["", "/", " ", null, "/a", "/a/x"]) : values.anyPath(random),
 });
 const reconfig = (random) => ({
   joining: random.pick([null, "server.2=127.0.0.1:1:2;3"]),
@@ -177,7 +177,7 @@ const reconfig = (random) => ({
 });
 
 /** Requests that get their responses in order, and can therefore be pipelined. */
-const inOrder = [
+const pipelinable = [
   [14, "create", create],
   [6, "create2", create],
   [3, "createContainer", createContainer],
@@ -206,7 +206,7 @@ const inOrder = [
 ].map(([weight, name, make]) => [weight, { name, make }]);
 
 function call(random, options) {
-  const { name, make } = random.weighted(inOrder);
+  const { name, make } = random.weighted(pipelinable);
   return { name, fields: make(random, options) };
 }
 
@@ -221,10 +221,10 @@ const oneCall = (random, slot) => [{ kind: "call", slot, ...call(random) }];
 function burst(random, slot) {
   const calls = random.list(random.int(2, 12), () => call(random, { quota: false }));
   const last = calls.length - 1;
-  const timeless = calls.map((each, i) =>
+  const deterministic = calls.map((each, i) =>
     each.name === "setACL" && i < last ? { name: "getACL", fields: { path: each.fields.path } } : each,
   );
-  return [{ kind: "burst", slot, calls: timeless }];
+  return [{ kind: "burst", slot, calls: deterministic }];
 }
 
 /** Generates a request that is truncated, has trailing bytes or is partly overwritten. */
@@ -258,10 +258,10 @@ const unknown = (random, slot) => [
 ];
 
 const auth = (random, slot) => [
-  { kind: "call", slot, name: "auth", fields: random.pick(word.credentials), mayClose: true },
+  { kind: "call", slot, name: "auth", fields: random.pick(values.credentials), mayClose: true },
 ];
 const badAuth = (random, slot) => [
-  { kind: "call", slot, name: "auth", fields: random.pick(word.badCredentials), mayClose: true, closes: true },
+  { kind: "call", slot, name: "auth", fields: random.pick(values.badCredentials), mayClose: true, closes: true },
 ];
 
 const sasl = (random, slot) => [
@@ -322,13 +322,13 @@ const quotaRoots = ["/q", "/q", "/q/x"];
 function quota(random, slot) {
   const root = `/zookeeper/quota${random.pick(quotaRoots)}`;
   const write = (name, fields) => ({ kind: "call", slot, name, fields });
-  const limits = { path: `${root}/zookeeper_limits`, data: random.pick(word.limits) };
+  const limits = { path: `${root}/zookeeper_limits`, data: random.pick(values.limits) };
   const stats = { path: `${root}/zookeeper_stats`, data: "count=0,bytes=0" };
   return random.weighted([
     [
       6,
       [
-        write("create", { path: "/q", data: word.data(random) }),
+        write("create", { path: "/q", data: values.data(random) }),
         write("create", { path: "/zookeeper/quota/q" }),
         write("create", { path: root }),
         write("create", limits),
@@ -339,8 +339,8 @@ function quota(random, slot) {
     [1, [write("delete", { path: limits.path }), write("delete", { path: stats.path })]],
     [1, [write("delete", { path: random.pick([limits, stats]).path })]],
     [4, [write("getData", { path: stats.path, watch: random.chance(0.3) })]],
-    [4, [write("create", { path: `${random.pick(["/q", "/q/x"])}/n-`, flags: 2, data: word.data(random) })]],
-    [2, [write("setData", { path: random.pick(["/q", "/q/x"]), data: word.data(random) })]],
+    [4, [write("create", { path: `${random.pick(["/q", "/q/x"])}/n-`, flags: 2, data: values.data(random) })]],
+    [2, [write("setData", { path: random.pick(["/q", "/q/x"]), data: values.data(random) })]],
   ]);
 }
 
@@ -354,18 +354,18 @@ function watched(random, slot) {
     ["getChildren", { watch: true }, 1],
     ["exists", { watch: true }, 2],
   ]);
-  const ask = (asked, typeOf) => ({ kind: "call", slot, name: asked, fields: { path, type: typeOf } });
+  const watchRequest = (opName, typeOf) => ({ kind: "call", slot, name: opName, fields: { path, type: typeOf } });
   const steps = [
     { kind: "call", slot, name, fields: { path, ...fields } },
-    ask("checkWatches", random.chance(0.7) ? type : random.int(1, 5)),
+    watchRequest("checkWatches", random.chance(0.7) ? type : random.int(1, 5)),
     ...(random.chance(0.5) ? oneCall(random, random.int(0, slots - 1)) : []),
-    ask("removeWatches", random.chance(0.7) ? type : random.int(1, 5)),
-    ask("checkWatches", 3),
+    watchRequest("removeWatches", random.chance(0.7) ? type : random.int(1, 5)),
+    watchRequest("checkWatches", 3),
   ];
   return steps.filter(() => random.chance(0.85));
 }
 
-const everything = [
+const operations = [
   [100, oneCall],
   [2, watched],
   [9, burst],
@@ -412,9 +412,9 @@ export function generate({ seed, ops, isReadable = false }) {
   const steps = [];
   for (let count = 0; count < ops; ) {
     const slot = random.int(0, slots - 1);
-    const made = random.weighted(everything)(random, slot);
-    steps.push(...made);
-    for (const step of made) count += weightOf(step);
+    const generated = random.weighted(operations)(random, slot);
+    steps.push(...generated);
+    for (const step of generated) count += weightOf(step);
   }
   return isReadable ? steps.flatMap((step) => readable(step) ?? []) : steps;
 }

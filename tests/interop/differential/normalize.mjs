@@ -9,7 +9,7 @@ import { readWatcherEvent, responses } from "../lib/records.mjs";
 import { passwordOf } from "./password.mjs";
 
 /** Keeps invalid UTF-8 distinguishable from replacement characters. */
-class ExactIn extends In {
+class StrictUtf8Reader extends In {
   string() {
     const bytes = this.buffer();
     if (bytes === null) return null;
@@ -25,7 +25,7 @@ const quorumPorts = /^(server\.\d=[\d.]+):\d+:\d+/gm;
 const asText = (value) => (typeof value === "string" ? value : JSON.stringify(value));
 const byText = (a, b) => (asText(a) < asText(b) ? -1 : 1);
 
-export class Translator {
+export class Normalizer {
   #firstSession;
   #timeOfZxid = new Map([["0", "0"]]);
 
@@ -83,7 +83,7 @@ export class Translator {
   }
 
   /** Normalizes a message received by a `Connection`. */
-  arrival({ kind, name, payload }) {
+  message({ kind, name, payload }) {
     if (kind === "connect") return { kind, ...this.#connectResponse(payload) };
     if (kind === "reply") return { kind, name, ...this.#reply(name, payload) };
     if (kind === "event") return { kind, ...this.#event(payload) };
@@ -92,7 +92,7 @@ export class Translator {
   }
 
   #reply(name, payload) {
-    const input = new ExactIn(payload);
+    const input = new StrictUtf8Reader(payload);
     const header = { xid: input.int(), zxid: String(input.long()), err: input.int() };
     // A rejected multiRead includes the results computed before the error.
     if (input.left === 0 && header.err !== 0) return header;
@@ -106,7 +106,7 @@ export class Translator {
   }
 
   #event(payload) {
-    const input = new ExactIn(payload, 4);
+    const input = new StrictUtf8Reader(payload, 4);
     const zxid = String(input.long());
     const err = input.int();
     return { zxid, err, ...readWatcherEvent(input), rest: input.left };

@@ -15,10 +15,10 @@ function around(answer, at) {
 }
 
 /**
- * @param {{play: {name: string, steps: object[], again: string}, names: string[], difference: any, context?: number}} options
+ * @param {{workload: {name: string, steps: object[], replayArgs: string}, names: string[], difference: any, context?: number}} options
  * @returns {string}
  */
-export function describe({ play: { name, steps, again }, names, difference, context = 4 }) {
+export function describe({ workload: { name, steps, replayArgs }, names, difference, context = 4 }) {
   const { index, step, at, left, right, answers } = difference;
   const lines = [`${name}, step ${index}, ${difference.signature}`];
   for (let i = Math.max(0, index - context); i < Math.min(index, steps.length); i++) {
@@ -27,7 +27,7 @@ export function describe({ play: { name, steps, again }, names, difference, cont
   lines.push(`> ${index}: ${brief(step)}`);
   lines.push(`  at ${at}: ${names[0]} ${brief(left ?? null)}`, `  at ${at}: ${names[1]} ${brief(right ?? null)}`);
   lines.push(`  ${names[0]}: ${brief(around(answers[0], at))}`, `  ${names[1]}: ${brief(around(answers[1], at))}`);
-  const command = `node tests/interop/differential/run.mjs ${again} --against ${names.join(",")}`;
+  const command = `node tests/interop/differential/run.mjs ${replayArgs} --against ${names.join(",")}`;
   lines.push(`  replay: ${command}`, `  shrink: ${command} --shrink`);
   return lines.join("\n");
 }

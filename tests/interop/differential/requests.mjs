@@ -6,7 +6,7 @@ import { Out } from "../lib/jute.mjs";
 import { op as opCodes, requests } from "../lib/records.mjs";
 
 /** Accepts raw bytes as a string, so that invalid UTF-8 can be sent. */
-class AnyOut extends Out {
+class RawStringWriter extends Out {
   string(value) {
     return Buffer.isBuffer(value) ? this.buffer(value) : super.string(value);
   }
@@ -58,7 +58,7 @@ const specialXids = { ping: -2, auth: -4, setWatches: -8, setWatches2: -8 };
  */
 export function encodeCall(call, { xid: nextXid, lastZxid }) {
   const xid = call.xid ?? specialXids[call.name] ?? nextXid;
-  const out = new AnyOut().int(xid).int(codeOf(call.name));
+  const out = new RawStringWriter().int(xid).int(codeOf(call.name));
   writeBody(out, call.as ?? call.name, revive(call.fields ?? {}, lastZxid));
   let payload = Buffer.concat([out.bytes(), Buffer.from(call.extra ?? "", "hex")]);
   if (call.patch) Buffer.from(call.patch.hex, "hex").copy(payload, Math.min(8 + call.patch.at, payload.length));

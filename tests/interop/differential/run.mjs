@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { cached } from "../lib/paths.mjs";
 import { Comparer } from "./compare.mjs";
-import { duel, startPair } from "./comparison.mjs";
+import { compareServers, startPair } from "./comparison.mjs";
 import { generate } from "./generate.mjs";
 import { describe } from "./report.mjs";
-import { beginning, lastReads, readOnly, scenarios, upgrading } from "./scenarios.mjs";
+import { initialWrite, lastReads, readOnly, scenarios, upgrading } from "./scenarios.mjs";
 import { serverNames } from "./servers.mjs";
 import { shrink } from "./shrink.mjs";
 
@@ -67,7 +67,7 @@ function settingsOf(seed) {
 function stepsOf(seed, ops) {
   const { role } = settingsOf(seed);
   const steps = generate({ seed, ops, isReadable: role !== undefined });
-  if (role !== "reader") return [...beginning, ...steps];
+  if (role !== "reader") return [...initialWrite, ...steps];
   const alone = steps.flatMap((step) =>
     step.kind === "burst" ? step.calls.map((call) => ({ kind: "call", slot: step.slot, ...call })) : step,
   );
@@ -76,14 +76,14 @@ function stepsOf(seed, ops) {
 
 /**
  * Returns the workloads that the options select. The default is all scenarios and seeds.
- * @returns {{name: string, steps: object[], settings?: object, retries?: number, again: string}[]}
+ * @returns {{name: string, steps: object[], settings?: object, retries?: number, replayArgs: string}[]}
  */
-function plays() {
+function selectWorkloads() {
   if (values.steps !== undefined) {
     const steps = JSON.parse(readFileSync(values.steps, "utf8"));
-    return [{ name: values.steps, steps, again: `--steps ${values.steps}` }];
+    return [{ name: values.steps, steps, replayArgs: `--steps ${values.steps}` }];
   }
-  if (values.scenario !== undefined) return scenarioPlays().filter(({ name }) => name === values.scenario);
+  if (values.scenario !== undefined) return scenarioWorkloads().filter(({ name }) => name === values.scenario);
   const ops = Number(values.ops);
   const first = Number(values.seed ?? 1);
   const count = Number(values.seeds ?? (values.seed === undefined ? 50 : 1));
@@ -91,70 +91,72 @@ function plays() {
     name: `seed ${seed}`,
     steps: stepsOf(seed, ops),
     settings: settingsOf(seed),
-    again: `--seed ${seed} --ops ${ops}`,
+    replayArgs: `--seed ${seed} --ops ${ops}`,
   }));
-  return values.seed === undefined ? [...scenarioPlays(), ...seeds] : seeds;
+  return values.seed === undefined ? [...scenarioWorkloads(), ...seeds] : seeds;
 }
 
-const scenarioPlays = () =>
+const scenarioWorkloads = () =>
   scenarios.map(({ name, steps, retries, ...settings }) => ({
     name,
     steps,
     retries,
     settings,
-    again: `--scenario ${name}`,
+    replayArgs: `--scenario ${name}`,
   }));
 
 const comparer = new Comparer();
 const differences = new Map();
 
-async function failed(play, difference) {
-  console.log(describe({ play, names, difference }));
+async function failed(workload, difference) {
+  console.log(describe({ workload, names, difference }));
   differences.set(difference.signature, (differences.get(difference.signature) ?? 0) + 1);
   if (!values.shrink) return;
   const log = (line) => console.log(`  shrink: ${line}`);
-  const small = await shrink({ ...play, names, difference, log });
-  const file = join(cached("differential"), `${play.name.replaceAll(/\W+/g, "-")}.json`);
+  const small = await shrink({ ...workload, names, difference, log });
+  const file = join(cached("differential"), `${workload.name.replaceAll(/\W+/g, "-")}.json`);
   writeFileSync(file, `[\n${small.steps.map((step) => JSON.stringify(step)).join(",\n")}\n]\n`);
-  const again = `--steps ${file}`;
-  console.log(describe({ play: { ...play, ...small, again }, names, context: small.steps.length, ...small }));
+  const replayArgs = `--steps ${file}`;
+  console.log(
+    describe({ workload: { ...workload, ...small, replayArgs }, names, context: small.steps.length, ...small }),
+  );
 }
 
-async function playAgain({ name, steps, settings }) {
+async function retry({ name, steps, settings }) {
   console.log(`${name}: found a difference that may depend on timing; retrying`);
   const pair = await startPair(names, settings);
   try {
-    return await duel({ steps, pair, comparer });
+    return await compareServers({ steps, pair, comparer });
   } finally {
     await pair.remove();
   }
 }
 
 const startedMs = Date.now();
-const list = plays();
+const list = selectWorkloads();
 let operations = 0;
 let next = startPair(names, list[0]?.settings);
-for (const [i, play] of list.entries()) {
+for (const [i, workload] of list.entries()) {
   const pair = await next;
   next = i + 1 < list.length ? startPair(names, list[i + 1].settings) : undefined;
   try {
-    let result = await duel({ steps: play.steps, pair, comparer });
-    for (let left = play.retries ?? 0; left > 0 && result.difference; left--) result = await playAgain(play);
+    let result = await compareServers({ steps: workload.steps, pair, comparer });
+    for (let left = workload.retries ?? 0; left > 0 && result.difference; left--) result = await retry(workload);
     operations += result.operations;
-    if (values.verbose) console.log(`${play.name}: ${result.operations} operations`);
-    if (result.difference) await failed(play, result.difference);
+    if (values.verbose) console.log(`${workload.name}: ${result.operations} operations`);
+    if (result.difference) await failed(workload, result.difference);
   } finally {
     await pair.remove();
   }
 }
 
 const seconds = ((Date.now() - startedMs) / 1000).toFixed(0);
-const unmet = [...comparer.met].filter(([, count]) => count === 0).map(([name]) => name);
-for (const [name, count] of comparer.met) if (count > 0) console.log(`  accepted: ${name} ${count} times`);
-if (unmet.length > 0) console.log(`  never occurred: ${unmet.join(", ")}`);
+const unused = [...comparer.counts].filter(([, count]) => count === 0).map(([name]) => name);
+for (const [name, count] of comparer.counts) if (count > 0) console.log(`  accepted: ${name} ${count} times`);
+if (unused.length > 0) console.log(`  never occurred: ${unused.join(", ")}`);
 for (const [signature, count] of differences) console.log(`  DIFFERENT in ${count}: ${signature}`);
 const verdict = differences.size === 0 ? "no unexplained difference" : `${differences.size} kinds of difference`;
 console.log(
   `differential: ${verdict} in ${operations} operations of ${list.length} lists on ${names.join(" and ")}, ${seconds} s`,
 );
-process.exit(differences.size > 0 || (values.strict && unmet.length > 0) ? 1 : 0);
+process.exit(differences.size > 0 || (values.strict && unused.length > 0) ? 1 : 0);

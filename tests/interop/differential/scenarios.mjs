@@ -55,7 +55,7 @@ const endings = {
 
 const part = (path, flags) => ({ op: "create", path, data: null, flags });
 /** An initial write, because the leaders report different zxids until the first transaction of an epoch. */
-export const beginning = [call(0, "create", { path: "/beginning" })];
+export const initialWrite = [call(0, "create", { path: "/beginning" })];
 
 export const upgrading = { localSessionsEnabled: true, localSessionsUpgradingEnabled: true };
 
@@ -148,7 +148,7 @@ export const scenarios = [reaper, endings, localSessions, sessionUpgrades, local
  * Internal requests that Apache executes and Vivarium rejects. They go last, on separate connections, because the zxids
  * diverge afterwards.
  */
-export const epilogue = [
+export const internalRequests = [
   call("epilogue 1", "deleteContainer", { path: "/none" }, { mayClose: true, closes: true }),
   call("epilogue 2", "createSession", { timeOut: 60_000 }, { xid: 0, mayClose: true, closes: true }),
 ];

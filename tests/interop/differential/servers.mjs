@@ -44,7 +44,7 @@ async function knownData() {
 async function makeKnownData() {
   const { server, parent } = await launch("apache", {});
   const client = await RawClient.connect({ port: server.port, timeOut: 60_000 });
-  for (const path of ["/known", "/known/child"]) await client.ask("create", { path, data: Buffer.from(path) });
+  for (const path of ["/known", "/known/child"]) await client.request("create", { path, data: Buffer.from(path) });
   await client.close();
   await server.stop();
   process.once("exit", () => rmSync(parent, { recursive: true, force: true }));

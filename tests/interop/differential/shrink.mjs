@@ -1,6 +1,6 @@
 // Minimizes a failing list of steps by removing steps for as long as the difference still occurs.
 
-import { duel, startPair } from "./comparison.mjs";
+import { compareServers, startPair } from "./comparison.mjs";
 
 /**
  * @param {{steps: object[], names: string[], settings?: object, difference: {index: number, signature: string},
@@ -8,16 +8,16 @@ import { duel, startPair } from "./comparison.mjs";
  *   log?: (line: string) => void}} options `maxRuns` limits how often the servers are started
  * @returns {Promise<{steps: object[], difference: any}>}
  */
-export async function shrink({ steps, names, settings, difference, trials = 60, log = () => {} }) {
+export async function shrink({ steps, names, settings, difference, maxRuns = 60, log = () => {} }) {
   let best = { steps: steps.slice(0, difference.index + 1), difference };
   let next = startPair(names, settings);
-  let left = trials;
+  let left = maxRuns;
   const fails = async (candidate) => {
     const pair = await next;
     left--;
     next = left > 0 ? startPair(names, settings) : undefined;
     try {
-      const result = await duel({ steps: candidate, pair });
+      const result = await compareServers({ steps: candidate, pair });
       return result.difference && similar(result.difference, difference) ? result.difference : undefined;
     } finally {
       await pair.remove();

@@ -14,7 +14,7 @@ async function caughtUp(members, port) {
   const client = await RawClient.connect({ port, timeOut: 10_000 });
   // Servers record a digest every 128 zxids, so this many writes make every member record a new one.
   const writes = Array.from({ length: DIGEST_INTERVAL + 1 }, () =>
-    client.ask("setData", { path: "/", data: "settled" }),
+    client.request("setData", { path: "/", data: "settled" }),
   );
   await Promise.all(writes);
   const from = client.lastZxid - BigInt(DIGEST_INTERVAL);
@@ -39,28 +39,28 @@ async function treeOf({ port }) {
 
 /** Digests by zxid, as `hash` lists them. */
 async function digestsOf(member) {
-  const text = await member.word("hash");
+  const text = await member.fourLetterWord("hash");
   return new Map(
     [...text.matchAll(/^([0-9a-f]+): (-?\d+)$/gm)].map(([, zxid, digest]) => [BigInt(`0x${zxid}`), digest]),
   );
 }
 
 async function compareDigests(members, since) {
-  const wrong = [];
+  const problems = [];
   const [first, ...others] = await Promise.all(members.map(digestsOf));
   for (const [at, other] of others.entries()) {
     const common = [...first.keys()].filter((zxid) => other.has(zxid));
-    const who = `members ${members[0].sid} and ${members[at + 1].sid}`;
+    const pair = `members ${members[0].sid} and ${members[at + 1].sid}`;
     if (!common.some((zxid) => zxid >= since))
-      wrong.push(`${who} have no digest in common since 0x${since.toString(16)}`);
+      problems.push(`${pair} have no digest in common since 0x${since.toString(16)}`);
     for (const zxid of common) {
-      if (first.get(zxid) !== other.get(zxid)) wrong.push(`${who} differ in the digest at 0x${zxid.toString(16)}`);
+      if (first.get(zxid) !== other.get(zxid)) problems.push(`${pair} differ in the digest at 0x${zxid.toString(16)}`);
     }
   }
-  return wrong;
+  return problems;
 }
 
-const figure = (text, name) => new RegExp(`^${name}\\t(.*)$`, "m").exec(text)?.[1];
+const metricOf = (text, name) => new RegExp(`^${name}\\t(.*)$`, "m").exec(text)?.[1];
 
 /** Parses the owners and paths of the ephemeral nodes from `dump`. */
 function ephemeralsOf(text) {
@@ -70,24 +70,27 @@ function ephemeralsOf(text) {
 }
 
 async function compareSessions(members) {
-  const wrong = [];
-  const mntr = await Promise.all(members.map((member) => member.word("mntr")));
-  const dumps = await Promise.all(members.map((member) => member.word("dump")));
+  const problems = [];
+  const mntr = await Promise.all(members.map((member) => member.fourLetterWord("mntr")));
+  const dumps = await Promise.all(members.map((member) => member.fourLetterWord("dump")));
   for (const name of ["zk_global_sessions", "zk_ephemerals_count", "zk_znode_count"]) {
-    const values = mntr.map((text) => figure(text, name));
-    if (new Set(values).size > 1) wrong.push(`${name} of the members: ${values.join(", ")}`);
+    const values = mntr.map((text) => metricOf(text, name));
+    if (new Set(values).size > 1) problems.push(`${name} of the members: ${values.join(", ")}`);
   }
   const ephemerals = dumps.map(ephemeralsOf);
   for (const [at, text] of ephemerals.entries()) {
     if (text !== ephemerals[0])
-      wrong.push(`ephemeral nodes of member ${members[at].sid}: ${text}; of the first: ${ephemerals[0]}`);
+      problems.push(`ephemeral nodes of member ${members[at].sid}: ${text}; of the first: ${ephemerals[0]}`);
   }
-  return wrong;
+  return problems;
 }
 
 async function mismatches(members) {
   const counts = await Promise.all(
-    members.map(async (member) => ({ member, count: figure(await member.word("mntr"), "zk_digest_mismatches_count") })),
+    members.map(async (member) => ({
+      member,
+      count: metricOf(await member.fourLetterWord("mntr"), "zk_digest_mismatches_count"),
+    })),
   );
   return counts
     .filter(({ count }) => count !== "0")
@@ -111,7 +114,7 @@ export async function compareMembers(ensemble) {
   );
   return {
     tree: trees[0],
-    wrong: {
+    problems: {
       trees: differences,
       digests: await compareDigests(members, since),
       "sessions and ephemeral nodes": sessions,

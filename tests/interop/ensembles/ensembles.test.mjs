@@ -6,10 +6,10 @@ import { long, verbose } from "../lib/suite.mjs";
 import { prepareLoad } from "./load.mjs";
 import { migration } from "./migration.mjs";
 import { mixed } from "./mixed.mjs";
-import { cutLinks } from "./partitions.mjs";
+import { partitions } from "./partitions.mjs";
 import { rollingUpgrade, roundTrip } from "./upgrade.mjs";
 
-for (const { title, isLong = false, run } of [...mixed, cutLinks, migration, rollingUpgrade, roundTrip]) {
+for (const { title, isLong = false, run } of [...mixed, partitions, migration, rollingUpgrade, roundTrip]) {
   if (isLong && !long) continue;
   test(title, async (t) => {
     await prepareLoad();

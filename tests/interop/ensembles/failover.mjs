@@ -49,7 +49,7 @@ class Writer {
   async #write(client) {
     try {
       while (!this.#stopped) {
-        await client.ask("setData", { path: "/", data: "x".repeat(100) });
+        await client.request("setData", { path: "/", data: "x".repeat(100) });
         this.lastMs = performance.now();
         for (const resolve of this.#next.splice(0)) resolve(this.lastMs);
         await sleep(1);

@@ -13,7 +13,7 @@ export async function fillTree(port, znodes) {
   }
   for (let at = 0; at < paths.length; at += WINDOW) {
     const some = paths.slice(at, at + WINDOW);
-    await Promise.all(some.map((path) => client.ask("create", { path, data: "x".repeat(100) })));
+    await Promise.all(some.map((path) => client.request("create", { path, data: "x".repeat(100) })));
   }
   await client.close();
 }

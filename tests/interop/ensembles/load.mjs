@@ -31,7 +31,7 @@ export async function prepareLoad() {
   for (const { name, prepare } of clients) if (name === "java" || name === "kazoo") await prepare();
 }
 
-class Program {
+class LoadGenerator {
   #child;
   #unsynced;
   #pausedAt;
@@ -55,7 +55,7 @@ class Program {
     child.stderr.setEncoding("utf8").on("data", (text) => {
       stderr = (stderr + text).slice(-2000);
     });
-    createInterface({ input: child.stdout }).on("line", (line) => this.#heard(line));
+    createInterface({ input: child.stdout }).on("line", (line) => this.#onLine(line));
     const killed = () => child.kill("SIGKILL");
     process.once("exit", killed);
     child.on("close", (code) => {
@@ -65,19 +65,19 @@ class Program {
     });
   }
 
-  #heard(line) {
-    const [word, ...rest] = line.split(" ");
-    if (word === "ack") this.#acknowledged(Number(rest[0]));
-    else if (word === "paused") this.#pausedAt = Number(rest[0]);
-    else if (word === "session") this.session = rest[0];
-    else if (word === "lost") this.lost++;
-    else if (word === "retry") this.retries++;
-    else if (word === "ended") this.hasEnded = true;
-    else if (word === "unsynced") void this.#readTooOld(Number(rest[0]), rest.slice(1).join(" "));
-    else if (word === "stale" || word === "fail") this.failures.push(rest.join(" "));
+  #onLine(line) {
+    const [command, ...rest] = line.split(" ");
+    if (command === "ack") this.#acknowledged(Number(rest[0]));
+    else if (command === "paused") this.#pausedAt = Number(rest[0]);
+    else if (command === "session") this.session = rest[0];
+    else if (command === "lost") this.lost++;
+    else if (command === "retry") this.retries++;
+    else if (command === "ended") this.hasEnded = true;
+    else if (command === "unsynced") void this.#onStaleRead(Number(rest[0]), rest.slice(1).join(" "));
+    else if (command === "stale" || command === "fail") this.failures.push(rest.join(" "));
   }
 
-  async #readTooOld(port, what) {
+  async #onStaleRead(port, what) {
     if (!(await this.#unsynced(port))) this.failures.push(`${what}, at port ${port}`);
   }
 
@@ -96,24 +96,24 @@ class Program {
     return gapMs;
   }
 
-  #say(word) {
-    this.#child.stdin.write(`${word}\n`);
+  #send(command) {
+    this.#child.stdin.write(`${command}\n`);
   }
 
   /** Resolves when the generator has no request in flight. */
   async pause() {
     this.#pausedAt = undefined;
-    this.#say("pause");
+    this.#send("pause");
     await until(`${this.name} to pause`, () => this.#pausedAt !== undefined || this.hasEnded, { timeoutMs: 40_000 });
   }
 
   resume() {
     this.#lastAckMs = undefined;
-    this.#say("resume");
+    this.#send("resume");
   }
 
   async end() {
-    this.#say("end");
+    this.#send("end");
     await until(`${this.name} to exit`, () => this.hasEnded, { timeoutMs: 40_000 });
   }
 
@@ -124,7 +124,7 @@ class Program {
 }
 
 export class Load {
-  /** @type {Program[]} */
+  /** @type {LoadGenerator[]} */
   programs = [];
 
   /**
@@ -139,7 +139,9 @@ export class Load {
     const load = new Load();
     for (const [name, given = servers] of names.map((each) => [each].flat())) {
       const [file, args] = await programs[name]([given, `/load/${name}`]);
-      load.programs.push(new Program(name, spawn(file, args, { stdio: ["pipe", "pipe", "pipe"] }), mayBeUnsynced));
+      load.programs.push(
+        new LoadGenerator(name, spawn(file, args, { stdio: ["pipe", "pipe", "pipe"] }), mayBeUnsynced),
+      );
     }
     try {
       await load.progress({ timeoutMs: 40_000 });
@@ -171,10 +173,10 @@ export class Load {
   /** Resolves when each generator has had `writes` more writes acknowledged. */
   async progress({ writes = 3, timeoutMs = 30_000 } = {}) {
     const wanted = this.programs.map(({ acked }) => acked + writes);
-    const isThere = () => this.programs.every(({ acked, hasEnded }, at) => hasEnded || acked >= wanted[at]);
-    const who = () => this.programs.map(({ name, acked }) => `${name} ${acked}`).join(", ");
-    await until("writes of all clients", isThere, { timeoutMs }).catch((error) => {
-      throw new Error(`${error.message}: ${who()}; ${this.failures.join("; ")}`);
+    const hasProgressed = () => this.programs.every(({ acked, hasEnded }, at) => hasEnded || acked >= wanted[at]);
+    const counts = () => this.programs.map(({ name, acked }) => `${name} ${acked}`).join(", ");
+    await until("writes of all clients", hasProgressed, { timeoutMs }).catch((error) => {
+      throw new Error(`${error.message}: ${counts()}; ${this.failures.join("; ")}`);
     });
   }
 

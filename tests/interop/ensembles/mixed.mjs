@@ -5,31 +5,33 @@ import { PREVIOUS_APACHE_VERSION } from "../lib/apache.mjs";
 import { until } from "../lib/net.mjs";
 import { oracle } from "./oracle.mjs";
 import { repair } from "./repair.mjs";
-import { Trial } from "./scenario.mjs";
+import { EnsembleScenario } from "./scenario.mjs";
 
 const title = (what) => `mixed: ${what}`;
 const other = (kind) => (kind === "apache" ? "vivarium" : "apache");
 
 /** The steps to run while one implementation leads. */
-async function underLeader(trial, kind, { long }) {
+async function underLeader(scenario, kind, { long }) {
   const led = `led by ${kind}`;
-  await trial.step(`${led}: a follower is killed and restarted`, async () =>
-    trial.killAndRestart(await trial.follower(other(kind))),
+  await scenario.step(`${led}: a follower is killed and restarted`, async () =>
+    scenario.killAndRestart(await scenario.follower(other(kind))),
   );
-  await trial.step(`${led}: sessions move`, () => trial.moveSession());
-  await trial.step(`${led}: a wiped follower rejoins`, async () =>
-    trial.wipeAndRestart(await trial.follower(other(kind))),
+  await scenario.step(`${led}: sessions move`, () => scenario.moveSession());
+  await scenario.step(`${led}: a wiped follower rejoins`, async () =>
+    scenario.wipeAndRestart(await scenario.follower(other(kind))),
   );
-  await trial.step(`${led}: a follower is left behind`, async () =>
-    trial.leaveBehind(await trial.follower(other(kind))),
+  await scenario.step(`${led}: a follower is left behind`, async () =>
+    scenario.leaveBehind(await scenario.follower(other(kind))),
   );
-  await trial.step(`${led}: sessions expire`, async () => trial.expireSession(await trial.follower(other(kind))));
+  await scenario.step(`${led}: sessions expire`, async () =>
+    scenario.expireSession(await scenario.follower(other(kind))),
+  );
   if (!long) return;
-  await trial.step(`${led}: a follower of the same kind is wiped`, async () =>
-    trial.wipeAndRestart(await trial.follower(kind)),
+  await scenario.step(`${led}: a follower of the same kind is wiped`, async () =>
+    scenario.wipeAndRestart(await scenario.follower(kind)),
   );
-  await trial.step(`${led}: a follower of the same kind is left far behind`, async () =>
-    trial.leaveBehind(await trial.follower(kind), 5000),
+  await scenario.step(`${led}: a follower of the same kind is left far behind`, async () =>
+    scenario.leaveBehind(await scenario.follower(kind), 5000),
   );
 }
 
@@ -38,15 +40,15 @@ function threeServers(what, kinds, version) {
   return {
     title: title(what),
     async run(options) {
-      const trial = new Trial({ kinds, version, ...options });
-      return trial.run(async () => {
-        await trial.begin([1, 2, 3]);
-        const first = (await trial.ensemble.leader()).kind;
+      const scenario = new EnsembleScenario({ kinds, version, ...options });
+      return scenario.run(async () => {
+        await scenario.begin([1, 2, 3]);
+        const first = (await scenario.ensemble.leader()).kind;
         for (const kind of [first, other(first)]) {
-          await trial.step(`the leader is killed until ${kind} leads`, () => trial.lead(kind));
-          await underLeader(trial, kind, options);
-          await trial.step(`led by ${kind}: the leader's uncommitted proposals are truncated`, () =>
-            trial.uncommittedTail(),
+          await scenario.step(`the leader is killed until ${kind} leads`, () => scenario.lead(kind));
+          await underLeader(scenario, kind, options);
+          await scenario.step(`led by ${kind}: the leader's uncommitted proposals are truncated`, () =>
+            scenario.uncommittedTail(),
           );
         }
       });
@@ -57,24 +59,24 @@ function threeServers(what, kinds, version) {
 const observers = {
   title: title("observers of both kinds"),
   async run(options) {
-    const trial = new Trial({
+    const scenario = new EnsembleScenario({
       kinds: ["vivarium", "apache", "vivarium"],
       observers: ["apache", "vivarium"],
       ...options,
     });
-    return trial.run(async () => {
-      await trial.begin([1, 3]);
-      const watching = trial.ensemble.members.filter(({ isObserver }) => isObserver);
+    return scenario.run(async () => {
+      await scenario.begin([1, 3]);
+      const observerMembers = scenario.ensemble.members.filter(({ isObserver }) => isObserver);
       for (const kind of ["vivarium", "apache"]) {
-        await trial.step(`${kind} leads, the observers stay`, () => trial.lead(kind));
-        for (const observer of watching) {
-          const who = `led by ${kind}: the ${observer.kind} observer`;
-          await trial.step(`${who} is killed and restarted`, () => trial.killAndRestart(observer));
-          await trial.step(`${who} is wiped`, () => trial.wipeAndRestart(observer));
-          await trial.step(`${who} is left behind`, () => trial.leaveBehind(observer));
-          await trial.step(`${who}'s sessions expire`, () => trial.expireSession(observer));
+        await scenario.step(`${kind} leads, the observers stay`, () => scenario.lead(kind));
+        for (const observer of observerMembers) {
+          const label = `led by ${kind}: the ${observer.kind} observer`;
+          await scenario.step(`${label} is killed and restarted`, () => scenario.killAndRestart(observer));
+          await scenario.step(`${label} is wiped`, () => scenario.wipeAndRestart(observer));
+          await scenario.step(`${label} is left behind`, () => scenario.leaveBehind(observer));
+          await scenario.step(`${label}'s sessions expire`, () => scenario.expireSession(observer));
         }
-        await trial.step(`led by ${kind}: sessions move, also to observers`, () => trial.moveSession());
+        await scenario.step(`led by ${kind}: sessions move, also to observers`, () => scenario.moveSession());
       }
     });
   },
@@ -88,32 +90,32 @@ const behindFollowers = (kind) => ({
   isLong: true,
   async run(options) {
     const leading = other(kind);
-    const trial = new Trial({
+    const scenario = new EnsembleScenario({
       kinds: [kind, leading, kind],
       observers: [leading],
       loopbacks: 1,
       config: { observerMasterPort: 2191 },
       ...options,
     });
-    return trial.run(async () => {
-      await trial.begin([1, 2]);
-      const observer = trial.ensemble.member(4);
-      await trial.step(`${leading} leads and has no observer`, async () => {
-        const leader = await trial.lead(leading);
+    return scenario.run(async () => {
+      await scenario.begin([1, 2]);
+      const observer = scenario.ensemble.member(4);
+      await scenario.step(`${leading} leads and has no observer`, async () => {
+        const leader = await scenario.lead(leading);
         if ((await observersOf(leader)) !== 0) throw new Error("the leader serves an observer");
-        await masterOf(trial);
+        await masterOf(scenario);
       });
-      await trial.step("the observer is killed and restarted", () => trial.killAndRestart(observer));
-      await trial.step("the observer is wiped", () => trial.wipeAndRestart(observer));
-      await trial.step("the observer is left behind", () => trial.leaveBehind(observer));
-      await trial.step("its sessions move", () => trial.moveSession());
-      await trial.step("its sessions expire", () => trial.expireSession(observer));
-      await trial.step("its follower is killed, and the other follower takes over", async () => {
-        const before = await masterOf(trial);
+      await scenario.step("the observer is killed and restarted", () => scenario.killAndRestart(observer));
+      await scenario.step("the observer is wiped", () => scenario.wipeAndRestart(observer));
+      await scenario.step("the observer is left behind", () => scenario.leaveBehind(observer));
+      await scenario.step("its sessions move", () => scenario.moveSession());
+      await scenario.step("its sessions expire", () => scenario.expireSession(observer));
+      await scenario.step("its follower is killed, and the other follower takes over", async () => {
+        const before = await masterOf(scenario);
         await before.kill();
         await observer.serving();
-        if ((await masterOf(trial)) === before) throw new Error("no other follower serves the observer");
-        await trial.start(before);
+        if ((await masterOf(scenario)) === before) throw new Error("no other follower serves the observer");
+        await scenario.start(before);
       });
     });
   },
@@ -126,25 +128,31 @@ const severalAddresses = {
   async run(options) {
     // Apache's parser for server lines reads this only as a system property, not from zoo.cfg.
     const properties = { "zookeeper.multiAddress.enabled": true };
-    const trial = new Trial({ kinds: ["vivarium", "apache", "vivarium"], loopbacks: 2, properties, ...options });
-    return trial.run(async () => {
-      await trial.begin([1, 2]);
+    const scenario = new EnsembleScenario({
+      kinds: ["vivarium", "apache", "vivarium"],
+      loopbacks: 2,
+      properties,
+      ...options,
+    });
+    return scenario.run(async () => {
+      await scenario.begin([1, 2]);
       for (const kind of ["apache", "vivarium"]) {
-        await trial.step(`the leader is killed until ${kind} leads`, () => trial.lead(kind));
-        await trial.step(`led by ${kind}: a follower is killed and restarted`, async () =>
-          trial.killAndRestart(await trial.follower(other(kind))),
+        await scenario.step(`the leader is killed until ${kind} leads`, () => scenario.lead(kind));
+        await scenario.step(`led by ${kind}: a follower is killed and restarted`, async () =>
+          scenario.killAndRestart(await scenario.follower(other(kind))),
         );
       }
     });
   },
 };
 
-const observersOf = async (member) => Number(/^zk_synced_observers\s+(\d+)/m.exec(await member.word("mntr"))?.[1] ?? 0);
+const observersOf = async (member) =>
+  Number(/^zk_synced_observers\s+(\d+)/m.exec(await member.fourLetterWord("mntr"))?.[1] ?? 0);
 
 /** The follower that serves the observer. */
-const masterOf = (trial) =>
+const masterOf = (scenario) =>
   until("a follower to serve the observer", async () => {
-    for (const member of await trial.ensemble.followers()) if ((await observersOf(member)) === 1) return member;
+    for (const member of await scenario.ensemble.followers()) if ((await observersOf(member)) === 1) return member;
     return undefined;
   });
 

@@ -1,9 +1,9 @@
 // Network partitions in a mixed ensemble under load, with each server in its own network namespace. Clients can still
 // reach every server. A partitioned server must stop serving, and must not return stale data after a sync.
 
-import { Namespaces, whyNoNamespaces } from "../lib/namespaces.mjs";
+import { Namespaces, namespaceSupportProblem } from "../lib/namespaces.mjs";
 import { until } from "../lib/net.mjs";
-import { Trial } from "./scenario.mjs";
+import { EnsembleScenario } from "./scenario.mjs";
 
 const kinds = ["vivarium", "vivarium", "apache"];
 const sids = [1, 2, 3];
@@ -12,15 +12,15 @@ const config = { tickTime: 250, syncLimit: 4, initLimit: 16, clientPortAddress: 
 
 const both = (action) => (net, leader, others) => Promise.all(others.map((other) => action(net, leader, other)));
 const isolated = {
-  cut: (net, { sid }) => net.unplug(sid),
-  heal: (net, { sid }) => net.plugIn(sid),
+  cut: (net, { sid }) => net.isolate(sid),
+  heal: (net, { sid }) => net.reconnect(sid),
 };
 
 /**
  * The partitions. `loses` is the server that must stop serving: the leader, or a follower while the leader stays.
  * @type {{title: string, leader: string, loses: "leader" | "follower", cut: Function, heal: Function}[]}
  */
-const cuts = [
+const cases = [
   { title: "the leader is isolated", leader: "vivarium", loses: "leader", ...isolated },
   { title: "the leader is isolated", leader: "apache", loses: "leader", ...isolated },
   {
@@ -60,57 +60,60 @@ const cuts = [
   },
 ];
 
-async function cutAndHeal(trial, net, { loses, cut, heal }) {
-  const leader = await trial.ensemble.leader();
-  const others = trial.ensemble.members.filter((member) => member !== leader);
-  const loser = loses === "leader" ? leader : others[0];
-  trial.mayBeDeposed = leader;
+async function cutAndHeal(scenario, net, { loses, cut, heal }) {
+  const leader = await scenario.ensemble.leader();
+  const others = scenario.ensemble.members.filter((member) => member !== leader);
+  const partitioned = loses === "leader" ? leader : others[0];
+  scenario.mayBeDeposed = leader;
   await cut(net, leader, others);
   try {
-    await until(`server ${loser.sid} to stop serving`, async () => (await loser.mode()) === undefined);
-    const leads = async (member) => member !== loser && (await member.mode()) === "leader";
+    await until(`server ${partitioned.sid} to stop serving`, async () => (await partitioned.mode()) === undefined);
+    const leads = async (member) => member !== partitioned && (await member.mode()) === "leader";
     await until("a leader in the majority", async () =>
       (await Promise.all([leader, ...others].map(leads))).includes(true),
     );
-    await trial.load.progress();
-    if ((await loser.mode()) !== undefined) throw new Error(`server ${loser.sid} serves without a quorum`);
+    await scenario.load.progress();
+    if ((await partitioned.mode()) !== undefined) throw new Error(`server ${partitioned.sid} serves without a quorum`);
   } finally {
     await heal(net, leader, others);
   }
-  await Promise.all(trial.ensemble.members.map((member) => member.serving({ timeoutMs: 40_000 })));
-  trial.mayBeDeposed = undefined;
+  await Promise.all(scenario.ensemble.members.map((member) => member.serving({ timeoutMs: 40_000 })));
+  scenario.mayBeDeposed = undefined;
 }
 
 /** A wiped follower synchronizes with the leader over a slow link. */
-async function slowLine(trial, net) {
-  const follower = await trial.follower("vivarium");
+async function slowLink(scenario, net) {
+  const follower = await scenario.follower("vivarium");
   const how = await net.slowDown(follower.sid).catch((error) => {
     console.log(`skipped the slow link, which this kernel does not support: ${error.message}`);
   });
   if (how === undefined) return;
-  await trial.step(`led by ${(await trial.ensemble.leader()).kind}: a follower has a slow link (${how})`, async () => {
-    await trial.load.progress();
-    await trial.wipeAndRestart(follower);
-    await net.speedUp(follower.sid);
-  });
+  await scenario.step(
+    `led by ${(await scenario.ensemble.leader()).kind}: a follower has a slow link (${how})`,
+    async () => {
+      await scenario.load.progress();
+      await scenario.wipeAndRestart(follower);
+      await net.speedUp(follower.sid);
+    },
+  );
 }
 
 async function perform(options, net) {
-  const trial = new Trial({ kinds, config, namespaces: net, ...options });
-  return trial.run(async () => {
-    await trial.begin([1, 2]);
-    for (const one of cuts) {
-      await trial.lead(one.leader);
-      await trial.step(`led by ${one.leader}: ${one.title}`, () => cutAndHeal(trial, net, one));
+  const scenario = new EnsembleScenario({ kinds, config, namespaces: net, ...options });
+  return scenario.run(async () => {
+    await scenario.begin([1, 2]);
+    for (const one of cases) {
+      await scenario.lead(one.leader);
+      await scenario.step(`led by ${one.leader}: ${one.title}`, () => cutAndHeal(scenario, net, one));
     }
-    await slowLine(trial, net);
+    await slowLink(scenario, net);
   });
 }
 
-export const cutLinks = {
+export const partitions = {
   title: "network partitions: two Vivarium, one Apache",
   async run(options) {
-    const problem = await whyNoNamespaces();
+    const problem = await namespaceSupportProblem();
     if (problem !== undefined) return options.t.skip(problem);
     const net = await Namespaces.create(sids);
     try {

@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sleep, until } from "../lib/net.mjs";
-import { Trial } from "./scenario.mjs";
+import { EnsembleScenario } from "./scenario.mjs";
 
 /** How long the remaining Apache server is watched. With a second vote, it would serve within a second or two. */
 const WITHOUT_QUORUM_MS = 5000;
@@ -20,9 +20,9 @@ function corruptSnapshots({ dataDir }) {
   }
 }
 
-async function expectRepaired(trial, member, quarantines) {
+async function expectRepaired(scenario, member, quarantines) {
   await member.serving();
-  if ((await trial.ensemble.leader()).kind !== "apache") throw new Error("expected an Apache leader");
+  if ((await scenario.ensemble.leader()).kind !== "apache") throw new Error("expected an Apache leader");
   if (existsSync(markerOf(member))) throw new Error("the member serves, but its repair marker still exists");
   const found = readdirSync(join(member.dataDir, "quarantine")).length;
   if (found !== quarantines) throw new Error(`expected ${quarantines} quarantine directories, found ${found}`);
@@ -31,24 +31,24 @@ async function expectRepaired(trial, member, quarantines) {
 const underLoad = {
   title: "mixed: repair under an Apache leader",
   async run(options) {
-    const trial = new Trial({ kinds: ["apache", "apache", "vivarium"], ...options });
-    return trial.run(async () => {
-      await trial.begin([1, 2]);
-      const member = trial.ensemble.member(3);
-      await trial.step("a damaged member repairs itself while clients write", async () => {
+    const scenario = new EnsembleScenario({ kinds: ["apache", "apache", "vivarium"], ...options });
+    return scenario.run(async () => {
+      await scenario.begin([1, 2]);
+      const member = scenario.ensemble.member(3);
+      await scenario.step("a damaged member repairs itself while clients write", async () => {
         await member.kill();
         corruptSnapshots(member);
-        await trial.start(member);
-        await expectRepaired(trial, member, 1);
+        await scenario.start(member);
+        await expectRepaired(scenario, member, 1);
       });
-      await trial.step("an empty server joins", async () => {
+      await scenario.step("an empty server joins", async () => {
         await member.kill();
         member.wipe();
-        await trial.start(member, { config: { joinExistingCluster: true } });
-        await expectRepaired(trial, member, 1);
+        await scenario.start(member, { config: { joinExistingCluster: true } });
+        await expectRepaired(scenario, member, 1);
       });
-      await trial.step("the member votes again after the Apache leader is killed", async () =>
-        trial.killAndRestart(await trial.ensemble.leader()),
+      await scenario.step("the member votes again after the Apache leader is killed", async () =>
+        scenario.killAndRestart(await scenario.ensemble.leader()),
       );
     });
   },
@@ -58,28 +58,28 @@ const underLoad = {
 const withoutQuorum = {
   title: "mixed: repair under an Apache leader that is missing a quorum",
   async run(options) {
-    const trial = new Trial({ kinds: ["apache", "apache", "vivarium"], ...options });
-    return trial.run(async () => {
-      await trial.begin([1, 2], []);
-      const member = trial.ensemble.member(3);
+    const scenario = new EnsembleScenario({ kinds: ["apache", "apache", "vivarium"], ...options });
+    return scenario.run(async () => {
+      await scenario.begin([1, 2], []);
+      const member = scenario.ensemble.member(3);
       for (const absent of ["leader", "follower"]) {
-        await trial.step(
+        await scenario.step(
           `without the Apache ${absent}, a member under repair does not count toward a quorum`,
           async () => {
-            const leader = await trial.ensemble.leader();
-            const follower = await trial.follower("apache");
+            const leader = await scenario.ensemble.leader();
+            const follower = await scenario.follower("apache");
             const [gone, left] = absent === "leader" ? [leader, follower] : [follower, leader];
             await member.kill();
             await gone.kill();
             corruptSnapshots(member);
-            await trial.start(member, { wait: false });
+            await scenario.start(member, { wait: false });
             await until("the repair to begin", () => existsSync(markerOf(member)));
             await until("the Apache server to lose its quorum", async () => (await left.mode()) === undefined);
             await sleep(WITHOUT_QUORUM_MS);
             if ((await left.mode()) !== undefined) throw new Error("the remaining Apache server serves");
             if (!existsSync(markerOf(member))) throw new Error("the repair finished without a quorum");
-            await trial.start(gone);
-            await expectRepaired(trial, member, absent === "leader" ? 1 : 2);
+            await scenario.start(gone);
+            await expectRepaired(scenario, member, absent === "leader" ? 1 : 2);
           },
         );
       }

@@ -8,13 +8,13 @@ import { compareMembers } from "./consistency.mjs";
 import { Load } from "./load.mjs";
 
 /** Exit codes of a server that the test stopped or killed. Apache exits with 12 or 13 when it rejects its leader. */
-const ordered = new Set([null, 0, 143]);
+const EXPECTED_EXIT_CODES = new Set([null, 0, 143]);
 
 /**
  * A mixed ensemble under continuous load. Each step injects a fault and is reported as a subtest. At the end, `verify`
  * checks the invariants that must hold after any sequence of faults.
  */
-export class Trial {
+export class EnsembleScenario {
   /** @type {import("../lib/ensemble.mjs").Ensemble} */
   ensemble;
   /** @type {Load} */
@@ -22,7 +22,7 @@ export class Trial {
   apacheLeaderUnsynced = 0;
   #t;
   #hasFailedCheck = false;
-  #ends = [];
+  #unexpectedExits = [];
   #watched = new Set();
   #ephemeralChecks = 0;
 
@@ -92,9 +92,10 @@ export class Trial {
    */
   async #isApacheLeader(port) {
     const member = this.ensemble.members.find((each) => each.port === port);
-    const isOne = member?.kind === "apache" && (member === this.mayBeDeposed || (await member.mode()) === "leader");
-    if (isOne) this.apacheLeaderUnsynced++;
-    return isOne;
+    const isTolerated =
+      member?.kind === "apache" && (member === this.mayBeDeposed || (await member.mode()) === "leader");
+    if (isTolerated) this.apacheLeaderUnsynced++;
+    return isTolerated;
   }
 
   async start(member, options) {
@@ -103,9 +104,9 @@ export class Trial {
     if (this.#watched.has(process)) return;
     this.#watched.add(process);
     process.exited.then(({ code }) => {
-      if (!ordered.has(code)) {
-        const said = process.output.trim().split("\n").slice(-5).join(" | ");
-        this.#ends.push(`${member.kind} ${member.sid} exited with code ${code}: ${said}`);
+      if (!EXPECTED_EXIT_CODES.has(code)) {
+        const output = process.output.trim().split("\n").slice(-5).join(" | ");
+        this.#unexpectedExits.push(`${member.kind} ${member.sid} exited with code ${code}: ${output}`);
       }
     });
   }
@@ -116,7 +117,7 @@ export class Trial {
       await action();
       await this.load.progress();
       if (this.verbose) console.log(`${title}: longest time without a write: ${this.load.takeGaps()}`);
-      assertNoProblems([...this.#ends.splice(0), ...this.load.failures]);
+      assertNoProblems([...this.#unexpectedExits.splice(0), ...this.load.failures]);
     });
   }
 
@@ -131,7 +132,7 @@ export class Trial {
     let hasFailed = false;
     try {
       await action();
-      await this.settle();
+      await this.verify();
       this.#t.diagnostic(
         `${this.load.acked} acknowledged writes, at most ${this.load.longestGapMs.toFixed(0)} ms apart; ` +
           `${this.apacheLeaderUnsynced} stale reads after a sync on an Apache leader`,
@@ -141,7 +142,7 @@ export class Trial {
       throw error;
     } finally {
       const keep = this.verbose && (hasFailed || this.#hasFailedCheck);
-      if (keep) console.log(`${this.lastWords}\nkept the data directories in ${this.ensemble?.dir}`);
+      if (keep) console.log(`${this.recentOutput}\nkept the data directories in ${this.ensemble?.dir}`);
       await this.end({ keep });
     }
   }
@@ -199,7 +200,7 @@ export class Trial {
     const client = await RawClient.connect({ port, timeOut: 20_000 });
     const root = "/behind";
     await client.call("create", { path: root });
-    const each = (i) => client.ask("setData", { path: root, data: "x".repeat(100 + (i % 50)) });
+    const each = (i) => client.request("setData", { path: root, data: "x".repeat(100 + (i % 50)) });
     await Promise.all(Array.from({ length: writes }, (_, i) => each(i)));
     await client.close();
     await this.start(member);
@@ -214,7 +215,7 @@ export class Trial {
     const leader = await this.ensemble.leader();
     const others = this.ensemble.members.filter((member) => member !== leader);
     const client = await RawClient.connect({ port: leader.port, timeOut: 20_000 });
-    await client.ask("create", { path: `/tail-${leader.sid}` });
+    await client.request("create", { path: `/tail-${leader.sid}` });
     await Promise.all(others.map((member) => member.freeze()));
     for (let i = 0; i < 20; i++) client.call("create", { path: `/tail-${leader.sid}/lost-${i}` }).catch(() => {});
     await sleep(300);
@@ -232,8 +233,8 @@ export class Trial {
     return Promise.all(
       this.ensemble.running.map(async ({ port }) => {
         const client = await RawClient.connect({ port, timeOut: 10_000 });
-        await client.ask("sync", { path });
-        const { children } = await client.ask("getChildren", { path });
+        await client.request("sync", { path });
+        const { children } = await client.request("getChildren", { path });
         await client.close();
         return children;
       }),
@@ -245,30 +246,30 @@ export class Trial {
     const path = `/moving-${this.#ephemeralChecks++}`;
     let client = await RawClient.connect({ port: this.ensemble.members[0].port, timeOut: 8000 });
     const { sessionId, passwd } = client;
-    await client.ask("create", { path, flags: 1 });
+    await client.request("create", { path, flags: 1 });
     for (const { port, sid } of [...this.ensemble.running, this.ensemble.members[0]]) {
       client.destroy();
       client = await RawClient.connect({ port, sessionId, passwd, timeOut: 8000 });
       if (client.sessionId !== sessionId) throw new Error(`member ${sid} does not know the session`);
-      await client.ask("sync", { path });
-      const { stat } = await client.ask("exists", { path });
+      await client.request("sync", { path });
+      const { stat } = await client.request("exists", { path });
       if (stat.ephemeralOwner !== sessionId) throw new Error(`the session does not own ${path} on member ${sid}`);
-      await client.ask("setData", { path, data: `at ${sid}` });
+      await client.request("setData", { path, data: `at ${sid}` });
     }
     await client.close();
-    await this.goneEverywhere(path, "the session was closed");
+    await this.waitUntilDeleted(path, "the session was closed");
   }
 
   /** Lets a session expire. Its ephemeral node must be deleted on all members. */
   async expireSession(member) {
     const path = `/expiring-${this.#ephemeralChecks++}`;
     const client = await RawClient.connect({ port: member.port, timeOut: 1500 });
-    await client.ask("create", { path, flags: 1 });
+    await client.request("create", { path, flags: 1 });
     client.destroy();
-    await this.goneEverywhere(path, "the session's timeout");
+    await this.waitUntilDeleted(path, "the session's timeout");
   }
 
-  async goneEverywhere(path, why) {
+  async waitUntilDeleted(path, why) {
     for (const { port, sid } of this.ensemble.running) {
       const client = await RawClient.connect({ port, timeOut: 10_000 });
       client.keepAlive(1000);
@@ -281,35 +282,35 @@ export class Trial {
   /**
    * Checks that no acknowledged write is lost, all members agree, and ephemeral nodes are deleted with their sessions.
    */
-  async settle() {
+  async verify() {
     await this.load.pause();
     await Promise.all(this.ensemble.members.map((member) => member.serving()));
-    const { tree, wrong } = await compareMembers(this.ensemble);
-    for (const [what, lines] of Object.entries(wrong)) await this.check(`the same ${what} on all members`, lines);
+    const { tree, problems } = await compareMembers(this.ensemble);
+    for (const [what, lines] of Object.entries(problems)) await this.check(`the same ${what} on all members`, lines);
     await this.check("no acknowledged write is lost", this.#lost(tree));
     await this.load.end();
     const owners = this.load.programs.map(({ root }) => `${root}/alive`);
     const outlived = [];
     for (const path of owners) {
-      await this.goneEverywhere(path, "the client exited").catch((error) => outlived.push(error.message));
+      await this.waitUntilDeleted(path, "the client exited").catch((error) => outlived.push(error.message));
     }
     await this.check("ephemeral nodes are deleted with their sessions", outlived);
     await this.check("the clients saw no stale reads and no failures", this.load.failures);
-    await this.check("no server exited unexpectedly", this.#ends);
+    await this.check("no server exited unexpectedly", this.#unexpectedExits);
   }
 
   #lost(tree) {
-    const wrong = [];
+    const problems = [];
     for (const { root, acked, session } of this.load.programs) {
       const last = Buffer.from(tree[`${root}/last`]?.data ?? "", "hex").toString();
-      if (last !== String(acked)) wrong.push(`${root}/last is ${last}, expected the acknowledged ${acked}`);
+      if (last !== String(acked)) problems.push(`${root}/last is ${last}, expected the acknowledged ${acked}`);
       for (let i = 5; i <= acked; i += 5)
-        if (tree[`${root}/n-${i}`] === undefined) wrong.push(`${root}/n-${i} is missing`);
+        if (tree[`${root}/n-${i}`] === undefined) problems.push(`${root}/n-${i} is missing`);
       const owner = tree[`${root}/alive`]?.stat.ephemeralOwner;
       const expected = String(BigInt.asIntN(64, BigInt(`0x${session}`)));
-      if (owner !== expected) wrong.push(`${root}/alive is owned by ${owner}, expected ${expected}`);
+      if (owner !== expected) problems.push(`${root}/alive is owned by ${owner}, expected ${expected}`);
     }
-    return wrong;
+    return problems;
   }
 
   async end({ keep = false } = {}) {
@@ -319,9 +320,9 @@ export class Trial {
   }
 
   /** The last lines of each member's output, for diagnosing a failure. */
-  get lastWords() {
-    const words = ({ kind, sid, process }) =>
+  get recentOutput() {
+    const tailOf = ({ kind, sid, process }) =>
       `--- ${kind} ${sid}\n${process?.output.trim().split("\n").slice(-12).join("\n")}`;
-    return this.ensemble?.members.map(words).join("\n") ?? "";
+    return this.ensemble?.members.map(tailOf).join("\n") ?? "";
   }
 }

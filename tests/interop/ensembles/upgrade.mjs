@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync 
 import { join } from "node:path";
 import { until } from "../lib/net.mjs";
 import { cached, repoDir } from "../lib/paths.mjs";
-import { Trial } from "./scenario.mjs";
+import { EnsembleScenario } from "./scenario.mjs";
 
 const BEFORE_CLUSTER_IDS = "0f07563";
 
@@ -41,21 +41,21 @@ function previousCheckout() {
 /** Waits until all members show the same confirmed ID, and returns it. */
 function confirmedId({ ensemble }) {
   return until("one confirmed cluster ID", async () => {
-    const answers = await Promise.all(ensemble.members.map((member) => member.word("mntr")));
+    const answers = await Promise.all(ensemble.members.map((member) => member.fourLetterWord("mntr")));
     const ids = answers.map((text) => /^zk_cluster_id\t(\w+)\nzk_cluster_id_state\tconfirmed$/m.exec(text)?.[1]);
     return new Set(ids).size === 1 && ids[0];
   });
 }
 
 /** Restarts the members one at a time, the leader last or first. `prepare` runs while a member is stopped. */
-async function roll(trial, { to, kind, leaderFirst = false, prepare = () => {} }) {
-  const leader = await trial.ensemble.leader();
-  const followers = trial.ensemble.members.filter((member) => member !== leader);
+async function roll(scenario, { to, kind, leaderFirst = false, prepare = () => {} }) {
+  const leader = await scenario.ensemble.leader();
+  const followers = scenario.ensemble.members.filter((member) => member !== leader);
   for (const member of leaderFirst ? [leader, ...followers] : [...followers, leader]) {
-    await trial.step(`server ${member.sid} is restarted as ${to}`, async () => {
+    await scenario.step(`server ${member.sid} is restarted as ${to}`, async () => {
       await member.stop();
       prepare(member);
-      await trial.start(member, { kind });
+      await scenario.start(member, { kind });
     });
   }
 }
@@ -69,15 +69,15 @@ export const rollingUpgrade = {
     }
     const old = new Set([1, 2, 3]);
     const vivarium = (sid) => (old.has(sid) ? { checkout } : {});
-    const trial = new Trial({ kinds: ["vivarium", "vivarium", "vivarium"], vivarium, ...options });
-    return trial.run(async () => {
-      await trial.begin([1, 2, 3]);
-      await roll(trial, { to: "the new version", kind: "vivarium", prepare: ({ sid }) => old.delete(sid) });
-      await trial.step("the ensemble acquires one ID", () => confirmedId(trial));
-      await roll(trial, { to: "the old version", kind: "vivarium", prepare: ({ sid }) => old.add(sid) });
+    const scenario = new EnsembleScenario({ kinds: ["vivarium", "vivarium", "vivarium"], vivarium, ...options });
+    return scenario.run(async () => {
+      await scenario.begin([1, 2, 3]);
+      await roll(scenario, { to: "the new version", kind: "vivarium", prepare: ({ sid }) => old.delete(sid) });
+      await scenario.step("the ensemble acquires one ID", () => confirmedId(scenario));
+      await roll(scenario, { to: "the old version", kind: "vivarium", prepare: ({ sid }) => old.add(sid) });
       const prepare = ({ sid }) => old.delete(sid);
-      await roll(trial, { to: "the new version again", kind: "vivarium", leaderFirst: true, prepare });
-      await trial.step("the ensemble has one ID again", () => confirmedId(trial));
+      await roll(scenario, { to: "the new version again", kind: "vivarium", leaderFirst: true, prepare });
+      await scenario.step("the ensemble has one ID again", () => confirmedId(scenario));
     });
   },
 };
@@ -85,15 +85,20 @@ export const rollingUpgrade = {
 export const roundTrip = {
   title: "cluster ID: Vivarium, Apache, and Vivarium again",
   async run(options) {
-    const trial = new Trial({ kinds: ["vivarium", "vivarium", "vivarium"], ...options });
-    return trial.run(async () => {
-      await trial.begin([1, 2, 3]);
-      const before = await confirmedId(trial);
-      await roll(trial, { to: "Apache", kind: "apache" });
-      await trial.step("an Apache member is wiped", async () => trial.wipeAndRestart(await trial.follower("apache")));
-      await roll(trial, { to: "Vivarium", kind: "vivarium" });
-      const after = await confirmedId(trial);
-      await trial.check("the cluster ID is unchanged", after === before ? [] : [`it was ${before}, and is ${after}`]);
+    const scenario = new EnsembleScenario({ kinds: ["vivarium", "vivarium", "vivarium"], ...options });
+    return scenario.run(async () => {
+      await scenario.begin([1, 2, 3]);
+      const before = await confirmedId(scenario);
+      await roll(scenario, { to: "Apache", kind: "apache" });
+      await scenario.step("an Apache member is wiped", async () =>
+        scenario.wipeAndRestart(await scenario.follower("apache")),
+      );
+      await roll(scenario, { to: "Vivarium", kind: "vivarium" });
+      const after = await confirmedId(scenario);
+      await scenario.check(
+        "the cluster ID is unchanged",
+        after === before ? [] : [`it was ${before}, and is ${after}`],
+      );
     });
   },
 };

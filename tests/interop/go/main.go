@@ -30,7 +30,7 @@ type quiet struct{}
 
 func (quiet) Printf(string, ...interface{}) {}
 
-// check runs one check; must and same leave it by panic.
+// check runs one check. must and same fail it by panicking.
 func check(name string, action func()) {
 	total++
 	defer func() {
@@ -224,7 +224,7 @@ func nodes(c *zk.Conn) {
 		same(int32(1000), stat.Version)
 	})
 	check("four-letter word", func() {
-		// FLWSrvr and FLWCons are not asked: they cannot read what Apache 3.9 answers either.
+		// FLWSrvr and FLWCons are not tested, because they cannot parse Apache 3.9's responses either.
 		same([]bool{true}, zk.FLWRuok([]string{direct}, 5*time.Second))
 	})
 }

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- What the Java side of interop needs: Apache ZooKeeper (server, shell, client) and Curator's recipes. -->
+<!-- Dependencies of the Java interop programs: Apache ZooKeeper (server, shell, client) and Curator's recipes. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>vivarium.interop</groupId>
@@ -7,7 +7,7 @@
   <version>1</version>
   <packaging>jar</packaging>
   <properties>
-    <!-- lib/apache.mjs passes the release that it wants. -->
+    <!-- lib/apache.mjs overrides this with the release that it needs. -->
     <zookeeper.version>3.9.6</zookeeper.version>
     <maven.compiler.source>11</maven.compiler.source>
     <maven.compiler.target>11</maven.compiler.target>
@@ -41,19 +41,19 @@
         </exclusion>
       </exclusions>
     </dependency>
-    <!-- Later releases of this module are not available everywhere; the names of metrics come from the server. -->
+    <!-- Later releases of this module are not on every mirror. Metric names come from the server, so they are unaffected. -->
     <dependency>
       <groupId>org.apache.zookeeper</groupId>
       <artifactId>zookeeper-prometheus-metrics</artifactId>
       <version>3.9.4</version>
     </dependency>
-    <!-- The admin server's; the metrics provider brings the same. -->
+    <!-- Needed by the admin server. The metrics provider depends on the same version. -->
     <dependency>
       <groupId>org.eclipse.jetty</groupId>
       <artifactId>jetty-servlet</artifactId>
       <version>9.4.58.v20250814</version>
     </dependency>
-    <!-- The five below are `provided` in ZooKeeper's own pom, yet its server, shell and snapshots want them. -->
+    <!-- The next five are `provided` in ZooKeeper's pom, but its server, shell and snapshots need them. -->
     <dependency>
       <groupId>io.dropwizard.metrics</groupId>
       <artifactId>metrics-core</artifactId>

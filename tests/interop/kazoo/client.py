@@ -36,7 +36,7 @@ def check(action):
         action()
         passed += 1
         print("ok " + action.__doc__, flush=True)
-    except BaseException as problem:  # noqa: BLE001 - whatever it was, the next check runs
+    except BaseException as problem:  # noqa: BLE001 - any failure must let the next check run
         print(f"FAIL {action.__doc__} {problem!r}".replace("\n", " "), flush=True)
 
 
@@ -71,7 +71,7 @@ def connect(address=ADDRESS, timeout=8.0, **options):
     return client
 
 
-# A process that opens a session, makes an ephemeral, tells its id and password, and dies without closing it.
+# A program that opens a session, creates an ephemeral node, prints the session ID and password, and exits without closing it.
 ABANDON = """
 import os, sys
 from kazoo.client import KazooClient
@@ -110,7 +110,7 @@ def errors():
     same(None, zk.exists(ROOT + "/none"))
     zk.create(ROOT + "/full/child", makepath=True)
     refused(NotEmptyError, zk.delete, ROOT + "/full")
-    refused(InvalidACLError, zk.create, ROOT + "/x", acl=[make_acl("world", "nobody", all=True)])
+    refused(InvalidACLError, zk.create, ROOT + "/x", acl=[make_acl("world", "invalid", all=True)])
 
 
 def lists():
@@ -286,8 +286,8 @@ def reconnect():
 def resume():
     "resume with id and password"
     command = [sys.executable, "-c", ABANDON, ADDRESS, ROOT + "/carried"]
-    words = subprocess.run(command, check=True, capture_output=True, text=True, timeout=20).stdout.split()
-    identity = (int(words[0]), bytes.fromhex(words[1]))
+    parts = subprocess.run(command, check=True, capture_output=True, text=True, timeout=20).stdout.split()
+    identity = (int(parts[0]), bytes.fromhex(parts[1]))
     again = connect(client_id=identity)
     same(identity, again.client_id)
     same(identity[0], again.exists(ROOT + "/carried").ephemeralOwner)

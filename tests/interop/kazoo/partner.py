@@ -1,7 +1,7 @@
-"""Holds what it is told to, with kazoo's recipes: `take <recipe> <path>` is answered with `taken`, `give` with `given`, and
-`see <recipe> <path>` with `seen` and the names of all who are there.
+"""Uses kazoo's recipes on command. `take <recipe> <path>` acquires one and prints `taken`, and `give` releases it and
+prints `given`. `see <recipe> <path>` prints `seen` and the member names.
 
-And passes values on: `put <recipe> <path> <value>` is answered with `done`, `get <recipe> <path>` with the value.
+`put <recipe> <path> <value>` writes to a queue or counter and prints `done`, and `get <recipe> <path>` prints the value.
 """
 
 import sys
@@ -32,33 +32,33 @@ def get(recipe, path):
 
 
 for line in sys.stdin:
-    words = line.split()
-    if words[0] == "take" and words[1] == "member":
-        held = zk.Party(words[2], "theirs")
+    parts = line.split()
+    if parts[0] == "take" and parts[1] == "member":
+        held = zk.Party(parts[2], "theirs")
         held.join()
         held.release = held.leave
         print("taken", flush=True)
-    elif words[0] == "see":
+    elif parts[0] == "see":
         print("seen", *sorted(held), flush=True)
-    elif words[0] == "take" and words[1] == "barrier":
-        held = zk.Barrier(words[2])
+    elif parts[0] == "take" and parts[1] == "barrier":
+        held = zk.Barrier(parts[2])
         held.create()
         held.release = held.remove
         print("taken", flush=True)
-    elif words[0] == "take" and words[1] == "passage":
-        held = zk.Barrier(words[2])
+    elif parts[0] == "take" and parts[1] == "passage":
+        held = zk.Barrier(parts[2])
         held.wait()
         held.release = lambda: None
         print("taken", flush=True)
-    elif words[0] == "take":
-        held = recipes[words[1]](words[2], "partner")
+    elif parts[0] == "take":
+        held = recipes[parts[1]](parts[2], "partner")
         held.acquire()
         print("taken", flush=True)
-    elif words[0] == "put":
-        put(*words[1:])
+    elif parts[0] == "put":
+        put(*parts[1:])
         print("done", flush=True)
-    elif words[0] == "get":
-        print(get(*words[1:]), flush=True)
+    elif parts[0] == "get":
+        print(get(*parts[1:]), flush=True)
     else:
         held.release()
         print("given", flush=True)

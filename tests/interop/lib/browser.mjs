@@ -7,7 +7,7 @@ import { must, needPrograms, which } from "./command.mjs";
 import { cached, interopDir } from "./paths.mjs";
 
 /** Without these flags, Chromium keeps trying to reach Google's servers. */
-const quiet = [
+const quietFlags = [
   "--disable-gpu",
   "--disable-background-networking",
   "--disable-component-update",
@@ -22,17 +22,20 @@ export async function openBrowser() {
   const wanted = join(interopDir, "console", "package.json");
   const have = join(home, "package.json");
   const load = createRequire(have);
-  const isThere = () => {
+  const isInstalled = () => {
     try {
       return readFileSync(have, "utf8") === readFileSync(wanted, "utf8") && load.resolve("playwright-core") !== "";
     } catch {
       return false;
     }
   };
-  if (!isThere()) {
+  if (!isInstalled()) {
     copyFileSync(wanted, have);
     await must("npm", ["install", "--no-audit", "--no-fund"], { cwd: home });
   }
-  const browser = await load("playwright-core").chromium.launch({ executablePath: which("chromium"), args: quiet });
+  const browser = await load("playwright-core").chromium.launch({
+    executablePath: which("chromium"),
+    args: quietFlags,
+  });
   return { browser, axe: load("axe-core").source };
 }

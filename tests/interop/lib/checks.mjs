@@ -50,7 +50,7 @@ export class Checks {
 }
 
 /** A queue whose `next` waits for an item. */
-export class Inbox {
+export class AsyncQueue {
   #items = [];
   #waiters = [];
 

@@ -44,8 +44,8 @@ export function run(file, args, { cwd, env, input, timeoutMs = 300_000 } = {}) {
 export async function must(file, args, options) {
   const result = await run(file, args, options);
   if (result.code !== 0) {
-    const words = `${result.stdout}\n${result.stderr}`.trim().split("\n").slice(-25).join("\n");
-    throw new Error(`${file} ${args.join(" ")} exited with ${result.code ?? result.signal}:\n${words}`);
+    const tail = `${result.stdout}\n${result.stderr}`.trim().split("\n").slice(-25).join("\n");
+    throw new Error(`${file} ${args.join(" ")} exited with ${result.code ?? result.signal}:\n${tail}`);
   }
   return result;
 }
@@ -86,12 +86,12 @@ export async function aptSource(name, dir) {
   mkdirSync(join(dir, "lists", "partial"), { recursive: true });
   const list = join(dir, "sources.list");
   writeFileSync(list, "deb-src http://deb.debian.org/debian bookworm main\n");
-  const own = {
+  const settings = {
     "Dir::Etc::sourcelist": list,
     "Dir::Etc::sourceparts": "/dev/null",
     "Dir::State::lists": join(dir, "lists"),
   };
-  const options = ["-q", ...Object.entries(own).flatMap(([key, value]) => ["-o", `${key}=${value}`])];
+  const options = ["-q", ...Object.entries(settings).flatMap(([key, value]) => ["-o", `${key}=${value}`])];
   await must("apt-get", [...options, "update"]);
   await must("apt-get", [...options, "source", "--download-only", name], { cwd: dir });
 }
@@ -116,6 +116,7 @@ export async function needFiles(files, packages) {
  */
 export async function needVersion(program, version) {
   await needPrograms([program], [program]);
-  const said = (await must("dpkg-query", ["--show", program])).stdout.trim();
-  if (!said.includes(version)) throw new Error(`found ${said}: install ${version}, or exclude this system with --only`);
+  const output = (await must("dpkg-query", ["--show", program])).stdout.trim();
+  if (!output.includes(version))
+    throw new Error(`found ${output}: install ${version}, or exclude this system with --only`);
 }

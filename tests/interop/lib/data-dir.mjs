@@ -8,11 +8,11 @@ import { In } from "./jute.mjs";
 const zxidOf = (name) => BigInt(`0x${name.split(".")[1]}`);
 
 /** Lists the files in `version-2` with a prefix such as "log" or "snapshot", in zxid order. */
-export function filesOf(dir, word) {
+export function filesOf(dir, prefix) {
   const version2 = join(dir, "version-2");
   if (!existsSync(version2)) return [];
   const names = readdirSync(version2).filter((name) =>
-    new RegExp(`^${word}\\.[0-9a-f]+(\\.gz|\\.snappy)?$`).test(name),
+    new RegExp(`^${prefix}\\.[0-9a-f]+(\\.gz|\\.snappy)?$`).test(name),
   );
   return names.sort((a, b) => (zxidOf(a) < zxidOf(b) ? -1 : 1)).map((name) => join(version2, name));
 }
@@ -62,19 +62,19 @@ export const readLogs = (dir) => filesOf(dir, "log").flatMap(readLog);
 export function snapshotDigest(file) {
   if (file.endsWith(".snappy")) return undefined;
   const raw = readFileSync(file);
-  const bytes = file.endsWith(".gz") ? wholeGzip(raw) : raw;
+  const bytes = file.endsWith(".gz") ? gunzipIfComplete(raw) : raw;
   const seal = 13;
   // After the first seal come the digest (20 bytes and a seal) and the last zxid (8 bytes and a seal).
-  for (const behind of [8 + seal + 20 + seal, 20 + seal]) {
-    if (bytes.length < behind) continue;
-    const input = new In(bytes, bytes.length - behind);
+  for (const fromEnd of [8 + seal + 20 + seal, 20 + seal]) {
+    if (bytes.length < fromEnd) continue;
+    const input = new In(bytes, bytes.length - fromEnd);
     const [zxid, version, digest] = [input.long(), input.int(), BigInt.asUintN(64, input.long())];
     if (version === 2) return { zxid, digest };
   }
   return undefined;
 }
 
-function wholeGzip(raw) {
+function gunzipIfComplete(raw) {
   try {
     return gunzipSync(raw);
   } catch (error) {

@@ -22,9 +22,9 @@ function withFile(t, bytes, name) {
 }
 
 test("a log truncated at any length yields its complete records", (t) => {
-  const whole = filesOf(recorded, "log")[0];
-  const bytes = readFileSync(whole);
-  const ends = readLog(whole).map(({ end }) => end);
+  const logFile = filesOf(recorded, "log")[0];
+  const bytes = readFileSync(logFile);
+  const ends = readLog(logFile).map(({ end }) => end);
   assert.ok(ends.length > 3);
   for (const length of [0, 1, 3, 4, 15, 16, 20, ...ends.slice(0, 3).flatMap((end) => [end - 1, end, end + 1])]) {
     const file = withFile(t, bytes.subarray(0, length), "log.1");

@@ -30,7 +30,7 @@ const plainStat = (stat) => Object.fromEntries(Object.entries(stat).map(([key, v
 export async function dumpTree(port, { skip = () => false, readOnly = false } = {}) {
   const client = await RawClient.connect({ port, timeOut: 30_000, readOnly });
   try {
-    await client.ask("auth", { scheme: "digest", auth: superUser });
+    await client.request("auth", { scheme: "digest", auth: superUser });
     const nodes = {};
     const visit = async (path) => {
       const [data, acl, children] = await Promise.all([

@@ -96,28 +96,28 @@ class Member {
     const { pid } = this.process;
     process.kill(pid, "SIGSTOP");
     const tasks = `/proc/${pid}/task`;
-    const stands = (task) => /\) T [^)]*$/.test(readFileSync(join(tasks, task, "stat"), "utf8"));
-    await until(`process ${pid} to stop`, () => readdirSync(tasks).every(stands), { everyMs: 2 });
+    const isStopped = (task) => /\) T [^)]*$/.test(readFileSync(join(tasks, task, "stat"), "utf8"));
+    await until(`process ${pid} to stop`, () => readdirSync(tasks).every(isStopped), { everyMs: 2 });
   }
 
   thaw() {
     process.kill(this.process.pid, "SIGCONT");
   }
 
-  word(name) {
-    return this.process.word(name);
+  fourLetterWord(name) {
+    return this.process.fourLetterWord(name);
   }
 
   /** "leader", "follower", "observer", or undefined while it does not serve. */
   async mode() {
     if (!this.isRunning) return undefined;
-    const text = await this.word("srvr").catch(() => "");
+    const text = await this.fourLetterWord("srvr").catch(() => "");
     return /^Mode: (\w+)/m.exec(text)?.[1];
   }
 
   /** Last processed zxid by srvr. */
   async zxid() {
-    return BigInt(/^Zxid: (0x[0-9a-f]+)/m.exec(await this.word("srvr"))[1]);
+    return BigInt(/^Zxid: (0x[0-9a-f]+)/m.exec(await this.fourLetterWord("srvr"))[1]);
   }
 }
 
@@ -202,7 +202,7 @@ export class Ensemble {
 
   optionsFor({ sid, dataDir, port, isObserver }) {
     const { links, namespaces, config, properties, inheritOutput, jvm, version, vivarium = () => ({}) } = this.#options;
-    const cables = links === undefined ? {} : { "jdk.net.hosts.file": links.hostsFile(sid) };
+    const hostsProperty = links === undefined ? {} : { "jdk.net.hosts.file": links.hostsFile(sid) };
     const role = isObserver ? { peerType: "observer" } : {};
     return {
       dataDir,
@@ -213,7 +213,7 @@ export class Ensemble {
       ...(jvm === undefined ? {} : { jvm }),
       ...vivarium(sid),
       config: { tickTime: 500, initLimit: 20, syncLimit: 10, ...role, ...this.serverLines(sid), ...config },
-      properties: { ...cables, ...properties },
+      properties: { ...hostsProperty, ...properties },
     };
   }
 

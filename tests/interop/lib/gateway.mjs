@@ -8,10 +8,10 @@ import { repoDir } from "./paths.mjs";
 import { ServerProcess } from "./server-process.mjs";
 
 /** @param {string[]} extraArgs additional command-line arguments */
-export async function startGateway(server, words = []) {
+export async function startGateway(server, extraArgs = []) {
   const port = await freePort();
   const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
-  const args = [program, "gateway", server.hostPort, "--port", String(port), ...words];
+  const args = [program, "gateway", server.hostPort, "--port", String(port), ...extraArgs];
   const base = `http://localhost:${port}`;
   let running;
   const start = async () => {
@@ -31,8 +31,8 @@ export async function startGateway(server, words = []) {
 
 /** Sets a node's data through a gateway, creating the node and its parents if needed. */
 export async function put({ base }, path, body = "") {
-  const answer = await fetch(`${base}/v1/nodes${path}?parents=true`, { method: "PUT", body });
-  assert.ok(answer.ok, `PUT ${path}: ${await answer.text()}`);
+  const response = await fetch(`${base}/v1/nodes${path}?parents=true`, { method: "PUT", body });
+  assert.ok(response.ok, `PUT ${path}: ${await response.text()}`);
 }
 
 const BATCH = 1000;
@@ -44,7 +44,7 @@ export async function putMany(gateway, path, count) {
     const operations = Array.from({ length: BATCH }, (_, nth) => {
       return { op: "create", path: `${path}/n${String(from + nth).padStart(6, "0")}` };
     });
-    const answer = await fetch(`${gateway.base}/v1/multi`, { method: "POST", body: JSON.stringify({ operations }) });
-    assert.ok(answer.ok, await answer.text());
+    const response = await fetch(`${gateway.base}/v1/multi`, { method: "POST", body: JSON.stringify({ operations }) });
+    assert.ok(response.ok, await response.text());
   }
 }

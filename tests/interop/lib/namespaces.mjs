@@ -13,12 +13,12 @@ import { must, needPrograms, run } from "./command.mjs";
 /** Addresses from the range reserved for network testing (RFC 2544). */
 const peerAddress = (sid) => `198.18.0.${sid}`;
 const clientsAddress = (sid, end) => `198.19.${sid}.${end}`;
-const nobody = "02:00:00:00:00:ff";
+const unusedMacAddress = "02:00:00:00:00:ff";
 
 const ip = (...args) => must("ip", args);
 
 /** Returns the reason why network namespaces are unavailable, or undefined if they work. */
-export async function whyNoNamespaces() {
+export async function namespaceSupportProblem() {
   if (process.platform !== "linux") return "only Linux has network namespaces";
   const name = `probe-${process.pid}`;
   try {
@@ -39,18 +39,18 @@ export class Namespaces {
   electionPort = 3888;
   #sids;
   #forwarders = [];
-  #orphaned = () => this.#delete();
+  #onExit = () => this.#delete();
   /** Exits normally on a signal, so that the exit handlers remove the servers and namespaces. */
-  #interrupted = () => process.exit(1);
+  #onSignal = () => process.exit(1);
 
   /** @param {number[]} sids */
   static async create(sids) {
     const namespaces = new Namespaces();
     namespaces.#sids = sids;
-    process.once("exit", namespaces.#orphaned);
-    for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, namespaces.#interrupted);
+    process.once("exit", namespaces.#onExit);
+    for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, namespaces.#onSignal);
     try {
-      await namespaces.#make();
+      await namespaces.#setUp();
     } catch (error) {
       namespaces.remove();
       throw error;
@@ -58,23 +58,23 @@ export class Namespaces {
     return namespaces;
   }
 
-  async #make() {
+  async #setUp() {
     const hub = this.#name("hub");
     await ip("netns", "add", hub);
     await ip("-n", hub, "link", "add", "bridge", "type", "bridge");
     await ip("-n", hub, "link", "set", "bridge", "up");
     for (const sid of this.#sids) {
       const server = this.#name(sid);
-      const cable = this.#clientsCable(sid);
+      const link = this.#clientLink(sid);
       await ip("netns", "add", server);
       await ip("-n", server, "link", "set", "lo", "up");
       await ip("-n", hub, "link", "add", `to${sid}`, "type", "veth", "peer", "name", "peers", "netns", server);
       await ip("-n", hub, "link", "set", `to${sid}`, "master", "bridge", "up");
       await ip("-n", server, "address", "add", `${peerAddress(sid)}/24`, "dev", "peers");
       await ip("-n", server, "link", "set", "peers", "up");
-      await ip("link", "add", cable, "type", "veth", "peer", "name", "clients", "netns", server);
-      await ip("address", "add", `${clientsAddress(sid, 1)}/30`, "dev", cable);
-      await ip("link", "set", cable, "up");
+      await ip("link", "add", link, "type", "veth", "peer", "name", "clients", "netns", server);
+      await ip("address", "add", `${clientsAddress(sid, 1)}/30`, "dev", link);
+      await ip("link", "set", link, "up");
       await ip("-n", server, "address", "add", `${clientsAddress(sid, 2)}/30`, "dev", "clients");
       await ip("-n", server, "link", "set", "clients", "up");
     }
@@ -84,7 +84,7 @@ export class Namespaces {
     return `interop-${process.pid}-${which}`;
   }
 
-  #clientsCable(sid) {
+  #clientLink(sid) {
     return `io${process.pid}-${sid}`;
   }
 
@@ -115,17 +115,17 @@ export class Namespaces {
   }
 
   /** Isolates a server from all other servers. */
-  unplug(sid) {
+  isolate(sid) {
     return ip("-n", this.#name("hub"), "link", "set", `to${sid}`, "down");
   }
 
-  plugIn(sid) {
+  reconnect(sid) {
     return ip("-n", this.#name("hub"), "link", "set", `to${sid}`, "up");
   }
 
   /** Silently drops the packets from `from` to `to`. The opposite direction is unaffected. */
   block(from, to) {
-    const neighbour = ["neighbour", "replace", peerAddress(to), "lladdr", nobody, "nud", "permanent"];
+    const neighbour = ["neighbour", "replace", peerAddress(to), "lladdr", unusedMacAddress, "nud", "permanent"];
     return ip("-n", this.#name(from), ...neighbour, "dev", "peers");
   }
 
@@ -165,8 +165,8 @@ export class Namespaces {
 
   /** Removes the namespaces and links. The servers must have exited. */
   remove() {
-    process.off("exit", this.#orphaned);
-    for (const signal of ["SIGINT", "SIGTERM"]) process.off(signal, this.#interrupted);
+    process.off("exit", this.#onExit);
+    for (const signal of ["SIGINT", "SIGTERM"]) process.off(signal, this.#onSignal);
     for (const forwarder of this.#forwarders) forwarder.close();
     this.#delete();
   }
@@ -175,6 +175,6 @@ export class Namespaces {
   #delete() {
     for (const which of ["hub", ...this.#sids]) spawnSync("ip", ["netns", "delete", this.#name(which)]);
     // A namespace survives while a process in it is still exiting, so delete the client links explicitly.
-    for (const sid of this.#sids) spawnSync("ip", ["link", "delete", this.#clientsCable(sid)]);
+    for (const sid of this.#sids) spawnSync("ip", ["link", "delete", this.#clientLink(sid)]);
   }
 }

@@ -6,8 +6,8 @@ import { connect, createServer } from "node:net";
 export async function freePort() {
   for (;;) {
     const port = await unboundPort();
-    if (given.includes(port)) continue;
-    if (given.push(port) > REMEMBERED_PORTS) given.shift();
+    if (recentPorts.includes(port)) continue;
+    if (recentPorts.push(port) > REMEMBERED_PORTS) recentPorts.shift();
     return port;
   }
 }
@@ -15,7 +15,7 @@ export async function freePort() {
 /**
  * Recently returned ports. The OS can offer an unbound port twice: among 30 ports, that happens in about 5% of runs.
  */
-const given = [];
+const recentPorts = [];
 const REMEMBERED_PORTS = 1000;
 
 function unboundPort() {

@@ -60,8 +60,8 @@ export async function startProxy({ port, onChunk = () => {} }) {
   const control = createServer((socket) => {
     socket.setEncoding("utf8").on("error", () => {});
     socket.on("data", (text) => {
-      for (const word of text.split("\n").filter(Boolean)) {
-        commands[word.trim()]?.();
+      for (const command of text.split("\n").filter(Boolean)) {
+        commands[command.trim()]?.();
         socket.write("ok\n");
       }
     });

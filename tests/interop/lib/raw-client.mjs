@@ -97,7 +97,7 @@ export class RawClient {
   }
 
   /** Like `call`, but returns the reply's value and throws on an error code. */
-  async ask(name, fields, options) {
+  async request(name, fields, options) {
     const reply = await this.call(name, fields, options);
     if (reply.err !== 0) throw new Error(`${name} ${JSON.stringify(fields?.path ?? "")}: error ${reply.err}`);
     return reply.value;

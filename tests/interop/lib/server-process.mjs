@@ -66,8 +66,8 @@ export class ServerProcess {
     this.port = port;
     this.dataDir = dataDir;
     this.hostPort = `127.0.0.1:${port}`;
-    const [file, ...words] = [...enter, command, ...args];
-    this.#child = spawn(file, words, { env: env ?? process.env, stdio: ["ignore", "pipe", "pipe"] });
+    const [file, ...fileArgs] = [...enter, command, ...args];
+    this.#child = spawn(file, fileArgs, { env: env ?? process.env, stdio: ["ignore", "pipe", "pipe"] });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream.setEncoding("utf8").on("data", (text) => {
         this.#output = (this.#output + text).slice(-200_000);
@@ -121,7 +121,7 @@ export class ServerProcess {
     return this;
   }
 
-  word(name) {
+  fourLetterWord(name) {
     return fourLetterWord(this.port, name);
   }
 

@@ -33,55 +33,58 @@ export function compressibleData(sizeBytes) {
  *   without a connection
  */
 export async function writeEverything({ port }, { root = "/all", withDeletions = true, bigDataBytes = 0 } = {}) {
-  const stays = await RawClient.connect({ port, timeOut: 30_000 });
-  const leaves = await RawClient.connect({ port, timeOut: 8000 });
+  const writer = await RawClient.connect({ port, timeOut: 30_000 });
+  const closing = await RawClient.connect({ port, timeOut: 8000 });
   const empty = await RawClient.connect({ port, timeOut: 40_000 });
-  await stays.ask("auth", { scheme: "digest", auth: superUser });
+  await writer.request("auth", { scheme: "digest", auth: superUser });
 
-  await stays.ask("create", { path: root, data: "everything" });
-  await stays.ask("create", { path: `${root}/null`, data: null });
-  await stays.ask("create2", { path: `${root}/create2`, data: "two" });
-  await stays.ask("create", { path: `${root}/日本-ż`, data: Buffer.from([0, 1, 2, 255]) });
-  await stays.ask("create", { path: `${root}/bob`, data: "secret", acl: bobAcl });
-  await stays.ask("create", { path: `${root}/mixed`, acl: [...bobAcl, { perms: 1, scheme: "ip", id: "127.0.0.0/8" }] });
-  for (let i = 0; i < 3; i++) await stays.ask("create", { path: `${root}/seq-`, flags: 2, data: String(i) });
-  await stays.ask("create", { path: `${root}/eph`, flags: 1, data: "mine" });
-  await stays.ask("create", { path: `${root}/eph-`, flags: 3 });
-  await leaves.ask("create", { path: `${root}/short-lived`, flags: 1 });
-  await leaves.ask("create2", { path: `${root}/short-lived-`, flags: 3 });
+  await writer.request("create", { path: root, data: "everything" });
+  await writer.request("create", { path: `${root}/null`, data: null });
+  await writer.request("create2", { path: `${root}/create2`, data: "two" });
+  await writer.request("create", { path: `${root}/日本-ż`, data: Buffer.from([0, 1, 2, 255]) });
+  await writer.request("create", { path: `${root}/bob`, data: "secret", acl: bobAcl });
+  await writer.request("create", {
+    path: `${root}/mixed`,
+    acl: [...bobAcl, { perms: 1, scheme: "ip", id: "127.0.0.0/8" }],
+  });
+  for (let i = 0; i < 3; i++) await writer.request("create", { path: `${root}/seq-`, flags: 2, data: String(i) });
+  await writer.request("create", { path: `${root}/eph`, flags: 1, data: "mine" });
+  await writer.request("create", { path: `${root}/eph-`, flags: 3 });
+  await closing.request("create", { path: `${root}/short-lived`, flags: 1 });
+  await closing.request("create2", { path: `${root}/short-lived-`, flags: 3 });
 
-  await stays.ask("createContainer", { path: `${root}/container`, flags: 4, data: "c" });
-  await stays.ask("create", { path: `${root}/container/child` });
-  await stays.ask("createTTL", { path: `${root}/ttl`, flags: 5, ttl: 86_400_000n, data: "t" });
-  await stays.ask("createTTL", { path: `${root}/ttl-`, flags: 6, ttl: 1_099_511_627_775n });
+  await writer.request("createContainer", { path: `${root}/container`, flags: 4, data: "c" });
+  await writer.request("create", { path: `${root}/container/child` });
+  await writer.request("createTTL", { path: `${root}/ttl`, flags: 5, ttl: 86_400_000n, data: "t" });
+  await writer.request("createTTL", { path: `${root}/ttl-`, flags: 6, ttl: 1_099_511_627_775n });
 
-  await stays.ask("setData", { path: `${root}/create2`, data: "changed", version: 0 });
-  await stays.ask("setData", { path: `${root}/create2`, data: null });
-  await stays.ask("setACL", { path: `${root}/null`, acl: bobAcl, version: 0 });
-  await stays.ask("setACL", { path: `${root}/mixed`, acl: openAcl });
-  await stays.ask("create", { path: `${root}/gone` });
-  await stays.ask("delete", { path: `${root}/gone`, version: 0 });
+  await writer.request("setData", { path: `${root}/create2`, data: "changed", version: 0 });
+  await writer.request("setData", { path: `${root}/create2`, data: null });
+  await writer.request("setACL", { path: `${root}/null`, acl: bobAcl, version: 0 });
+  await writer.request("setACL", { path: `${root}/mixed`, acl: openAcl });
+  await writer.request("create", { path: `${root}/gone` });
+  await writer.request("delete", { path: `${root}/gone`, version: 0 });
 
-  await stays.call("create", { path: root });
-  await stays.call("delete", { path: `${root}/none` });
-  await stays.call("setData", { path: root, version: 99 });
+  await writer.call("create", { path: root });
+  await writer.call("delete", { path: `${root}/none` });
+  await writer.call("setData", { path: root, version: 99 });
 
-  await multis(stays, root);
-  await stays.ask("create", { path: `/zookeeper/quota${root}`, data: null });
-  await stays.ask("create", { path: `/zookeeper/quota${root}/zookeeper_limits`, data: "count=1000,bytes=100000" });
-  await stays.ask("create", { path: `/zookeeper/quota${root}/zookeeper_stats`, data: "count=0,bytes=0" });
-  await stays.ask("create", { path: `${root}/counted`, data: "12345" });
+  await multis(writer, root);
+  await writer.request("create", { path: `/zookeeper/quota${root}`, data: null });
+  await writer.request("create", { path: `/zookeeper/quota${root}/zookeeper_limits`, data: "count=1000,bytes=100000" });
+  await writer.request("create", { path: `/zookeeper/quota${root}/zookeeper_stats`, data: "count=0,bytes=0" });
+  await writer.request("create", { path: `${root}/counted`, data: "12345" });
 
-  if (bigDataBytes > 0) await stays.ask("create", { path: `${root}/big`, data: compressibleData(bigDataBytes) });
-  if (withDeletions) await deletions(stays, root);
-  await leaves.close();
-  const sessions = [stays, empty].map(({ sessionId, passwd, timeOut }) => ({ sessionId, passwd, timeOut }));
-  for (const client of [stays, empty]) client.destroy();
+  if (bigDataBytes > 0) await writer.request("create", { path: `${root}/big`, data: compressibleData(bigDataBytes) });
+  if (withDeletions) await deletions(writer, root);
+  await closing.close();
+  const sessions = [writer, empty].map(({ sessionId, passwd, timeOut }) => ({ sessionId, passwd, timeOut }));
+  for (const client of [writer, empty]) client.destroy();
   return { sessions };
 }
 
 async function multis(client, root) {
-  await client.ask("multi", {
+  await client.request("multi", {
     ops: [
       c("create", `${root}/m`, { data: "m" }),
       c("create2", `${root}/m/two`, { data: "2" }),
@@ -95,15 +98,15 @@ async function multis(client, root) {
       c("delete", `${root}/m/gone`),
     ],
   });
-  await client.ask("multi", { ops: [c("create", `${root}/m/never`), c("check", `${root}/m`, { version: 9 })] });
-  await client.ask("multi", { ops: [] });
+  await client.request("multi", { ops: [c("create", `${root}/m/never`), c("check", `${root}/m`, { version: 9 })] });
+  await client.request("multi", { ops: [] });
 }
 
 async function deletions(client, root) {
-  await client.ask("createContainer", { path: `${root}/emptied`, flags: 4 });
-  await client.ask("create", { path: `${root}/emptied/child` });
-  await client.ask("delete", { path: `${root}/emptied/child` });
-  await client.ask("createTTL", { path: `${root}/expired`, flags: 5, ttl: 1n });
+  await client.request("createContainer", { path: `${root}/emptied`, flags: 4 });
+  await client.request("create", { path: `${root}/emptied/child` });
+  await client.request("delete", { path: `${root}/emptied/child` });
+  await client.request("createTTL", { path: `${root}/expired`, flags: 5, ttl: 1n });
   for (const path of [`${root}/emptied`, `${root}/expired`]) {
     await until(`the server to delete ${path}`, async () => (await client.call("exists", { path })).err === -101);
   }

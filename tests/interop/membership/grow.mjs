@@ -19,7 +19,7 @@ const config = { reconfigEnabled: true, standaloneEnabled: false, maxClientCnxns
 
 const configOf = async ({ port }) => {
   const client = await RawClient.connect({ port, timeOut: 10_000 });
-  const { data } = await client.ask("getData", { path: "/zookeeper/config" });
+  const { data } = await client.request("getData", { path: "/zookeeper/config" });
   await client.close();
   return data.toString();
 };
@@ -38,21 +38,21 @@ function filesOf({ dataDir }) {
 }
 
 /** Waits until all running members have these voters, the same configuration and the same files. */
-async function agreed(ensemble, voters) {
+async function waitForVoters(ensemble, voters) {
   let seen = "";
-  const isSo = async () => {
+  const hasConverged = async () => {
     const configs = await Promise.all(ensemble.running.map(configOf));
     const all = configs.map((text, at) => `${text}\n${filesOf(ensemble.running[at])}`);
     seen = all.join("\n---\n");
     return new Set(all).size === 1 && votersIn(configs[0]).join() === voters.join();
   };
-  await until(`voters ${voters}`, isSo, { timeoutMs: 60_000 }).catch((error) => {
+  await until(`voters ${voters}`, hasConverged, { timeoutMs: 60_000 }).catch((error) => {
     throw new Error(`${error.message}:\n${seen}`);
   });
 }
 
 /** This step runs only with `--long`. */
-const moving = "vivarium member transfers leadership";
+const moveLeaderStep = "vivarium member transfers leadership";
 
 /**
  * @param {{t: import("node:test").TestContext, kinds: ("apache" | "vivarium")[], verbose?: boolean, long?: boolean}}
@@ -84,13 +84,13 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
       // When the leader changes, Apache closes all client connections, so the response can be lost.
       if (!/Connection.?Loss/i.test(error.message)) throw error;
     });
-    await agreed(ensemble, voters);
+    await waitForVoters(ensemble, voters);
   };
   /** Pauses the load and checks that all running members have the same tree, digests, sessions and ephemeral nodes. */
-  const alike = async () => {
+  const assertConsistent = async () => {
     await load.pause();
-    const { wrong } = await compareMembers({ members: ensemble.running, leader: () => ensemble.leader() });
-    const lines = Object.values(wrong).flat();
+    const { problems } = await compareMembers({ members: ensemble.running, leader: () => ensemble.leader() });
+    const lines = Object.values(problems).flat();
     assertNoProblems(lines);
     load.resume();
   };
@@ -118,7 +118,7 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
       "@vivarium/client grows it to five": async () => {
         await started(four, five);
         await changed("vivarium", three, { joining: [line(four), line(five)] }, [1, 2, 3, 4, 5]);
-        await alike();
+        await assertConsistent();
       },
       "the leader becomes an observer and stops leading": async () => {
         const leader = await ensemble.leader();
@@ -126,24 +126,24 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
         await changed("vivarium", leader, { joining: [line(leader, "observer")] }, voters);
         if ((await ensemble.leader()) === leader) throw new Error("an observer leads");
       },
-      [moving]: async () => {
+      [moveLeaderStep]: async () => {
         const leader = await ensemble.leader();
         // A Vivarium leader hands over to a given server, even an Apache one. An Apache leader cannot choose its
         // successor.
         const next = voters.map((sid) => ensemble.member(sid)).find(({ kind }) => kind !== leader.kind);
         const to = leader.kind === "vivarium" && next ? [next.sid] : [];
-        const words = ["member", "move-leader", ...to, "--server", ensemble.connectString];
+        const commandArgs = ["member", "move-leader", ...to, "--server", ensemble.connectString];
         const env = { ...process.env, VIVARIUM_AUTH: superUser };
-        await must(process.execPath, [bin, ...words], { env, timeoutMs: 60_000 });
+        await must(process.execPath, [bin, ...commandArgs], { env, timeoutMs: 60_000 });
         const now = await ensemble.leader();
         if (now === leader || (to.length > 0 && now !== next)) throw new Error(`server ${now.sid} leads`);
-        await agreed(ensemble, voters);
+        await waitForVoters(ensemble, voters);
       },
       "zkCli replaces the original members": async () => {
         await started(six);
         await changed("zkCli", six, { members: [four, five, six].map((member) => line(member)) }, [4, 5, 6]);
         for (const member of [one, two, three]) await member.stop();
-        await alike();
+        await assertConsistent();
       },
       "kazoo shrinks the ensemble to one": async () => {
         await changed("kazoo", four, { leaving: [4, 5] }, [6]);
@@ -151,11 +151,11 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
       },
       "the last server restarts from its configuration files": async () => {
         await six.restart();
-        await agreed(ensemble, [6]);
+        await waitForVoters(ensemble, [6]);
       },
     };
     for (const [title, action] of Object.entries(steps)) {
-      if (title === moving && !long) continue;
+      if (title === moveLeaderStep && !long) continue;
       await stepUnderLoad(title, action);
     }
   } catch (error) {

@@ -5,7 +5,7 @@ import { prepareLoad } from "../ensembles/load.mjs";
 import { long, verbose } from "../lib/suite.mjs";
 import { grow } from "./grow.mjs";
 import { migrate } from "./migrate.mjs";
-import { refusals } from "./rejections.mjs";
+import { compareRejections } from "./rejections.mjs";
 
 const ensembles = {
   "Vivarium only": Array(6).fill("vivarium"),
@@ -27,4 +27,4 @@ if (long) {
   });
 }
 
-test("invalid reconfig requests get the same errors as from Apache", refusals);
+test("invalid reconfig requests get the same errors as from Apache", compareRejections);

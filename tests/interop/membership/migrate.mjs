@@ -14,7 +14,7 @@ import { prepareServer } from "../lib/server-process.mjs";
 import { assertNoProblems, step } from "../lib/suite.mjs";
 
 const bin = join(repoDir, "packages", "cli", "bin", "vivarium.js");
-const quote = (words) => words.map((word) => `'${word}'`).join(" ");
+const quote = (extraArgs) => extraArgs.map((word) => `'${word}'`).join(" ");
 
 /** Writes a minimal zkServer.sh: `start` returns immediately, and `stop` kills the process in the PID file. */
 async function scriptFor({ dataDir }, configFile) {
@@ -41,10 +41,17 @@ export async function migrate(t) {
   const { members } = ensemble;
   const scripts = new Map();
   let load;
-  const command = async (member, ...words) => {
-    const args = [bin, "migrate", join(member.dataDir, "zoo.cfg"), "--apache", `${scripts.get(member)} {}`, ...words];
+  const command = async (member, ...extraArgs) => {
+    const args = [
+      bin,
+      "migrate",
+      join(member.dataDir, "zoo.cfg"),
+      "--apache",
+      `${scripts.get(member)} {}`,
+      ...extraArgs,
+    ];
     const { stdout, stderr, code } = await run(process.execPath, args, { timeoutMs: 120_000 });
-    return { code, said: `${stdout}${stderr}` };
+    return { code, output: `${stdout}${stderr}` };
   };
   const stepUnderLoad = (title, action) =>
     step(t, title, async () => {
@@ -67,7 +74,7 @@ export async function migrate(t) {
       scripts.set(member, await scriptFor(member, configFile));
       await run(scripts.get(member), ["start"]);
       // The server is not a child process, so it can be observed only through four-letter words.
-      member.process = { hasExited: false, word: (name) => fourLetterWord(member.port, name) };
+      member.process = { hasExited: false, fourLetterWord: (name) => fourLetterWord(member.port, name) };
     }
     const serve = async () => (await Promise.all(members.map((member) => member.mode()))).every(Boolean);
     await until("all servers to serve", serve, { timeoutMs: 90_000 });
@@ -75,26 +82,29 @@ export async function migrate(t) {
 
     const [first] = await inOrder();
     await stepUnderLoad("a migration is rolled back if Vivarium fails to start", async () => {
-      const { code, said } = await command(first, "--vivarium", "false {}");
-      if (code !== 1 || !said.includes("The server runs as before")) throw new Error(`exited with ${code}: ${said}`);
+      const { code, output } = await command(first, "--vivarium", "false {}");
+      if (code !== 1 || !output.includes("The server runs as before"))
+        throw new Error(`exited with ${code}: ${output}`);
       if ((await versionAt(first)).includes("vivarium")) throw new Error("expected Apache to be running");
     });
-    for (const [to, words] of [
+    for (const [to, extraArgs] of [
       ["Vivarium", []],
       ["Apache ZooKeeper", ["--back"]],
     ]) {
       for (const member of await inOrder()) {
         await stepUnderLoad(`server ${member.sid} becomes ${to}`, async () => {
-          const { code, said } = await command(member, ...words);
-          if (code !== 0) throw new Error(`exited with ${code}: ${said}`);
+          const { code, output } = await command(member, ...extraArgs);
+          if (code !== 0) throw new Error(`exited with ${code}: ${output}`);
           if ((await versionAt(member)).includes("vivarium") !== (to === "Vivarium"))
-            throw new Error(`expected ${to} to be running: ${said}`);
+            throw new Error(`expected ${to} to be running: ${output}`);
         });
       }
     }
     await load.pause();
-    const { wrong } = await compareMembers(ensemble);
-    await t.test("all members end with the same tree and digests", () => assertNoProblems(Object.values(wrong).flat()));
+    const { problems } = await compareMembers(ensemble);
+    await t.test("all members end with the same tree and digests", () =>
+      assertNoProblems(Object.values(problems).flat()),
+    );
   } finally {
     load?.kill();
     for (const member of members) {

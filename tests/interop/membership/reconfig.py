@@ -1,10 +1,10 @@
-"""One reconfiguration by kazoo. Arguments: server, super user, joining, leaving, new members; what is empty is left out."""
+"""Runs one reconfig with kazoo. Arguments: server, superuser, joining, leaving, new members. Empty ones are ignored."""
 
 import sys
 
 from kazoo.client import KazooClient
 
-hosts, user, joining, leaving, members = (word or None for word in sys.argv[1:6])
+hosts, user, joining, leaving, members = (arg or None for arg in sys.argv[1:6])
 client = KazooClient(hosts=hosts, auth_data=[("digest", user)])
 client.start(timeout=20)
 data, _ = client.reconfig(joining=joining, leaving=leaving, new_members=members)

@@ -54,11 +54,11 @@ const requests = [
 ];
 
 /** Requests from the superuser that do not change the membership. */
-const harmless = [{}, { leaving: "" }, { leaving: "77" }, { joining: "" }, { curConfigId: 3n }];
+const noOpRequests = [{}, { leaving: "" }, { leaving: "77" }, { joining: "" }, { curConfigId: 3n }];
 
 const text = (request) => JSON.stringify(request, (_, value) => (typeof value === "bigint" ? `${value}` : value));
 
-async function answers(kind, { servers, standaloneEnabled }) {
+async function errorCodesOf(kind, { servers, standaloneEnabled }) {
   const config = { reconfigEnabled: true, standaloneEnabled, maxClientCnxns: 0 };
   const start = () => startEnsemble({ servers, kind: () => kind, config, properties: superProperties });
   // Retry once: two Apache servers can deadlock if both assign a version to their initial membership at the same time.
@@ -66,16 +66,16 @@ async function answers(kind, { servers, standaloneEnabled }) {
   const seen = new Map();
   try {
     const { port } = await ensemble.leader();
-    for (const [user, asked] of [
+    for (const [user, list] of [
       [undefined, requests],
-      [superUser, harmless],
+      [superUser, noOpRequests],
     ]) {
-      for (const request of asked) {
+      for (const request of list) {
         // A successful reconfig can trigger an election.
         const client = await until("a session", () => RawClient.connect({ port, timeOut: 10_000 }));
-        if (user) await client.ask("auth", { scheme: "digest", auth: user });
-        const answer = await client.call("reconfig", request).catch(() => ({ err: "a closed connection" }));
-        seen.set(`${user ? "super" : "anonymous"} ${text(request)}`, answer.err);
+        if (user) await client.request("auth", { scheme: "digest", auth: user });
+        const reply = await client.call("reconfig", request).catch(() => ({ err: "a closed connection" }));
+        seen.set(`${user ? "super" : "anonymous"} ${text(request)}`, reply.err);
         await client.close();
       }
     }
@@ -86,15 +86,15 @@ async function answers(kind, { servers, standaloneEnabled }) {
   return seen;
 }
 
-export async function refusals(t) {
-  for (const given of [
+export async function compareRejections(t) {
+  for (const setup of [
     { servers: 1, standaloneEnabled: false },
     { servers: 2, standaloneEnabled: true },
   ]) {
-    const [theirs, ours] = [await answers("apache", given), await answers("vivarium", given)];
-    for (const [request, err] of theirs) {
-      const title = `${given.servers} servers, ${request}`;
-      await t.test(title, () => assert.equal(ours.get(request), err));
+    const [expected, actual] = [await errorCodesOf("apache", setup), await errorCodesOf("vivarium", setup)];
+    for (const [request, err] of expected) {
+      const title = `${setup.servers} servers, ${request}`;
+      await t.test(title, () => assert.equal(actual.get(request), err));
     }
   }
 }

@@ -21,13 +21,13 @@ async function zkCli(port, { joining, leaving, members }) {
   try {
     await shell.printed(zkCliConnected, { timeoutMs: 60_000 });
     await shell.type(`addauth digest ${superUser}`, prompt);
-    const words = [
+    const commandArgs = [
       ...(members ? [`-members ${members.join()}`] : []),
       ...(leaving ? [`-remove ${leaving.join()}`] : []),
       ...(joining ? [`-add ${joining.join()}`] : []),
     ];
-    const answered = /Committed new configuration:[\s\S]*version=\w+|KeeperErrorCode|rror:/;
-    await shell.type(`reconfig ${words.join(" ")}`, answered, { timeoutMs: 60_000 });
+    const finished = /Committed new configuration:[\s\S]*version=\w+|KeeperErrorCode|rror:/;
+    await shell.type(`reconfig ${commandArgs.join(" ")}`, finished, { timeoutMs: 60_000 });
     if (!shell.text.includes("Committed")) throw new Error(`zkCli: ${shell.text.trim()}`);
     return shell.text;
   } finally {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { Checks, Inbox } from "../lib/checks.mjs";
+import { AsyncQueue, Checks } from "../lib/checks.mjs";
 import { until } from "../lib/net.mjs";
 import { cacheDir } from "../lib/paths.mjs";
 
@@ -16,8 +16,8 @@ const { constants } = ZooKeeper;
 function connect(to, more = {}) {
   const config = { connect: to, timeout: 8000, debug_level: 0, host_order_deterministic: false, ...more };
   const client = new ZooKeeper(config);
-  client.connections = new Inbox();
-  client.closings = new Inbox();
+  client.connections = new AsyncQueue();
+  client.closings = new AsyncQueue();
   client.on("connect", client.connections.put);
   client.on("connecting", () => {});
   client.on("close", client.closings.put);
@@ -25,7 +25,7 @@ function connect(to, more = {}) {
   return client.connections.next().then(() => client);
 }
 
-async function refused(code, promise) {
+async function assertFailsWith(code, promise) {
   const error = await promise.then(
     () => undefined,
     (problem) => problem,
@@ -57,20 +57,20 @@ await checks.check("read and set", async () => {
   const [stat, data] = await zk.get(root, false);
   assert.deepEqual([data.toString(), stat.version, stat.dataLength], ["root", 0, 4]);
   assert.deepEqual((await zk.set(root, "two", 0)).version, 1);
-  await refused(constants.ZBADVERSION, zk.set(root, "x", 0));
+  await assertFailsWith(constants.ZBADVERSION, zk.set(root, "x", 0));
 });
 await checks.check("errors", async () => {
-  await refused(constants.ZNODEEXISTS, create(zk, root));
-  await refused(constants.ZNONODE, create(zk, `${root}/a/b`));
-  await refused(constants.ZNONODE, zk.get(`${root}/none`, false));
-  await refused(constants.ZNONODE, zk.exists(`${root}/none`, false));
+  await assertFailsWith(constants.ZNODEEXISTS, create(zk, root));
+  await assertFailsWith(constants.ZNONODE, create(zk, `${root}/a/b`));
+  await assertFailsWith(constants.ZNONODE, zk.get(`${root}/none`, false));
+  await assertFailsWith(constants.ZNONODE, zk.exists(`${root}/none`, false));
 });
 await checks.check("list", async () => {
   for (const name of ["b", "a", "日本"]) await create(zk, `${root}/${name}`);
   assert.deepEqual((await zk.get_children(root, false)).toSorted(), ["a", "b", "日本"]);
   const [, stat] = await zk.get_children2(root, false);
   assert.deepEqual(stat.numChildren, 3);
-  await refused(constants.ZNOTEMPTY, zk.delete_(root, -1));
+  await assertFailsWith(constants.ZNOTEMPTY, zk.delete_(root, -1));
 });
 await checks.check("sequential, ephemeral, container", async () => {
   assert.deepEqual(await create(zk, `${root}/s-`, "", constants.ZOO_SEQUENCE), `${root}/s-0000000003`);
@@ -80,10 +80,10 @@ await checks.check("sequential, ephemeral, container", async () => {
   await create(zk, `${root}/container`, "", constants.ZOO_CONTAINER);
 });
 await checks.check("watches", async () => {
-  const events = new Inbox();
+  const events = new AsyncQueue();
   const path = `${root}/watched`;
   const watch = (type, _state, at) => events.put([type, at]);
-  await refused(constants.ZNONODE, zk.w_exists(path, watch));
+  await assertFailsWith(constants.ZNONODE, zk.w_exists(path, watch));
   await create(zk, path);
   assert.deepEqual(await events.next(), [constants.ZOO_CREATED_EVENT, path]);
   await zk.w_get(path, watch);
@@ -100,14 +100,14 @@ await checks.check("watches", async () => {
 await checks.check("ACLs", async () => {
   await create(zk, `${root}/readable`);
   await zk.set_acl(`${root}/readable`, 0, [{ perm: constants.ZOO_PERM_READ, scheme: "world", auth: "anyone" }]);
-  await refused(constants.ZNOAUTH, zk.set(`${root}/readable`, "x", -1));
+  await assertFailsWith(constants.ZNOAUTH, zk.set(`${root}/readable`, "x", -1));
   const acl = (await zk.get_acl(`${root}/readable`)).flat();
   assert.deepEqual(acl.find((each) => each.scheme !== undefined)?.scheme, "world");
 });
 await checks.check("reconnect with the same session", async () => {
   const id = zk.client_id;
-  const events = new Inbox();
-  await refused(
+  const events = new AsyncQueue();
+  await assertFailsWith(
     constants.ZNONODE,
     zk.w_exists(`${root}/after-cut`, (type) => type > 0 && events.put(type)),
   );

@@ -21,8 +21,8 @@ export function metricsOf(page) {
   return [...kinds].map(([name, kind]) => {
     const samples = [...page.matchAll(new RegExp(`^${name}\\{(.*)\\} `, "gm"))];
     const labels = samples.flatMap(([, text]) => [...text.matchAll(/(\w+)="([^"]*)"/g)]);
-    const told = labels.map(([, label, value]) => (label === "quantile" ? `${label}=${value}` : label));
-    return [name, kind, [...new Set(told)].join(",")].join(" ").trim();
+    const labelNames = labels.map(([, label, value]) => (label === "quantile" ? `${label}=${value}` : label));
+    return [name, kind, [...new Set(labelNames)].join(",")].join(" ").trim();
   });
 }
 
@@ -61,17 +61,17 @@ async function pageOf(start, dataDir) {
   }
 }
 
-export async function besideApache(dir) {
+export async function compareWithApache(dir) {
   const [theirs, ours] = [
     await pageOf(startApache, join(dir, "theirs")),
     await pageOf(startVivarium, join(dir, "ours")),
   ];
-  const excused = notHere.flatMap(({ names }) => names);
-  const [wanted, given] = [metricsOf(theirs), metricsOf(ours)];
-  assert.ok(wanted.length > 100, "expected Apache to export more than 100 metrics");
-  const isGiven = (metric) => given.some((one) => one === metric || one.startsWith(`${metric} `));
+  const unsupported = notHere.flatMap(({ names }) => names);
+  const [expected, exported] = [metricsOf(theirs), metricsOf(ours)];
+  assert.ok(expected.length > 100, "expected Apache to export more than 100 metrics");
+  const isExported = (metric) => exported.some((one) => one === metric || one.startsWith(`${metric} `));
   assert.deepEqual(
-    wanted.filter((metric) => !isGiven(metric) && !excused.includes(metric.split(" ")[0])),
+    expected.filter((metric) => !isExported(metric) && !unsupported.includes(metric.split(" ")[0])),
     [],
   );
   const sums = (page) =>
@@ -104,25 +104,25 @@ async function contrib() {
     writeFileSync(script, text);
   }
   const checks = readFileSync(join(dir, "nagios", "services.cfg"), "utf8").matchAll(/check_zk_node!(\w+)!(\d+)!(\d+)/g);
-  return { script, checks: [...checks].map(([, ...words]) => words) };
+  return { script, checks: [...checks].map(([, ...args]) => args) };
 }
 
 export async function checkZooKeeper(dataDir) {
   const { script, checks } = await contrib();
   assert.ok(checks.length > 5);
   const server = await startVivarium({ dataDir, config: { "4lw.commands.whitelist": "mntr,stat", forceSync: "no" } });
-  const ask = async (...words) => {
-    const { code, stdout, stderr } = await run("python3", [script, "-s", server.hostPort, ...words]);
+  const runScript = async (...args) => {
+    const { code, stdout, stderr } = await run("python3", [script, "-s", server.hostPort, ...args]);
     return `${code} ${stdout}${stderr}`;
   };
-  const nagios = ([key, warning, critical]) => ask("-o", "nagios", "-k", key, "-w", warning, "-c", critical);
+  const nagios = ([key, warning, critical]) => runScript("-o", "nagios", "-k", key, "-w", warning, "-c", critical);
   try {
     for (const check of checks) assert.match(await nagios(check), /^0 Ok /);
     const client = await RawClient.connect({ port: server.port, timeOut: 30_000 });
     for (let at = 0; at < 100; at++) await client.call("exists", { path: `/${at}`, watch: true });
     assert.match(await nagios(["zk_watch_count", "100", "500"]), /^1 Warning /);
     client.destroy();
-    assert.match(await ask("-o", "cacti", "-k", "zk_server_state"), /^0 .*:standalone/);
+    assert.match(await runScript("-o", "cacti", "-k", "zk_server_state"), /^0 .*:standalone/);
   } finally {
     await server.stop();
   }

@@ -2,12 +2,12 @@
 
 import { test } from "node:test";
 import { isSelected, long, temporaryDir } from "../lib/suite.mjs";
-import { besideApache, checkZooKeeper } from "./metrics.mjs";
+import { checkZooKeeper, compareWithApache } from "./metrics.mjs";
 import { chart, entrypoint, image, unit } from "./packaging.mjs";
 import { alertRules, scraping } from "./prometheus.mjs";
 
 if (isSelected("monitoring")) {
-  test("the Prometheus metrics match Apache's", (t) => besideApache(temporaryDir(t)));
+  test("the Prometheus metrics match Apache's", (t) => compareWithApache(temporaryDir(t)));
   test("Apache's check_zookeeper.py works", (t) => checkZooKeeper(temporaryDir(t)));
   test("each alert rule fires for its condition", (t) => alertRules(temporaryDir(t)));
   if (long) test("Prometheus scrapes an ensemble and runs the dashboard's queries", (t) => scraping(temporaryDir(t)));

@@ -41,8 +41,8 @@ export async function entrypoint(dir) {
       ZOO_CFG_EXTRA: "minSessionTimeout=1234 maxSessionTimeout=56789",
       JVMFLAGS: "-Xmx1g -Dzookeeper.extendedTypesEnabled=true",
     };
-    return (script, ...words) =>
-      must(join(deploy, "docker-entrypoint.sh"), [join(deploy, "bin", script), ...words], { env });
+    return (script, ...args) =>
+      must(join(deploy, "docker-entrypoint.sh"), [join(deploy, "bin", script), ...args], { env });
   });
   try {
     for (const member of members) await member("zkServer.sh", "start");
@@ -115,7 +115,7 @@ export async function image(dir) {
   await needPrograms(["buildah", "debootstrap"], ["buildah", "debootstrap"]);
   const store = ["--root", join(dir, "root"), "--runroot", join(dir, "run"), "--storage-driver", "vfs"];
   const options = { env: { ...process.env, BUILDAH_ISOLATION: "chroot" }, timeoutMs: 1_800_000 };
-  const buildah = async (...words) => (await must("buildah", [...store, ...words], options)).stdout.trim();
+  const buildah = async (...args) => (await must("buildah", [...store, ...args], options)).stdout.trim();
   const base = await buildah("from", "scratch");
   await buildah("add", base, await baseFolder(), "/");
   // Install packages offline, from this machine's npm cache.
@@ -145,6 +145,6 @@ export async function image(dir) {
     until zkServer.sh status; do kill -0 $server || exit; done
     zkCli.sh -server localhost:${port} create /a; stat -c %u /datalog/version-2/log.1
     kill $server; wait $server`;
-  const said = await buildah("run", await buildah("from", "localhost/vivarium"), "sh", "-c", script);
-  assert.match(said, /Mode: standalone\n.*^1000$/ms);
+  const output = await buildah("run", await buildah("from", "localhost/vivarium"), "sh", "-c", script);
+  assert.match(output, /Mode: standalone\n.*^1000$/ms);
 }

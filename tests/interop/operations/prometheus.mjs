@@ -18,7 +18,7 @@ const dashboard = join(repoDir, "examples", "monitoring", "grafana.json");
 const needPrometheus = () => needPrograms(["prometheus", "promtool"], ["prometheus"]);
 
 /** For each alert, the series that fire only that alert, as `start+increase per minute`. */
-const troubles = {
+const alertInputs = {
   Down: { 'up{job="zookeeper"}': "0+0" },
   WithoutLeader: { quorum_size: "3+0" },
   FollowerMissing: {
@@ -45,9 +45,9 @@ const troubles = {
 
 export async function alertRules(dir) {
   await needPrometheus();
-  assert.deepEqual(readFileSync(rules, "utf8").match(/(?<=alert: ZooKeeper)\w+/g), Object.keys(troubles));
+  assert.deepEqual(readFileSync(rules, "utf8").match(/(?<=alert: ZooKeeper)\w+/g), Object.keys(alertInputs));
   const expr = 'count by (alertname) (ALERTS{alertstate="firing"})';
-  const tests = Object.entries(troubles).map(([name, all]) => ({
+  const tests = Object.entries(alertInputs).map(([name, all]) => ({
     interval: "1m",
     input_series: Object.entries(all).map(([series, values]) => ({ series, values: `${values}x20` })),
     promql_expr_test: [
@@ -77,25 +77,25 @@ export async function scraping(dir) {
     { cwd: dir, stdio: "ignore" },
   );
   const ended = once(prometheus, "exit");
-  const ask = async (query) =>
+  const runQuery = async (query) =>
     (await (await fetch(`http://${address}/api/v1/query?${new URLSearchParams({ query })}`)).json()).data.result;
-  const untilAnswered = (query) =>
-    until(query, async () => (await ask(query).catch(() => [])).length > 0, { timeoutMs: 60_000, everyMs: 200 });
+  const waitForResult = (query) =>
+    until(query, async () => (await runQuery(query).catch(() => [])).length > 0, { timeoutMs: 60_000, everyMs: 200 });
   try {
     await Promise.all(
       ensemble.members.map((member, at) => member.start({ config: { "metricsProvider.httpPort": ports[at] } })),
     );
-    await untilAnswered("sum(up) == 3 and on() synced_followers == 2");
+    await waitForResult("sum(up) == 3 and on() synced_followers == 2");
     await ensemble.leader().then(write);
     for (const { expr } of JSON.parse(readFileSync(dashboard, "utf8")).panels.flatMap(({ targets = [] }) => targets)) {
-      await untilAnswered(
+      await waitForResult(
         expr.replaceAll("$job", "zookeeper").replaceAll("$instance", ".*").replaceAll("$__rate_interval", "1m"),
       );
     }
     // Latency alerts may fire on a slow test machine.
-    await untilAnswered('absent(ALERTS{alertname!~".*Slow.*"})');
+    await waitForResult('absent(ALERTS{alertname!~".*Slow.*"})');
     await (await ensemble.followers())[0].kill();
-    for (const name of ["Down", "FollowerMissing"]) await untilAnswered(`ALERTS{alertname="ZooKeeper${name}"}`);
+    for (const name of ["Down", "FollowerMissing"]) await waitForResult(`ALERTS{alertname="ZooKeeper${name}"}`);
   } finally {
     prometheus.kill("SIGKILL");
     await Promise.all([ended, ensemble.stop()]);

@@ -19,7 +19,7 @@ import { startProxy } from "../lib/proxy.mjs";
 import { against, servers } from "../lib/suite.mjs";
 
 const TIMEOUTS_MS = [4000, 8000, 10_000];
-const AWAY = 0.6;
+const OUTAGE_FRACTION = 0.6;
 const SESSIONS = 20;
 
 const programs = {
@@ -35,24 +35,24 @@ const programs = {
 };
 
 /** A running client program, with one proxy per session timeout. */
-class Sufferer {
+class ClientProgram {
   #child;
   #proxies;
   #lines = [];
-  #heard = () => {};
+  #onLine = () => {};
 
   static async start(program, server) {
-    const sufferer = new Sufferer();
-    sufferer.#proxies = await Promise.all(TIMEOUTS_MS.map(() => startProxy(server)));
+    const client = new ClientProgram();
+    client.#proxies = await Promise.all(TIMEOUTS_MS.map(() => startProxy(server)));
     const [file, args] = await program();
-    const groups = TIMEOUTS_MS.map((timeoutMs, at) => `127.0.0.1:${sufferer.#proxies[at].port}=${timeoutMs}`);
-    sufferer.#child = spawn(file, [...args, ...groups], { stdio: ["pipe", "pipe", "ignore"] });
-    createInterface({ input: sufferer.#child.stdout }).on("line", (line) => {
-      sufferer.#lines.push(line);
-      sufferer.#heard();
+    const groups = TIMEOUTS_MS.map((timeoutMs, at) => `127.0.0.1:${client.#proxies[at].port}=${timeoutMs}`);
+    client.#child = spawn(file, [...args, ...groups], { stdio: ["pipe", "pipe", "ignore"] });
+    createInterface({ input: client.#child.stdout }).on("line", (line) => {
+      client.#lines.push(line);
+      client.#onLine();
     });
-    await sufferer.#ready();
-    return sufferer;
+    await client.#ready();
+    return client;
   }
 
   #ready() {
@@ -60,7 +60,7 @@ class Sufferer {
       const fail = () => reject(new Error(`the program did not become ready; it printed: ${this.#lines}`));
       const timer = setTimeout(fail, 60_000);
       this.#child.once("exit", fail);
-      this.#heard = () => {
+      this.#onLine = () => {
         if (!this.#lines.includes("ready")) return;
         clearTimeout(timer);
         resolve();
@@ -72,13 +72,13 @@ class Sufferer {
     await Promise.all(
       this.#proxies.map(async (proxy, at) => {
         proxy.down();
-        await sleep(TIMEOUTS_MS[at] * AWAY);
+        await sleep(TIMEOUTS_MS[at] * OUTAGE_FRACTION);
         proxy.up();
       }),
     );
   }
 
-  async ask() {
+  async countSessions() {
     const exited = once(this.#child, "exit");
     this.#child.stdin.end("over\n");
     await exited;
@@ -94,15 +94,15 @@ class Sufferer {
 
 async function runAgainst(kind) {
   const server = await servers[kind]({ config: { tickTime: 500, maxClientCnxns: 0 } });
-  const sufferers = [];
+  const running = [];
   try {
-    for (const program of Object.values(programs)) sufferers.push(await Sufferer.start(program, server));
-    await Promise.all(sufferers.map((each) => each.loseServers()));
+    for (const program of Object.values(programs)) running.push(await ClientProgram.start(program, server));
+    await Promise.all(running.map((each) => each.loseServers()));
     // Wait until every session that has not reconnected has expired.
-    await sleep(Math.max(...TIMEOUTS_MS) * (1 - AWAY) + 1000);
-    return await Promise.all(sufferers.map((each) => each.ask()));
+    await sleep(Math.max(...TIMEOUTS_MS) * (1 - OUTAGE_FRACTION) + 1000);
+    return await Promise.all(running.map((each) => each.countSessions()));
   } finally {
-    for (const each of sufferers) each.stop();
+    for (const each of running) each.stop();
     await server.stop();
     rmSync(server.dataDir, { recursive: true, force: true });
   }

@@ -1,11 +1,11 @@
-"""20 sessions of kazoo per proxy. Arguments: host:port=timeoutMs ...; see index.mjs."""
+"""Opens 20 kazoo sessions per proxy. Arguments: host:port=timeoutMs ...; see outage.test.mjs."""
 
 import os
 import sys
 
 from kazoo.client import KazooClient
 
-groups = [word.split("=") for word in sys.argv[1:]]
+groups = [arg.split("=") for arg in sys.argv[1:]]
 sessions = []
 for server, timeout_ms in groups:
     for _ in range(20):
@@ -21,7 +21,7 @@ sys.stdin.readline()
 def is_kept(client, session):
     try:
         client.exists_async("/").get(timeout=3)
-    except Exception:  # noqa: BLE001 - whatever it was, the session is of no use
+    except Exception:  # noqa: BLE001 - any exception means that the session is lost
         return False
     return client.client_id[0] == session
 

@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 import { connect } from "../../../packages/client/dist/index.js";
 
 const lines = createInterface({ input: process.stdin });
-const groups = process.argv.slice(2).map((word) => word.split("="));
+const groups = process.argv.slice(2).map((arg) => arg.split("="));
 const sessions = await Promise.all(
   groups.flatMap(([server, timeoutMs]) =>
     Array.from({ length: 20 }, async () => {
@@ -17,8 +17,8 @@ console.log("ready");
 await once(lines, "line");
 for (const [, timeoutMs] of groups) {
   const group = sessions.filter((each) => each.timeoutMs === timeoutMs);
-  const answers = await Promise.allSettled(group.map(({ zk }) => zk.exists("/", { timeoutMs: 3000 })));
-  const kept = group.filter(({ zk, id }, at) => answers[at].status === "fulfilled" && zk.session.id === id);
+  const outcomes = await Promise.allSettled(group.map(({ zk }) => zk.exists("/", { timeoutMs: 3000 })));
+  const kept = group.filter(({ zk, id }, at) => outcomes[at].status === "fulfilled" && zk.session.id === id);
   console.log(`kept ${timeoutMs} ${kept.length}`);
 }
 process.exit(0);

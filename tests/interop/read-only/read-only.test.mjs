@@ -28,7 +28,7 @@ const programs = {
   ],
 };
 
-const PATIENCE = { timeoutMs: 60_000 };
+const WAIT_OPTIONS = { timeoutMs: 60_000 };
 
 /** A running client program and its output. */
 class Reader {
@@ -43,7 +43,7 @@ class Reader {
 
   /** Waits until the program has printed a line. */
   async expectLine(line) {
-    await until(`"${line}"`, () => this.lines.includes(line), PATIENCE).catch((error) =>
+    await until(`"${line}"`, () => this.lines.includes(line), WAIT_OPTIONS).catch((error) =>
       assert.fail(`${error.message}; the program printed: ${this.lines.join(", ") || "nothing"}`),
     );
   }
@@ -61,10 +61,10 @@ async function testReaders(t, kind) {
   try {
     const [left, ...others] = ensemble.members;
     const writer = await RawClient.connect({ port: left.port, timeOut: 10_000 });
-    await writer.ask("create", { path: "/r", data: Buffer.from("known") });
+    await writer.request("create", { path: "/r", data: Buffer.from("known") });
     await writer.close();
     await Promise.all(others.map((member) => member.kill()));
-    await until("read-only mode", async () => (await left.word("isro")) === "ro", PATIENCE);
+    await until("read-only mode", async () => (await left.fourLetterWord("isro")) === "ro", WAIT_OPTIONS);
     for (const [title, program] of Object.entries(programs))
       readers.push(new Reader(title, await program(), ensemble.connectString));
     const expectFromAll = async (line) => {

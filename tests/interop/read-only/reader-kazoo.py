@@ -1,4 +1,4 @@
-"""One reader of kazoo. Argument: the servers; see index.mjs."""
+"""A read-only client using kazoo. Argument: the connect string; see read-only.test.mjs."""
 
 import os
 import sys
@@ -16,7 +16,7 @@ while True:
         break
     except NotReadOnlyCallError:
         print("refused", flush=True)
-    except Exception:  # noqa: BLE001 - on its way to another server
+    except Exception:  # noqa: BLE001 - the client is moving to another server
         pass
     time.sleep(0.1)
 print("wrote", flush=True)

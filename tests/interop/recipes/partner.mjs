@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 
-const ANSWER_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
 /** Drives a Curator, kazoo or go-zookeeper program that uses recipes on command, over stdin and stdout. */
 export class Partner {
@@ -27,7 +27,7 @@ export class Partner {
     });
   }
 
-  async #hear(expected) {
+  async #expectLine(expected) {
     const line = await this.#next(`"${expected}"`);
     if (line !== expected) throw new Error(`expected "${expected}", got "${line}": ${this.#errors.slice(-600)}`);
   }
@@ -35,10 +35,11 @@ export class Partner {
   async #next(expected) {
     let timer;
     const late = new Promise((_, reject) => {
-      const why = () => new Error(`no ${expected} in ${ANSWER_MS} ms: ${this.#errors.slice(-600)}`);
-      timer = setTimeout(() => reject(why()), ANSWER_MS);
+      const why = () => new Error(`no ${expected} in ${TIMEOUT_MS} ms: ${this.#errors.slice(-600)}`);
+      timer = setTimeout(() => reject(why()), TIMEOUT_MS);
     });
-    const line = this.#lines.shift() ?? (await Promise.race([new Promise((hear) => this.#waiting.push(hear)), late]));
+    const line =
+      this.#lines.shift() ?? (await Promise.race([new Promise((resolve) => this.#waiting.push(resolve)), late]));
     clearTimeout(timer);
     return line;
   }
@@ -46,12 +47,12 @@ export class Partner {
   /** Resolves when the partner has acquired the recipe. */
   take(recipe, path) {
     this.#child.stdin.write(`take ${recipe} ${path}\n`);
-    return this.#hear("taken");
+    return this.#expectLine("taken");
   }
 
-  give() {
+  release() {
     this.#child.stdin.write("give\n");
-    return this.#hear("given");
+    return this.#expectLine("given");
   }
 
   /**
@@ -66,7 +67,7 @@ export class Partner {
   /** Puts a value into a queue, or adds it to a counter. */
   put(recipe, path, value) {
     this.#child.stdin.write(`put ${recipe} ${path} ${value}\n`);
-    return this.#hear("done");
+    return this.#expectLine("done");
   }
 
   /** Takes the next value out of a queue, or reads a counter. */

@@ -23,7 +23,7 @@ const handle = async (taking) => {
  * Returns a function per Vivarium recipe that acquires it and resolves with a release function.
  * @param {typeof import("@vivarium/recipes")} recipes
  */
-function ours({ Barrier, LeaderLatch, LeaderSelector, Mutex, ReadWriteLock, Semaphore }) {
+function vivariumRecipes({ Barrier, LeaderLatch, LeaderSelector, Mutex, ReadWriteLock, Semaphore }) {
   return {
     mutex: (zk, path, format) => handle(new Mutex(zk, path, { format }).acquire()),
     read: (zk, path, format) => handle(new ReadWriteLock(zk, path, { format }).read.acquire()),
@@ -48,7 +48,7 @@ function ours({ Barrier, LeaderLatch, LeaderSelector, Mutex, ReadWriteLock, Sema
 }
 
 /** By node format, the pairs of a Vivarium recipe and a partner recipe that must exclude each other. */
-const matches = {
+const exclusivePairs = {
   curator: [
     ["mutex", "mutex"],
     ["read", "write"],
@@ -73,26 +73,26 @@ const matches = {
 };
 
 /** Checks that `second` blocks until `first` is released. */
-async function exclude(first, second) {
-  const giveFirst = await first();
-  let isIn = false;
-  const entering = second().then((give) => {
-    isIn = true;
-    return give;
+async function assertExclusion(first, second) {
+  const releaseFirst = await first();
+  let isAcquired = false;
+  const acquiring = second().then((release) => {
+    isAcquired = true;
+    return release;
   });
-  entering.catch(() => {});
+  acquiring.catch(() => {});
   await sleep(WAIT_MS);
-  if (isIn) throw new Error("both sides acquired the recipe");
-  await giveFirst();
-  const giveSecond = await entering;
-  await giveSecond();
+  if (isAcquired) throw new Error("both sides acquired the recipe");
+  await releaseFirst();
+  const releaseSecond = await acquiring;
+  await releaseSecond();
 }
 
 /** The group and discovery recipes that each format supports. */
-const meetings = { curator: ["member", "service"], kazoo: ["member"], go: [] };
+const groupRecipes = { curator: ["member", "service"], kazoo: ["member"], go: [] };
 
 /** Vivarium registers as "ours" and the partner as "theirs". Each side must see both. */
-async function meet(recipe, { format, partner, zk }) {
+async function assertMutuallyVisible(recipe, { format, partner, zk }) {
   const path = `/${format}/${recipe}`;
   const group = new recipes.Group(zk, path, { format });
   const discovery = new recipes.Discovery(zk, path);
@@ -105,27 +105,28 @@ async function meet(recipe, { format, partner, zk }) {
   for (let left = 100; left > 0 && cache.names.length < 2; left--) await sleep(100);
   // Identify services by their payload, which checks that it is decoded too.
   const seen = isMember ? [...cache.members.keys()] : cache.instances.map(({ payload: { zone } }) => zone);
-  const seenByThem = await partner.see(recipe, path);
-  await Promise.all([partner.give(), own.close(), cache.close()]);
-  for (const names of [seen, seenByThem]) {
+  const seenByPartner = await partner.see(recipe, path);
+  await Promise.all([partner.release(), own.close(), cache.close()]);
+  for (const names of [seen, seenByPartner]) {
     if (names.sort().join(" ") !== "ours theirs")
-      throw new Error(`Vivarium sees ${seen}, the partner sees ${seenByThem}`);
+      throw new Error(`Vivarium sees ${seen}, the partner sees ${seenByPartner}`);
   }
 }
 
 async function testExclusion(t, { format, partner, zk }) {
-  const take = ours(recipes);
-  for (const [own, theirs] of matches[format]) {
+  const take = vivariumRecipes(recipes);
+  for (const [own, theirs] of exclusivePairs[format]) {
     const path = `/${format}/${own}-${theirs}`;
     const acquireOurs = () => take[own](zk, path, format);
     const acquireTheirs = async () => {
       await partner.take(theirs, path);
-      return () => partner.give();
+      return () => partner.release();
     };
     // "passage" waits at a barrier. It cannot go first, because it does not block until the barrier is set.
     const title = `${own} and ${format}'s ${theirs}`;
-    if (own !== "passage") await step(t, `${title}, Vivarium first`, () => exclude(acquireOurs, acquireTheirs));
-    if (theirs !== "passage") await step(t, `${title}, ${format} first`, () => exclude(acquireTheirs, acquireOurs));
+    if (own !== "passage") await step(t, `${title}, Vivarium first`, () => assertExclusion(acquireOurs, acquireTheirs));
+    if (theirs !== "passage")
+      await step(t, `${title}, ${format} first`, () => assertExclusion(acquireTheirs, acquireOurs));
   }
 }
 
@@ -137,8 +138,10 @@ for (const [format, { prepare, command }] of Object.entries(recipePartners)) {
       const partner = new Partner(await command(server.hostPort));
       const zk = await connect(server.hostPort, { sessionTimeoutMs: 8000 });
       try {
-        for (const recipe of meetings[format]) {
-          await step(t, `each side sees the other's ${recipe}`, () => meet(recipe, { format, partner, zk }));
+        for (const recipe of groupRecipes[format]) {
+          await step(t, `each side sees the other's ${recipe}`, () =>
+            assertMutuallyVisible(recipe, { format, partner, zk }),
+          );
         }
         await testExclusion(t, { format, partner, zk });
         await passValues(t, { format, partner, zk, recipes, codec: text });

@@ -25,7 +25,7 @@ const counter = (counter) => ({
  * @type {Record<string, (it: {zk: any, path: string, options: object, recipes: any}) => {put: (value: string) =>
  *   Promise<unknown>, get: () => Promise<string>}>}
  */
-const ours = {
+const vivariumRecipes = {
   queue: ({ zk, path, options, recipes }) => queue(new recipes.Queue(zk, path, options)),
   ids: ({ zk, path, options, recipes }) => queue(new recipes.Queue(zk, path, options), { id: "id-17" }),
   priority: ({ zk, path, options, recipes }) => queue(new recipes.PriorityQueue(zk, path, options), { priority: 7 }),
@@ -35,7 +35,7 @@ const ours = {
 };
 
 /** The queues and counters that each partner supports. */
-const passed = {
+const supported = {
   curator: ["queue", "ids", "priority", "delay", "long", "count"],
   kazoo: ["queue", "priority", "long"],
   go: [],
@@ -43,9 +43,9 @@ const passed = {
 
 /** Runs one subtest per queue or counter that the partner supports. */
 export async function passValues(t, { format, partner, zk, recipes, codec }) {
-  for (const name of passed[format]) {
+  for (const name of supported[format]) {
     const path = `/${format}-values/${name}`;
-    const own = ours[name]({ zk, path, options: { format, codec }, recipes });
+    const own = vivariumRecipes[name]({ zk, path, options: { format, codec }, recipes });
     const isCounter = name === "long" || name === "count";
     await step(t, `${name} values pass to and from ${format}`, async () => {
       await own.put("5");

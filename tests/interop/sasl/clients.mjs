@@ -40,7 +40,7 @@ const refused = /\(AUTH_FAILED\)|state:AuthFailed/;
 /** @type {SaslClient} */
 const zkCli = {
   title: "zkCli (Java client 3.9.6)",
-  can: (login) => login?.mechanism === undefined && login?.token === undefined,
+  supports: (login) => login?.mechanism === undefined && login?.token === undefined,
   async owner({ address, path, dir, krb5 }, login) {
     const jaas = join(dir, "client.jaas");
     writeFileSync(jaas, login === undefined ? "" : `Client { ${jaasOf(login)}; };`);
@@ -74,7 +74,7 @@ const zkCli = {
 };
 
 /** Runs kinit for clients that cannot use a keytab. Returns the environment that points to the ticket cache. */
-async function ticketsOf({ user, keyTab }, { dir, krb5 }) {
+async function ticketCacheOf({ user, keyTab }, { dir, krb5 }) {
   const env = { ...process.env, KRB5_CONFIG: krb5, KRB5CCNAME: `FILE:${join(dir, "tickets")}` };
   await must("kinit", ["-k", "-t", keyTab, user], { env });
   return env;
@@ -83,11 +83,11 @@ async function ticketsOf({ user, keyTab }, { dir, krb5 }) {
 /** @type {SaslClient} */
 const c = {
   title: "C client (with Cyrus SASL)",
-  can: (login) => login?.token === undefined,
+  supports: (login) => login?.token === undefined,
   async owner(target, login) {
     if (login === undefined) return secureC(target, []);
     if ("keyTab" in login) {
-      return secureC(target, ["sasl", "GSSAPI", "localhost", "", "/dev/null"], await ticketsOf(login, target));
+      return secureC(target, ["sasl", "GSSAPI", "localhost", "", "/dev/null"], await ticketCacheOf(login, target));
     }
     const { user, password, mechanism = "DIGEST-MD5" } = login;
     const file = join(target.dir, "password");
@@ -99,22 +99,24 @@ const c = {
 /** @type {SaslClient} */
 const kazoo = {
   title: "kazoo (Python)",
-  can: (login) => login?.mechanism === undefined && login?.token === undefined,
+  supports: (login) => login?.mechanism === undefined && login?.token === undefined,
   async owner(target, login) {
     const python = join(cached("kazoo"), "bin", "python");
     const isTicket = login !== undefined && "keyTab" in login;
-    const words = login === undefined ? [] : [login.user, ...(isTicket ? [] : [login.password])];
-    const env = isTicket ? await ticketsOf(login, target) : process.env;
+    const credentials = login === undefined ? [] : [login.user, ...(isTicket ? [] : [login.password])];
+    const env = isTicket ? await ticketCacheOf(login, target) : process.env;
     const { address, path } = target;
-    const { stdout } = await must(python, [join(interopDir, "sasl", "login.py"), address, path, ...words], { env });
+    const { stdout } = await must(python, [join(interopDir, "sasl", "login.py"), address, path, ...credentials], {
+      env,
+    });
     return stdout.trim();
   },
 };
 
 /** @type {SaslClient} */
-const ours = {
+const vivarium = {
   title: "@vivarium/client",
-  can: () => true,
+  supports: () => true,
   async owner({ address, path }, login) {
     const sasl = login !== undefined && "keyTab" in login ? { ...login, mechanism: "GSSAPI" } : login;
     const by = login?.token === undefined ? { sasl } : { auth: [{ scheme: "token", auth: login.token }] };
@@ -135,7 +137,7 @@ const ours = {
   },
 };
 
-export const everybody = [zkCli, c, kazoo, ours];
+export const allClients = [zkCli, c, kazoo, vivarium];
 
 export async function prepareKazoo() {
   await needFiles(["/usr/share/doc/python3-kerberos"], ["python3-kerberos"]);

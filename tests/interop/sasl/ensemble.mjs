@@ -66,9 +66,9 @@ async function withEnsemble({ jaas, kind, config, kdc }, use) {
 
 function checks(kdc, keyTab) {
   const all = {};
-  for (const [who, kind] of Object.entries(kinds)) {
-    for (const [how, jaas] of Object.entries({ passwords: passwords("secret"), Kerberos: tickets(keyTab) })) {
-      all[`${how}, ${who}`] = () =>
+  for (const [leadership, kind] of Object.entries(kinds)) {
+    for (const [mechanism, jaas] of Object.entries({ passwords: passwords("secret"), Kerberos: tickets(keyTab) })) {
+      all[`${mechanism}, ${leadership}`] = () =>
         withEnsemble({ jaas, kind, config: strict, kdc }, async (ensemble) => {
           await write(ensemble);
           const old = await ensemble.leader();
@@ -78,7 +78,7 @@ function checks(kdc, keyTab) {
           await write(ensemble);
         });
     }
-    all[`a server with a wrong password is rejected, ${who}`] = () =>
+    all[`a server with a wrong password is rejected, ${leadership}`] = () =>
       withEnsemble({ jaas: passwords("secret"), kind, config: strict, kdc }, async (ensemble) => {
         const wrong = join(ensemble.dir, "wrong.conf");
         writeFileSync(wrong, passwords("guess"));

@@ -17,7 +17,7 @@ const jaas = `Server { ${digestModule} user_bob="secret"; };
 QuorumServer { ${digestModule} user_zk="secret"; };
 QuorumLearner { ${digestModule} username="zk" password="secret"; };`;
 
-async function clientIsTold({ dir, properties }, more) {
+async function assertClientAdvice({ dir, properties }, more) {
   const server = await startApache({
     dataDir: mkdtempSync(join(dir, "data-")),
     properties: {
@@ -35,7 +35,7 @@ async function clientIsTold({ dir, properties }, more) {
 }
 
 /** The server with the higher ID opens the election connection, so each value of `ours` tests one direction. */
-async function memberIsTold({ dir, properties }, ours) {
+async function assertServerAdvice({ dir, properties }, ours) {
   const config = {
     "quorum.auth.enableSasl": true,
     "quorum.auth.learnerRequireSasl": true,
@@ -58,13 +58,13 @@ async function memberIsTold({ dir, properties }, ours) {
 }
 
 const checks = {
-  "the client names the setting": (setup) => clientIsTold(setup, {}),
+  "the client names the setting": (setup) => assertClientAdvice(setup, {}),
   "the client names the setting when SASL is required": (setup) =>
-    clientIsTold(setup, { "zookeeper.sessionRequireClientSASLAuth": true }),
+    assertClientAdvice(setup, { "zookeeper.sessionRequireClientSASLAuth": true }),
   "the client names the setting when failed logins are allowed": (setup) =>
-    clientIsTold(setup, { "zookeeper.allowSaslFailedClients": true }),
-  "the server names the setting when it connects to Apache": (setup) => memberIsTold(setup, 2),
-  "the server names the setting when Apache connects to it": (setup) => memberIsTold(setup, 1),
+    assertClientAdvice(setup, { "zookeeper.allowSaslFailedClients": true }),
+  "the server names the setting when it connects to Apache": (setup) => assertServerAdvice(setup, 2),
+  "the server names the setting when Apache connects to it": (setup) => assertServerAdvice(setup, 1),
 };
 
 for (const [title, action] of Object.entries(checks)) {

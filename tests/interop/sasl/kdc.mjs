@@ -50,14 +50,14 @@ export async function startKdc(dir) {
   const env = { ...process.env, KRB5_CONFIG: config, KRB5_KDC_PROFILE: profile };
   await must("kdb5_util", ["create", "-s", "-r", REALM, "-P", "of this test only"], { env });
   const child = spawn("krb5kdc", ["-n"], { env, stdio: "ignore" });
-  const orphaned = () => child.kill("SIGKILL");
-  process.once("exit", orphaned);
-  const answers = () =>
+  const killOnExit = () => child.kill("SIGKILL");
+  process.once("exit", killOnExit);
+  const acceptsConnections = () =>
     new Promise((resolve, reject) => {
       const socket = connect(port, "127.0.0.1", () => resolve(socket.destroy()));
       socket.on("error", reject);
     });
-  await until("the KDC", answers);
+  await until("the KDC", acceptsConnections);
   return {
     env,
     config,
@@ -69,7 +69,7 @@ export async function startKdc(dir) {
       return file;
     },
     stop() {
-      process.off("exit", orphaned);
+      process.off("exit", killOnExit);
       child.kill();
     },
   };

@@ -1,10 +1,10 @@
-"""Logs in with kazoo and says under which ACL its own node stands. Arguments: host:port, path, and user and password; a
-user alone has tickets of Kerberos."""
+"""Authenticates with kazoo, creates a node and prints its owner. Arguments: host:port, path, user and password.
+Without a password, it uses the user's Kerberos tickets."""
 
 import logging
 import sys
 
-# The module for Kerberos is Debian's. It comes last, for Debian may have an older kazoo, too.
+# The Kerberos module comes from Debian. Its directory goes last, because it may also contain an older kazoo.
 sys.path.append("/usr/lib/python3/dist-packages")
 
 from kazoo.client import KazooClient

@@ -8,17 +8,17 @@ import { test } from "node:test";
 import { prepareSecureC } from "../c/secure.mjs";
 import { prepareLoad } from "../ensembles/load.mjs";
 import { against, servers, temporaryDir, verbose } from "../lib/suite.mjs";
-import { everybody, prepareKazoo } from "./clients.mjs";
+import { allClients, prepareKazoo } from "./clients.mjs";
 import { runEnsembles } from "./ensemble.mjs";
 import { REALM, startKdc } from "./kdc.mjs";
-import { movingToSasl } from "./rollout.mjs";
+import { saslRollout } from "./rollout.mjs";
 import { makeTokens } from "./tokens.mjs";
 
 const bob = { user: "bob", password: "bob's secret" };
 const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 
 /** The server configurations, each with its logins and their expected identities. */
-function stages({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
+function configurations({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
   const users = `Server { ${digestModule} user_bob="${bob.password}" user_super="s"; };`;
   const kerberos = (
     keyTab,
@@ -75,23 +75,25 @@ function stages({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
 }
 
 /** Starts a server with one configuration, and tries each of its logins with every client that supports it. */
-async function runStage(t, stage, { name, dir, kdc }) {
+async function runConfiguration(t, configuration, { name, dir, kdc }) {
   const jaas = join(dir, "server.jaas");
-  writeFileSync(jaas, stage.jaas);
+  writeFileSync(jaas, configuration.jaas);
   const properties = {
     "java.security.auth.login.config": jaas,
     "zookeeper.authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
     ...(name === "apache" ? { "java.security.krb5.conf": kdc.config, "zookeeper.fips-mode": false } : {}),
-    ...stage.properties,
+    ...configuration.properties,
   };
   const server = await servers[name]({ config: { tickTime: 500 }, properties, env: kdc.env });
   try {
-    for (const { title, login, expected, only = name } of stage.logins) {
+    for (const { title, login, expected, only = name } of configuration.logins) {
       if (only !== name) continue;
-      for (const who of everybody.filter(({ can }) => can(login))) {
+      for (const client of allClients.filter(({ supports }) => supports(login))) {
         const path = `/${Math.random().toString(36).slice(2)}`;
         const target = { address: server.hostPort.replace("127.0.0.1", "localhost"), path, dir, krb5: kdc.config };
-        await t.test(`${who.title}: ${title}`, async () => assert.equal(await who.owner(target, login), expected));
+        await t.test(`${client.title}: ${title}`, async () =>
+          assert.equal(await client.owner(target, login), expected),
+        );
       }
     }
   } finally {
@@ -126,8 +128,8 @@ test(`clients authenticate against ${against.join(" and ")}`, (t) =>
     };
     for (const name of against) {
       await t.test(name, async (subtest) => {
-        for (const stage of stages(keys)) {
-          if ((stage.only ?? name) === name) await runStage(subtest, stage, { name, dir, kdc });
+        for (const configuration of configurations(keys)) {
+          if ((configuration.only ?? name) === name) await runConfiguration(subtest, configuration, { name, dir, kdc });
         }
       });
     }
@@ -136,8 +138,8 @@ test(`clients authenticate against ${against.join(" and ")}`, (t) =>
 if (against.includes("vivarium")) {
   test("servers in mixed ensembles authenticate to each other", (t) => withKdc(t, ({ kdc }) => runEnsembles(t, kdc)));
 
-  test(movingToSasl.title, async (t) => {
+  test(saslRollout.title, async (t) => {
     await prepareLoad();
-    await movingToSasl.run({ t, verbose });
+    await saslRollout.run({ t, verbose });
   });
 }

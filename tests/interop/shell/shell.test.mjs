@@ -10,7 +10,7 @@ import { run } from "../lib/command.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { against, servers } from "../lib/suite.mjs";
 import { everythingProperties } from "../lib/write-everything.mjs";
-import { besideZkShell } from "./zk-shell.mjs";
+import { runBothShells } from "./zk-shell.mjs";
 import { lines } from "./zkcli-lines.mjs";
 
 /** Commands typed after each line. Their output separates the results on stdout and stderr. */
@@ -38,10 +38,10 @@ async function type(shellOf, serverName) {
     const { file, args } = await shellOf(server.hostPort);
     const input = lines.map(([line]) => `${line}\n${MARK.typed}`).join("");
     const { stdout, stderr } = await run(file, args, { input, timeoutMs: 120_000 });
-    const out = cut(stdout, MARK.out);
-    const err = cut(stderr, MARK.err);
+    const out = splitAtMarks(stdout, MARK.out);
+    const err = splitAtMarks(stderr, MARK.err);
     return {
-      answers: lines.map((_, at) => ({ out: out[at], err: err[at] })),
+      outputs: lines.map((_, at) => ({ out: out[at], err: err[at] })),
       events: stdout.match(EVENT)?.map(withoutIds),
     };
   } finally {
@@ -50,18 +50,18 @@ async function type(shellOf, serverName) {
   }
 }
 
-function cut(text, mark) {
+function splitAtMarks(text, mark) {
   const parts = text.split(new RegExp(`^${mark}.*\\n`, "m"));
-  return parts.map((part) => alike(part.replace(/^(Connecting to|Welcome to|JLine support).*\n/gm, "")));
+  return parts.map((part) => normalize(part.replace(/^(Connecting to|Welcome to|JLine support).*\n/gm, "")));
 }
 
 /** Matches watch events. zkCli prints them asynchronously, so they are compared separately. */
 const EVENT = /^WatchedEvent state:\w+ type:(?!None).*$/gm;
 
 /** Removes watch events, blank lines and run-specific values from a command's output. */
-function alike(text) {
-  const answer = text.replace(/^(WATCHER::|WatchedEvent .*)$/gm, "");
-  return withoutIds(answer)
+function normalize(text) {
+  const output = text.replace(/^(WATCHER::|WatchedEvent .*)$/gm, "");
+  return withoutIds(output)
     .split("\n")
     .filter((line) => line !== "")
     .join("\n");
@@ -85,7 +85,7 @@ for (const kind of against) {
     const theirs = await type(zkCli, kind);
     const own = await type(ours, kind);
     for (const [at, [line, reason]] of lines.entries()) {
-      await t.test(line, () => assertAsListed(own.answers[at], theirs.answers[at], reason));
+      await t.test(line, () => assertAsListed(own.outputs[at], theirs.outputs[at], reason));
     }
     await t.test("watch events", () => assert.deepEqual(own.events, theirs.events));
   });
@@ -93,7 +93,7 @@ for (const kind of against) {
   test(`vivarium shell prints the same as zk-shell against ${kind}`, async (t) => {
     const server = await servers[kind]({ config: { tickTime: 500 }, properties: everythingProperties });
     try {
-      for (const { line, reason, theirs, own } of await besideZkShell(server)) {
+      for (const { line, reason, theirs, own } of await runBothShells(server)) {
         await t.test(line, () => assertAsListed(own, theirs, reason));
       }
     } finally {

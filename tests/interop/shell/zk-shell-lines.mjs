@@ -2,7 +2,7 @@
 // output is then equal, the test fails, which keeps this list accurate.
 
 const zkCliForm = "commands that zkCli also has use zkCli's format";
-const wholePaths = "prints full paths, because names are ambiguous";
+const fullPaths = "prints full paths, because names are ambiguous";
 
 /** @type {([line: string] | [line: string, differs: string])[]} */
 export const lines = [
@@ -53,7 +53,7 @@ export const lines = [
   ["exists /nope", zkCliForm],
   ["json_valid /z/a"],
   ["json_valid /z/b/Deep"],
-  ["json_valid /z true", wholePaths],
+  ["json_valid /z true", fullPaths],
   ["json_cat /z/a"],
   ["json_get /z/a n.k"],
   ["json_get /z/a l.0"],

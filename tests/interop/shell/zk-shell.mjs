@@ -24,17 +24,17 @@ export async function zkShellProgram() {
 
 const vivarium = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 
-async function type(command, words) {
+async function type(command, extraArgs) {
   const input = lines.map(([line]) => `${line}\necho '${MARK}'\n`).join("");
-  const { stdout } = await run("sh", ["-c", `${command} 2>&1`, "sh", ...words], { input, timeoutMs: 120_000 });
-  return stdout.split(`${MARK}\n`).map(alike);
+  const { stdout } = await run("sh", ["-c", `${command} 2>&1`, "sh", ...extraArgs], { input, timeoutMs: 120_000 });
+  return stdout.split(`${MARK}\n`).map(normalize);
 }
 
 /**
  * Removes confirmations and timings, and sorts the lines. zk-shell prints children in the server's unspecified order,
  * while `vivarium shell` sorts them.
  */
-const alike = (text) =>
+const normalize = (text) =>
   text
     .replace(/^(Created .*|\w+ took [\d.]+ secs)\n/gm, "")
     .replace(/[ \t]+$/gm, "")
@@ -44,7 +44,7 @@ const alike = (text) =>
     .join("\n");
 
 /** Runs the two shells in turn on one server. The last command deletes the nodes that the others created. */
-export async function besideZkShell(server) {
+export async function runBothShells(server) {
   const theirs = await type(`"$@"`, [await zkShellProgram(), "--run-from-stdin", server.hostPort]);
   const own = await type(`"$@"`, [process.execPath, vivarium, "shell", server.hostPort]);
   return lines.map(([line, reason], at) => ({ line, reason, theirs: theirs[at], own: own[at] }));

@@ -102,7 +102,7 @@ export const lines = [
   ["delete -v 4 /a/number"],
   ["delete /a"],
   ["delete /none"],
-  ["nonsense", "suggests a command instead of printing the full help"],
+  ["nosuchcommand", "suggests a command instead of printing the full help"],
   ["get", "prints the usage with an example"],
   ["get -q /a", "prints the usage with an example"],
   ["create /a/minus -5", "does not mistake a negative number for a flag"],

@@ -21,20 +21,20 @@ export const bookkeeper = {
     guards: { path: "/ledgers/available", scheme: "sasl" },
   },
   prepare: () => jvm.prepare(),
-  at: async (site) => new Bookies(site, await freePorts(5)),
+  at: async (deployment) => new Bookies(deployment, await freePorts(5)),
 };
 
-function settingsFile(site, port) {
-  return site.file(`bookie${port}.conf`, {
-    metadataServiceUri: `zk+hierarchical://${site.keepers.addresses.join(";")}/ledgers`,
+function settingsFile(deployment, port) {
+  return deployment.file(`bookie${port}.conf`, {
+    metadataServiceUri: `zk+hierarchical://${deployment.zookeeper.addresses.join(";")}/ledgers`,
     zkTimeout: SESSION_MS,
-    zkEnableSecurity: site.isSecure,
+    zkEnableSecurity: deployment.isSecure,
     bookiePort: port,
     advertisedAddress: "127.0.0.1",
     listeningInterface: "lo",
     allowLoopback: true,
-    journalDirectory: join(site.dir, `journal${port}`),
-    ledgerDirectories: join(site.dir, `ledgers${port}`),
+    journalDirectory: join(deployment.dir, `journal${port}`),
+    ledgerDirectories: join(deployment.dir, `ledgers${port}`),
     journalPreAllocSizeMB: 4,
     entryLogFilePreallocationEnabled: false,
     diskUsageThreshold: 0.99,
@@ -46,105 +46,109 @@ function settingsFile(site, port) {
 
 class Bookies {
   presence = "/ledgers/available";
-  #site;
+  #deployment;
   #ports;
   /** The settings file for the client and for autorecovery. */
   #file;
-  #ask;
+  #call;
   /** Ledger IDs by round. */
   #ledgers = [];
 
-  constructor(site, [spare, ...ports]) {
-    this.#site = site;
+  constructor(deployment, [spare, ...ports]) {
+    this.#deployment = deployment;
     this.#ports = ports;
-    this.#file = settingsFile(site, spare);
-    this.#ask = jvm.client(site, [this.#file]).ask;
+    this.#file = settingsFile(deployment, spare);
+    this.#call = jvm.client(deployment, [this.#file]).call;
   }
 
   #start(port) {
-    const words = ["org.apache.bookkeeper.server.Main", "--conf", settingsFile(this.#site, port)];
-    this.#site.start(`bookie${port}`, jvm.command(this.#site, words));
+    const mainArgs = ["org.apache.bookkeeper.server.Main", "--conf", settingsFile(this.#deployment, port)];
+    this.#deployment.start(`bookie${port}`, jvm.command(this.#deployment, mainArgs));
   }
 
   async #available(ports) {
     const expected = [...ports.map((port) => `127.0.0.1:${port}`).sort(), "readonly"];
-    assert.deepEqual(await this.#site.keepers.children(this.presence), expected);
+    assert.deepEqual(await this.#deployment.zookeeper.children(this.presence), expected);
   }
 
   async #has(id, entries) {
-    assert.equal(Number(await this.#ask("read", id)), entries);
+    assert.equal(Number(await this.#call("read", id)), entries);
   }
 
   async begin() {
-    await this.#site.check("a new cluster is initialized", async () => assert.equal(await this.#ask("found"), "true"));
+    await this.#deployment.check("a new cluster is initialized", async () =>
+      assert.equal(await this.#call("found"), "true"),
+    );
     for (const port of this.#ports) this.#start(port);
-    await this.#site.soon("four bookies are available", () => this.isWhole());
+    await this.#deployment.eventually("four bookies are available", () => this.assertHealthy());
   }
 
-  isWhole() {
+  assertHealthy() {
     return this.#available(this.#ports);
   }
 
   async #openLedger() {
-    const id = await this.#ask("create");
-    await this.#ask("add", ENTRIES);
+    const id = await this.#call("create");
+    await this.#call("add", ENTRIES);
     return id;
   }
 
   async write(round) {
     this.#ledgers[round] = await this.#openLedger();
-    await this.#ask("close");
+    await this.#call("close");
   }
 
-  async holds() {
+  async assertWritten() {
     for (const id of this.#ledgers) await this.#has(id, ENTRIES);
   }
 
   async features() {
     const id = await this.#openLedger();
-    await this.#site.check("a reader fences the writer off", async () => {
+    await this.#deployment.check("a reader fences the writer off", async () => {
       await this.#has(id, ENTRIES);
-      await assert.rejects(this.#ask("add", 1), /LedgerFenced/);
+      await assert.rejects(this.#call("add", 1), /LedgerFenced/);
     });
-    await this.#ask("delete", id);
-    await this.#site.check("a deleted ledger is gone", () => assert.rejects(this.#ask("read", id), /NoSuchLedger/));
+    await this.#call("delete", id);
+    await this.#deployment.check("a deleted ledger is gone", () =>
+      assert.rejects(this.#call("read", id), /NoSuchLedger/),
+    );
   }
 
   async failover(work) {
-    const [site, ask] = [this.#site, this.#ask];
+    const [deployment, call] = [this.#deployment, this.#call];
     // Autorecovery runs only during this step, because it exits by design when it loses its ZooKeeper session.
-    site.start(
+    deployment.start(
       "recovery",
-      jvm.command(site, ["org.apache.bookkeeper.replication.AutoRecoveryMain", "--conf", this.#file]),
+      jvm.command(deployment, ["org.apache.bookkeeper.replication.AutoRecoveryMain", "--conf", this.#file]),
     );
     const id = await this.#openLedger();
-    const [, port] = /:(\d+)/.exec(await ask("where", id));
-    await site.kill(`bookie${port}`);
-    await site.check("the writer continues after a bookie is killed", () =>
-      ask("add", ENTRIES).then(() => ask("close")),
+    const [, port] = /:(\d+)/.exec(await call("where", id));
+    await deployment.kill(`bookie${port}`);
+    await deployment.check("the writer continues after a bookie is killed", () =>
+      call("add", ENTRIES).then(() => call("close")),
     );
-    await site.soon("the bookie's node is deleted", () =>
+    await deployment.eventually("the bookie's node is deleted", () =>
       this.#available(this.#ports.filter((other) => other !== Number(port))),
     );
-    await site.soon("autorecovery moves all ledgers off it", async () => {
-      for (const each of [id, ...this.#ledgers]) assert.doesNotMatch(await ask("where", each), new RegExp(`:${port}`));
+    await deployment.eventually("autorecovery moves all ledgers off it", async () => {
+      for (const each of [id, ...this.#ledgers]) assert.doesNotMatch(await call("where", each), new RegExp(`:${port}`));
       await this.#has(id, 2 * ENTRIES);
     });
-    await site.check("autorecovery was elected auditor", async () =>
-      assert.match(await ask("auditor"), /^127\.0\.0\.1:/),
+    await deployment.check("autorecovery was elected auditor", async () =>
+      assert.match(await call("auditor"), /^127\.0\.0\.1:/),
     );
-    await site.stop("recovery");
+    await deployment.stop("recovery");
     await work();
     this.#start(port);
   }
 
   async end() {
-    const site = this.#site;
-    await site.stop(...this.#ports.map((port) => `bookie${port}`));
-    await site.soon("the bookies stop, and their nodes are deleted", () => this.#available([]));
-    await site.check("the cluster is removed", async () => {
-      await this.#ask("nuke");
-      assert.deepEqual(await site.keepers.children("/"), ["zookeeper"]);
+    const deployment = this.#deployment;
+    await deployment.stop(...this.#ports.map((port) => `bookie${port}`));
+    await deployment.eventually("the bookies stop, and their nodes are deleted", () => this.#available([]));
+    await deployment.check("the cluster is removed", async () => {
+      await this.#call("nuke");
+      assert.deepEqual(await deployment.zookeeper.children("/"), ["zookeeper"]);
     });
   }
 }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { needVersion } from "../lib/command.mjs";
-import { freePorts, PATIENCE_MS, SESSION_MS } from "./deployment.mjs";
+import { freePorts, SESSION_MS, TIMEOUT_MS } from "./deployment.mjs";
 import { LOGIN } from "./security.mjs";
 
 const version = "18.16.1";
@@ -18,20 +18,20 @@ export const clickhouse = {
     guards: { path: "/tables/t", scheme: "digest" },
   },
   prepare: () => needVersion("clickhouse-server", version),
-  at: async (site) => new Replicas(site, await freePorts(6)),
+  at: async (deployment) => new Replicas(deployment, await freePorts(6)),
 };
 
 const USERS = `<yandex><profiles><default/></profiles><quotas><default/></quotas><users><default>
   <password/><networks><ip>127.0.0.1</ip></networks><profile>default</profile><quota>default</quota>
 </default></users></yandex>`;
 
-function configXml({ dir, keepers, isSecure }, servers, { name, http, tcp, between }) {
+function configXml({ dir, zookeeper, isSecure }, servers, { name, http, tcp, between }) {
   const at = (tag, port) => `<${tag}><host>127.0.0.1</host><port>${port}</port></${tag}>`;
   return `<yandex><logger><level>information</level><console>1</console></logger>
   <listen_host>127.0.0.1</listen_host><http_port>${http}</http_port><tcp_port>${tcp}</tcp_port>
   <interserver_http_host>127.0.0.1</interserver_http_host><interserver_http_port>${between}</interserver_http_port>
   <path>${dir}/${name}/</path><users_config>${dir}/users.xml</users_config><mark_cache_size>50000000</mark_cache_size>
-  <zookeeper>${keepers.addresses.map((address) => at("node", address.split(":")[1])).join("")}
+  <zookeeper>${zookeeper.addresses.map((address) => at("node", address.split(":")[1])).join("")}
     <session_timeout_ms>${SESSION_MS}</session_timeout_ms>
     ${isSecure ? `<identity>${LOGIN.user}:${LOGIN.password}</identity>` : ""}</zookeeper>
   <macros><replica>${name}</replica></macros><distributed_ddl><path>/ddl</path></distributed_ddl>
@@ -40,7 +40,7 @@ function configXml({ dir, keepers, isSecure }, servers, { name, http, tcp, betwe
 }
 
 async function query({ http }, body, settings = "") {
-  const signal = AbortSignal.timeout(PATIENCE_MS);
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
   const response = await fetch(`http://127.0.0.1:${http}/?${settings}`, { method: "POST", body, signal });
   const text = (await response.text()).trim();
   assert.ok(response.ok, text);
@@ -48,11 +48,11 @@ async function query({ http }, body, settings = "") {
 }
 
 class Replicas {
-  #site;
+  #deployment;
   #servers;
 
-  constructor(site, ports) {
-    this.#site = site;
+  constructor(deployment, ports) {
+    this.#deployment = deployment;
     this.#servers = [0, 1].map((id) => ({
       name: `server${id}`,
       http: ports[id],
@@ -62,32 +62,32 @@ class Replicas {
   }
 
   #start(server) {
-    const file = this.#site.file(`${server.name}/config.xml`, configXml(this.#site, this.#servers, server));
-    this.#site.start(server.name, ["clickhouse-server", `--config-file=${file}`]);
+    const file = this.#deployment.file(`${server.name}/config.xml`, configXml(this.#deployment, this.#servers, server));
+    this.#deployment.start(server.name, ["clickhouse-server", `--config-file=${file}`]);
   }
 
   get #running() {
-    return this.#servers.filter(({ name }) => this.#site.isRunning(name));
+    return this.#servers.filter(({ name }) => this.#deployment.isRunning(name));
   }
 
-  async #allSay(sql, ...row) {
+  async #assertAllReturn(sql, ...row) {
     assert.notEqual(this.#running.length, 0, "no server runs");
     for (const server of this.#running) assert.equal(await query(server, sql), row.join("\t"));
   }
 
   async begin() {
-    this.#site.file("users.xml", USERS);
+    this.#deployment.file("users.xml", USERS);
     for (const server of this.#servers) this.#start(server);
-    await this.#site.soon("two servers see ZooKeeper", () =>
-      this.#allSay("SELECT count() FROM system.zookeeper WHERE path = '/' AND name = 'ddl'", 1),
+    await this.#deployment.eventually("two servers see ZooKeeper", () =>
+      this.#assertAllReturn("SELECT count() FROM system.zookeeper WHERE path = '/' AND name = 'ddl'", 1),
     );
     const engine = "ReplicatedMergeTree('/tables/t', '{replica}') PARTITION BY part ORDER BY k";
     await query(this.#servers[0], `CREATE TABLE t ON CLUSTER both (part UInt8, k UInt64) ENGINE = ${engine}`);
-    await this.#site.soon("distributed DDL creates a table on both servers", () => this.isWhole());
+    await this.#deployment.eventually("distributed DDL creates a table on both servers", () => this.assertHealthy());
   }
 
-  isWhole() {
-    return this.#allSay("SELECT active_replicas, queue_size, is_readonly FROM system.replicas", 2, 0, 0);
+  assertHealthy() {
+    return this.#assertAllReturn("SELECT active_replicas, queue_size, is_readonly FROM system.replicas", 2, 0, 0);
   }
 
   /** Inserts the same block on every server, which must deduplicate it through ZooKeeper. */
@@ -96,44 +96,46 @@ class Replicas {
     for (const server of this.#running) await query(server, insert);
   }
 
-  holds(rounds) {
-    return this.#allSay("SELECT count(), uniqExact(k) FROM t", rounds * ROWS, rounds * ROWS);
+  assertWritten(rounds) {
+    return this.#assertAllReturn("SELECT count(), uniqExact(k) FROM t", rounds * ROWS, rounds * ROWS);
   }
 
   async features() {
-    const site = this.#site;
+    const deployment = this.#deployment;
     const [one, other] = this.#servers;
-    const counted = (rows) => () => this.#allSay("SELECT count() FROM t WHERE part = 1", rows);
+    const counted = (rows) => () => this.#assertAllReturn("SELECT count() FROM t WHERE part = 1", rows);
     for (const k of [1, 2, 3]) await query(one, `INSERT INTO t VALUES (1, ${k})`);
-    await site.soon("parts are merged on both", async () => {
+    await deployment.eventually("parts are merged on both", async () => {
       await query(one, "OPTIMIZE TABLE t PARTITION 1 FINAL");
-      await this.#allSay("SELECT count() FROM system.parts WHERE partition = '1' AND active", 1);
+      await this.#assertAllReturn("SELECT count() FROM system.parts WHERE partition = '1' AND active", 1);
     });
     await query(one, "INSERT INTO t VALUES (1, 4)", "insert_quorum=2");
-    await site.check("a quorum insert is immediately visible on both", counted(4));
+    await deployment.check("a quorum insert is immediately visible on both", counted(4));
     await query(other, "ALTER TABLE t ADD COLUMN seven UInt8 DEFAULT 7");
-    await site.soon("a column is added on both", () => this.#allSay("SELECT min(seven) FROM t", 7));
+    await deployment.eventually("a column is added on both", () =>
+      this.#assertAllReturn("SELECT min(seven) FROM t", 7),
+    );
     await query(one, "ALTER TABLE t DROP PARTITION 1");
-    await site.soon("a partition is dropped on both", counted(0));
+    await deployment.eventually("a partition is dropped on both", counted(0));
   }
 
   async failover(work) {
     const [one, other] = this.#servers;
     const leader = (await query(one, "SELECT is_leader FROM system.replicas")) === "1" ? one : other;
-    await this.#site.kill(leader.name);
-    await this.#site.soon("the leader is killed: the other server takes over", () =>
-      this.#allSay("SELECT is_leader, active_replicas FROM system.replicas", 1, 1),
+    await this.#deployment.kill(leader.name);
+    await this.#deployment.eventually("the leader is killed: the other server takes over", () =>
+      this.#assertAllReturn("SELECT is_leader, active_replicas FROM system.replicas", 1, 1),
     );
     await work();
     this.#start(leader);
   }
 
   async end() {
-    const site = this.#site;
+    const deployment = this.#deployment;
     for (const server of this.#servers) await query(server, "DROP TABLE t");
-    await site.check("a dropped table is removed from ZooKeeper", async () =>
-      assert.deepEqual(await site.keepers.children("/tables"), []),
+    await deployment.check("a dropped table is removed from ZooKeeper", async () =>
+      assert.deepEqual(await deployment.zookeeper.children("/tables"), []),
     );
-    await site.check("servers stop", () => site.stop(...this.#servers.map(({ name }) => name)));
+    await deployment.check("servers stop", () => deployment.stop(...this.#servers.map(({ name }) => name)));
   }
 }

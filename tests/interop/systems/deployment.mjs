@@ -10,25 +10,25 @@ import { ServerProcess } from "../lib/server-process.mjs";
  */
 export const SESSION_MS = 10_000;
 /** Generous, because several JVMs may start at once on two busy cores. */
-export const PATIENCE_MS = 300_000;
+export const TIMEOUT_MS = 300_000;
 const RETRY_MS = 1500;
 /** Exit codes of a process that the test stopped or killed. */
-const ORDERED = [null, 0, 143];
+const EXPECTED_EXIT_CODES = [null, 0, 143];
 
 export const freePorts = (count) => Promise.all(Array.from({ length: count }, freePort));
 
 /** One deployment of a system: its directory, processes, ZooKeeper servers and checks. */
-export class Site {
+export class Deployment {
   /** Called with the title of each check that passes. */
   onPassed = () => {};
   /** All started processes, in order. */
   #processes = [];
-  #endings = [];
+  #cleanups = [];
   #failure;
 
-  /** @param {{dir: string, keepers: import("./zookeeper-servers.mjs").Keepers, isSecure: boolean}} options */
-  constructor({ dir, keepers, isSecure }) {
-    Object.assign(this, { dir, keepers, isSecure });
+  /** @param {{dir: string, zookeeper: import("./zookeeper-servers.mjs").ZooKeeperServers, isSecure: boolean}} options */
+  constructor({ dir, zookeeper, isSecure }) {
+    Object.assign(this, { dir, zookeeper, isSecure });
   }
 
   /** Writes a string, or an object as `name=value` lines. Returns the file's path. */
@@ -54,28 +54,28 @@ export class Site {
    * Retries `action` until it succeeds, logging each error to tries.log. Gives up on timeout or when a process has
    * crashed.
    */
-  async persist(what, action) {
-    for (const deadline = Date.now() + PATIENCE_MS; ; await sleep(RETRY_MS)) {
+  async retry(what, action) {
+    for (const deadline = Date.now() + TIMEOUT_MS; ; await sleep(RETRY_MS)) {
       try {
         return await action();
       } catch (cause) {
         appendFileSync(join(this.dir, "tries.log"), `${new Date().toISOString()} ${cause.message}\n`);
-        const why = this.#failure ?? (Date.now() > deadline ? `waited ${PATIENCE_MS} ms for ${what}` : undefined);
+        const why = this.#failure ?? (Date.now() > deadline ? `waited ${TIMEOUT_MS} ms for ${what}` : undefined);
         if (why !== undefined) throw new Error(`${why} (${cause.message})`, { cause });
       }
     }
   }
 
   /** Runs a check that must pass eventually. */
-  soon(title, action) {
-    return this.check(title, () => this.persist("the check to pass", action));
+  eventually(title, action) {
+    return this.check(title, () => this.retry("the check to pass", action));
   }
 
   start(name, [command, ...args]) {
     const started = new ServerProcess({ name, command, args });
     this.#processes.push(started);
     started.exited.then(({ code }) => {
-      if (!ORDERED.includes(code)) this.#failure ??= `${name} exited with code ${code}`;
+      if (!EXPECTED_EXIT_CODES.includes(code)) this.#failure ??= `${name} exited with code ${code}`;
     });
   }
 
@@ -95,26 +95,26 @@ export class Site {
   async stop(...names) {
     for (const name of names) {
       assert.ok(this.isRunning(name), `${name} exited unexpectedly`);
-      const { signal } = await this.#latest(name).stop({ graceMs: PATIENCE_MS });
+      const { signal } = await this.#latest(name).stop({ graceMs: TIMEOUT_MS });
       assert.notEqual(signal, "SIGKILL", `${name} did not stop`);
     }
   }
 
   /** Registers cleanup for a process that `start` did not create. It also runs if this program is interrupted. */
-  atEnd(ending) {
-    this.#endings.push(ending);
-    process.once("exit", ending);
+  atEnd(cleanup) {
+    this.#cleanups.push(cleanup);
+    process.once("exit", cleanup);
   }
 
   /** Kills all processes and writes their output to the directory. */
   async end() {
-    const killed = Promise.all([...this.#processes, this.keepers].map((each) => each.kill()));
-    for (const ending of this.#endings) {
-      process.off("exit", ending);
-      ending();
+    const killed = Promise.all([...this.#processes, this.zookeeper].map((each) => each.kill()));
+    for (const cleanup of this.#cleanups) {
+      process.off("exit", cleanup);
+      cleanup();
     }
     await killed;
     const outputs = this.#processes.map(({ name, output }, index) => [`${name}-${index}`, output]);
-    for (const [name, output] of [...outputs, ...this.keepers.outputs]) this.file(`${name}.log`, output);
+    for (const [name, output] of [...outputs, ...this.zookeeper.outputs]) this.file(`${name}.log`, output);
   }
 }

@@ -24,10 +24,10 @@ export const hbase = {
   about: "tables, a snapshot; loss of a region server and of the master",
   security: { about: "TLS, SASL", tls: true, sasl: true },
   prepare: () => jvm.prepare(),
-  at: async (site) => new Servers(site, await freePorts(4)),
+  at: async (deployment) => new Servers(deployment, await freePorts(4)),
 };
 
-function siteXml({ dir, keepers }) {
+function siteXml({ dir, zookeeper }) {
   const ofRole = (role) => ({
     // HBase substitutes a system property of each process.
     [`hbase.${role}.port`]: `\${own.port}`,
@@ -43,7 +43,7 @@ function siteXml({ dir, keepers }) {
     "hbase.rootdir": `file://${dir}/root`,
     "hbase.unsafe.stream.capability.enforce": false,
     "hbase.wal.provider": "filesystem",
-    "hbase.zookeeper.quorum": keepers.addresses.join(),
+    "hbase.zookeeper.quorum": zookeeper.addresses.join(),
     "zookeeper.session.timeout": SESSION_MS,
     "zookeeper.recovery.retry": 6,
     "hbase.client.registry.impl": "org.apache.hadoop.hbase.client.ZKConnectionRegistry",
@@ -60,89 +60,91 @@ function siteXml({ dir, keepers }) {
 
 class Servers {
   presence = "/hbase/rs";
-  #site;
+  #deployment;
   /** The first two ports belong to the masters. */
   #ports;
-  #ask;
+  #call;
 
-  constructor(site, ports) {
-    this.#site = site;
+  constructor(deployment, ports) {
+    this.#deployment = deployment;
     this.#ports = ports;
-    site.file("hbase-site.xml", siteXml(site));
-    this.#ask = jvm.client(site, []).ask;
+    deployment.file("hbase-site.xml", siteXml(deployment));
+    this.#call = jvm.client(deployment, []).call;
   }
 
   #start(port) {
     const main = this.#ports.indexOf(port) < 2 ? "master.HMaster" : "regionserver.HRegionServer";
-    const command = jvm.command(this.#site, [`org.apache.hadoop.hbase.${main}`, "start"], { "own.port": port });
-    this.#site.start(`server${port}`, command);
+    const command = jvm.command(this.#deployment, [`org.apache.hadoop.hbase.${main}`, "start"], { "own.port": port });
+    this.#deployment.start(`server${port}`, command);
   }
 
   /** Checks the numbers of backup masters and region servers. Returns the active master's port. */
-  async #settled(expected) {
+  async #assertStatus(expected) {
     // Check ZooKeeper first, because HBase's client backs off for a long time when there is no master.
-    assert.equal((await this.#site.keepers.children(this.presence)).length, expected.servers);
-    assert.equal((await this.#site.keepers.children("/hbase/backup-masters")).length, expected.backups);
-    const { master, ...counts } = JSON.parse(await this.#ask("status"));
+    assert.equal((await this.#deployment.zookeeper.children(this.presence)).length, expected.servers);
+    assert.equal((await this.#deployment.zookeeper.children("/hbase/backup-masters")).length, expected.backups);
+    const { master, ...counts } = JSON.parse(await this.#call("status"));
     assert.deepEqual(counts, { ...expected, moving: 0 });
     return master;
   }
 
   async begin() {
     for (const port of this.#ports) this.#start(port);
-    await this.#site.soon("two masters and two region servers", () => this.isWhole());
-    await this.#site.soon("a table is created", () => this.#ask("create", "rows"));
+    await this.#deployment.eventually("two masters and two region servers", () => this.assertHealthy());
+    await this.#deployment.eventually("a table is created", () => this.#call("create", "rows"));
   }
 
-  isWhole() {
-    return this.#settled({ backups: 1, servers: 2 });
+  assertHealthy() {
+    return this.#assertStatus({ backups: 1, servers: 2 });
   }
 
   write(round) {
-    return this.#ask("put", "rows", round * ROWS, ROWS);
+    return this.#call("put", "rows", round * ROWS, ROWS);
   }
 
-  async holds(rounds) {
-    assert.equal(Number(await this.#ask("scan", "rows")), rounds * ROWS);
+  async assertWritten(rounds) {
+    assert.equal(Number(await this.#call("scan", "rows")), rounds * ROWS);
   }
 
   features() {
-    return this.#site.check("a snapshot and its clone", async () => {
-      await this.#ask("copy", "rows", "clone");
-      assert.equal(await this.#ask("scan", "clone"), await this.#ask("scan", "rows"));
+    return this.#deployment.check("a snapshot and its clone", async () => {
+      await this.#call("copy", "rows", "clone");
+      assert.equal(await this.#call("scan", "clone"), await this.#call("scan", "rows"));
     });
   }
 
   async #kill(port) {
     // On a local file system, HBase's write-ahead log does not survive a kill.
-    await this.#ask("flush");
-    await this.#site.kill(`server${port}`);
+    await this.#call("flush");
+    await this.#deployment.kill(`server${port}`);
   }
 
   async failover(work) {
-    const [master, server] = [await this.isWhole(), Number(await this.#ask("where", "rows"))];
+    const [master, server] = [await this.assertHealthy(), Number(await this.#call("where", "rows"))];
     await this.#kill(master);
-    await this.#site.soon("the master is killed: the backup takes over", () =>
-      this.#settled({ backups: 0, servers: 2 }),
+    await this.#deployment.eventually("the master is killed: the backup takes over", () =>
+      this.#assertStatus({ backups: 0, servers: 2 }),
     );
-    await this.#site.soon("the new master creates a table", () => this.#ask("create", "passing"));
-    await this.#site.check("the new master drops the table", () => this.#ask("drop", "passing"));
+    await this.#deployment.eventually("the new master creates a table", () => this.#call("create", "passing"));
+    await this.#deployment.check("the new master drops the table", () => this.#call("drop", "passing"));
     await this.#kill(server);
-    await this.#site.soon("a killed region server is detected", () => this.#settled({ backups: 0, servers: 1 }));
+    await this.#deployment.eventually("a killed region server is detected", () =>
+      this.#assertStatus({ backups: 0, servers: 1 }),
+    );
     await work();
     for (const port of [master, server]) this.#start(port);
   }
 
   async end() {
-    const site = this.#site;
-    await site.check("the table is dropped", () => this.#ask("drop", "rows"));
-    await this.#ask("shutdown");
-    await site.soon("all processes exit on shutdown, and their nodes are deleted", async () => {
+    const deployment = this.#deployment;
+    await deployment.check("the table is dropped", () => this.#call("drop", "rows"));
+    await this.#call("shutdown");
+    await deployment.eventually("all processes exit on shutdown, and their nodes are deleted", async () => {
       assert.deepEqual(
-        this.#ports.filter((port) => site.isRunning(`server${port}`)),
+        this.#ports.filter((port) => deployment.isRunning(`server${port}`)),
         [],
       );
-      assert.deepEqual(await site.keepers.children(this.presence), []);
+      assert.deepEqual(await deployment.zookeeper.children(this.presence), []);
     });
   }
 }

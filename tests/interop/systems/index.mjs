@@ -5,16 +5,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bookkeeper } from "./bookkeeper.mjs";
 import { clickhouse } from "./clickhouse.mjs";
-import { Site } from "./deployment.mjs";
+import { Deployment } from "./deployment.mjs";
 import { hbase } from "./hbase.mjs";
 import { kafka } from "./kafka.mjs";
 import { patroni } from "./patroni.mjs";
 import { pulsar } from "./pulsar.mjs";
-import { acts, Users } from "./scenarios.mjs";
+import { scenarios, Workload } from "./scenarios.mjs";
 import { columns, setups } from "./setups.mjs";
 import { solr } from "./solr.mjs";
 import { keyOf, tableOf, writeDocs } from "./table.mjs";
-import { Keepers } from "./zookeeper-servers.mjs";
+import { ZooKeeperServers } from "./zookeeper-servers.mjs";
 
 const systems = { kafka, hbase, bookkeeper, solr, clickhouse, patroni, pulsar };
 const sides = { both: "apache,one,three", apache: "apache", vivarium: "one,three" };
@@ -23,48 +23,53 @@ const sides = { both: "apache,one,three", apache: "apache", vivarium: "one,three
  * Starts a system on one setup and runs the scenarios until the first failure.
  * @returns {Promise<import("./table.mjs").Results>}
  */
-async function perform(system, { kind, servers, isSecure = false }, plays, { verbose }) {
+async function runSetup(system, { kind, servers, isSecure = false }, runs, { verbose }) {
   const startedAt = Date.now();
   const dir = mkdtempSync(join(tmpdir(), `interop-${system.name}-`));
-  const keepers = await Keepers.create({ kind, servers, dir, security: isSecure ? system.security : undefined });
-  const site = new Site({ dir, keepers, isSecure });
+  const zookeeper = await ZooKeeperServers.create({
+    kind,
+    servers,
+    dir,
+    security: isSecure ? system.security : undefined,
+  });
+  const deployment = new Deployment({ dir, zookeeper, isSecure });
   const results = {};
   let result;
-  const countFor = ([act, column]) => {
-    const key = keyOf(system, act, column);
-    if (results[key] === undefined) console.log(`${system.title} on ${columns[column]}: ${act}`);
+  const countFor = ([scenario, column]) => {
+    const key = keyOf(system, scenario, column);
+    if (results[key] === undefined) console.log(`${system.title} on ${columns[column]}: ${scenario}`);
     results[key] ??= { passed: 0, date: new Date().toISOString().slice(0, 10) };
     result = results[key];
   };
-  site.onPassed = (title) => {
+  deployment.onPassed = (title) => {
     result.passed++;
     if (verbose) console.log(`  ${((Date.now() - startedAt) / 1000).toFixed(0).padStart(4)} s  ${title}`);
   };
   try {
     // Checks during startup and shutdown count toward the first scenario.
-    countFor(plays[0]);
-    await keepers.start();
-    const cluster = await system.at(site);
-    const users = new Users(site, cluster);
+    countFor(runs[0]);
+    await zookeeper.start();
+    const cluster = await system.at(deployment);
+    const workload = new Workload(deployment, cluster);
     await cluster.begin();
-    for (const [act, column] of plays) {
-      countFor([act, column]);
-      await acts[act].play({ system, site, keepers, cluster, users });
-      keepers.assertAlive();
+    for (const [scenario, column] of runs) {
+      countFor([scenario, column]);
+      await scenarios[scenario].run({ system, deployment, zookeeper, cluster, workload });
+      zookeeper.assertAlive();
     }
-    countFor(plays[0]);
+    countFor(runs[0]);
     await cluster.end();
   } catch (error) {
     result.failure = error.message;
     console.log(`FAILED: ${error.message}\nThe logs are kept in ${dir}`);
   }
-  await site.end();
+  await deployment.end();
   if (result.failure === undefined) rmSync(dir, { recursive: true, force: true, maxRetries: 3 });
   return results;
 }
 
-function refuse(sentence) {
-  console.error(`interop: ${sentence}`);
+function usageError(message) {
+  console.error(`interop: ${message}`);
   process.exit(2);
 }
 
@@ -73,7 +78,7 @@ function chosen(option, given, known) {
   const names = given?.split(",") ?? Object.keys(known);
   const wrong = names.find((name) => !Object.hasOwn(known, name));
   if (wrong !== undefined)
-    refuse(`--${option} ${wrong}: with --systems, choose from ${Object.keys(known).join(", ")}.`);
+    usageError(`--${option} ${wrong}: with --systems, choose from ${Object.keys(known).join(", ")}.`);
   return names;
 }
 
@@ -81,10 +86,14 @@ function chosen(option, given, known) {
 export async function runSystems(options) {
   const list = chosen("only", options.only, systems).map((name) => systems[name]);
   const [side] = chosen("against", options.against, sides);
-  const [on, played] = [chosen("on", options.on ?? sides[side], columns), chosen("scenarios", options.scenarios, acts)];
-  const playsOf = ({ plays }) => Object.entries(plays).filter(([act, at]) => played.includes(act) && on.includes(at));
-  const needed = setups.filter((setup) => playsOf(setup).length > 0);
-  if (needed.length === 0) refuse(`${played} does not run on ${on}: use --on three.`);
+  const [on, selectedScenarios] = [
+    chosen("on", options.on ?? sides[side], columns),
+    chosen("scenarios", options.scenarios, scenarios),
+  ];
+  const runsOf = ({ runs }) =>
+    Object.entries(runs).filter(([scenario, at]) => selectedScenarios.includes(scenario) && on.includes(at));
+  const needed = setups.filter((setup) => runsOf(setup).length > 0);
+  if (needed.length === 0) usageError(`${selectedScenarios} does not run on ${on}: use --on three.`);
   // Exit normally on Ctrl-C, so that the exit handlers kill all child processes.
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
   for (const system of list) await system.prepare();
@@ -92,7 +101,7 @@ export async function runSystems(options) {
   const results = {};
   for (const system of list) {
     for (const setup of needed) {
-      const seen = await perform(system, setup, playsOf(setup), options);
+      const seen = await runSetup(system, setup, runsOf(setup), options);
       Object.assign(results, seen);
       if (options["write-docs"]) writeDocs(Object.values(systems), seen);
     }

@@ -6,10 +6,10 @@ import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync } 
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { asFlags, quickJvm } from "../lib/apache.mjs";
-import { Inbox } from "../lib/checks.mjs";
+import { AsyncQueue } from "../lib/checks.mjs";
 import { must } from "../lib/command.mjs";
 import { cached, interopDir } from "../lib/paths.mjs";
-import { PATIENCE_MS } from "./deployment.mjs";
+import { TIMEOUT_MS } from "./deployment.mjs";
 import { clientProperties } from "./security.mjs";
 
 const FETCH_MS = 900_000;
@@ -71,34 +71,34 @@ export class Jvm {
   }
 
   /** @param {string[]} mainArgs the main class and its arguments. The deployment's directory is on the class path. */
-  command(site, words, properties = {}) {
-    const all = { "org.slf4j.simpleLogger.showDateTime": true, "java.io.tmpdir": site.dir, ...properties };
-    if (site.isSecure) Object.assign(all, clientProperties(site.dir));
+  command(deployment, mainArgs, properties = {}) {
+    const all = { "org.slf4j.simpleLogger.showDateTime": true, "java.io.tmpdir": deployment.dir, ...properties };
+    if (deployment.isSecure) Object.assign(all, clientProperties(deployment.dir));
     const { flags = [] } = this.#options;
-    return ["java", ...quickJvm, ...flags, ...asFlags(all), "-cp", `${site.dir}:${this.#classpath}`, ...words];
+    return ["java", ...quickJvm, ...flags, ...asFlags(all), "-cp", `${deployment.dir}:${this.#classpath}`, ...mainArgs];
   }
 
   /**
    * Starts the client program. `call("write", 3)` invokes that method (see java/CommandLoop.java) and returns its
    * result as text.
    */
-  client(site, args) {
-    const [java, ...words] = this.command(site, [this.#options.program, ...args]);
-    const log = openSync(join(site.dir, "clients.log"), "a");
-    const child = spawn(java, words, { stdio: ["pipe", "pipe", log] });
+  client(deployment, args) {
+    const [java, ...mainArgs] = this.command(deployment, [this.#options.program, ...args]);
+    const log = openSync(join(deployment.dir, "clients.log"), "a");
+    const child = spawn(java, mainArgs, { stdio: ["pipe", "pipe", log] });
     closeSync(log);
     const kill = () => child.kill("SIGKILL");
-    site.atEnd(kill);
-    const answers = new Inbox();
-    createInterface(child.stdout).on("line", answers.put);
-    child.on("close", () => answers.put("the client has exited; see clients.log"));
+    deployment.atEnd(kill);
+    const responses = new AsyncQueue();
+    createInterface(child.stdout).on("line", responses.put);
+    child.on("close", () => responses.put("the client has exited; see clients.log"));
     child.stdin.on("error", () => {});
-    const ask = async (...order) => {
-      child.stdin.write(`${order.join(" ")}\n`);
-      const answer = await answers.next(PATIENCE_MS);
-      if (!answer.startsWith("= ")) throw new Error(answer);
-      return answer.slice(2);
+    const call = async (...request) => {
+      child.stdin.write(`${request.join(" ")}\n`);
+      const response = await responses.next(TIMEOUT_MS);
+      if (!response.startsWith("= ")) throw new Error(response);
+      return response.slice(2);
     };
-    return { ask, kill };
+    return { call, kill };
   }
 }

@@ -24,7 +24,7 @@ export const kafka = {
     guards: { path: "/kafka/brokers/topics/events", scheme: "sasl" },
   },
   prepare: () => jvm.prepare(),
-  at: async (site) => new Brokers(site, await freePorts(4)),
+  at: async (deployment) => new Brokers(deployment, await freePorts(4)),
 };
 
 const settings = {
@@ -55,120 +55,120 @@ const secureSettings = {
 
 class Brokers {
   presence = "/kafka/brokers/ids";
-  #site;
+  #deployment;
   #open;
   #withLogin;
-  #zookeeper;
-  #ask;
+  #connectString;
+  #call;
   #partitions = 4;
 
-  constructor(site, ports) {
+  constructor(deployment, ports) {
     const addresses = ports.map((port) => `127.0.0.1:${port}`);
-    this.#site = site;
+    this.#deployment = deployment;
     this.#open = addresses.slice(0, 2);
     this.#withLogin = addresses.slice(2);
-    this.#zookeeper = `${site.keepers.addresses}/kafka`;
-    this.#ask = jvm.client(site, [this.#open.join(), this.#withLogin.join(), this.#zookeeper]).ask;
+    this.#connectString = `${deployment.zookeeper.addresses}/kafka`;
+    this.#call = jvm.client(deployment, [this.#open.join(), this.#withLogin.join(), this.#connectString]).call;
   }
 
   #start(id) {
-    const site = this.#site;
-    const file = site.file(`broker${id}.properties`, {
+    const deployment = this.#deployment;
+    const file = deployment.file(`broker${id}.properties`, {
       ...settings,
-      ...(site.isSecure && secureSettings),
+      ...(deployment.isSecure && secureSettings),
       "broker.id": id,
-      "zookeeper.connect": this.#zookeeper,
+      "zookeeper.connect": this.#connectString,
       listeners: `PLAINTEXT://${this.#open[id]},SASL_PLAINTEXT://${this.#withLogin[id]}`,
-      "log.dirs": join(site.dir, `data${id}`),
+      "log.dirs": join(deployment.dir, `data${id}`),
     });
-    site.start(`broker${id}`, jvm.command(site, ["kafka.Kafka", file]));
+    deployment.start(`broker${id}`, jvm.command(deployment, ["kafka.Kafka", file]));
   }
 
   async #registered(...ids) {
-    assert.deepEqual(await this.#site.keepers.children(this.presence), ids.map(String));
+    assert.deepEqual(await this.#deployment.zookeeper.children(this.presence), ids.map(String));
   }
 
   async #inSync(partitions) {
-    assert.equal(Number(await this.#ask("inSync")), partitions);
+    assert.equal(Number(await this.#call("inSync")), partitions);
   }
 
   async begin() {
     for (const id of [0, 1]) this.#start(id);
-    await this.#site.soon("two brokers are registered", () => this.#registered(0, 1));
-    await this.#site.soon("a topic is created", () => this.#ask("create", this.#partitions));
-    await this.#site.soon("its replicas are in sync", () => this.isWhole());
+    await this.#deployment.eventually("two brokers are registered", () => this.#registered(0, 1));
+    await this.#deployment.eventually("a topic is created", () => this.#call("create", this.#partitions));
+    await this.#deployment.eventually("its replicas are in sync", () => this.assertHealthy());
   }
 
-  async isWhole() {
+  async assertHealthy() {
     await this.#registered(0, 1);
     await this.#inSync(this.#partitions);
   }
 
   async write(round) {
-    await this.#ask("produce", round * MESSAGES, MESSAGES);
+    await this.#call("produce", round * MESSAGES, MESSAGES);
     // Producing messages does not involve ZooKeeper, but changing a setting does.
-    await this.#ask("configure", "retention.ms", DAY_MS + round);
+    await this.#call("configure", "retention.ms", DAY_MS + round);
   }
 
-  async holds(rounds) {
-    assert.equal(Number(await this.#ask("consume", rounds * MESSAGES)), rounds * MESSAGES);
-    const { config } = await this.#site.keepers.json("/kafka/config/topics/events");
+  async assertWritten(rounds) {
+    assert.equal(Number(await this.#call("consume", rounds * MESSAGES)), rounds * MESSAGES);
+    const { config } = await this.#deployment.zookeeper.json("/kafka/config/topics/events");
     assert.equal(Number(config["retention.ms"]), DAY_MS + rounds - 1);
   }
 
   async features() {
-    const [site, ask] = [this.#site, this.#ask];
-    const refused = (password, why) => () => assert.rejects(ask("produceAsAlice", password), why);
+    const [deployment, call] = [this.#deployment, this.#call];
+    const refused = (password, why) => () => assert.rejects(call("produceAsAlice", password), why);
     this.#partitions = 6;
-    await ask("grow", this.#partitions);
-    await site.soon("partitions are added", () => this.isWhole());
-    await site.check("a quota is set", async () => assert.match(await ask("limit", "bob", 12345), /12345/));
-    await ask("configureBrokers", "message.max.bytes", 2_000_000);
-    await site.soon("a default reaches both brokers", async () => {
-      for (const id of [0, 1]) assert.equal(await ask("settingOf", id, "message.max.bytes"), "2000000");
+    await call("grow", this.#partitions);
+    await deployment.eventually("partitions are added", () => this.assertHealthy());
+    await deployment.check("a quota is set", async () => assert.match(await call("limit", "bob", 12345), /12345/));
+    await call("configureBrokers", "message.max.bytes", 2_000_000);
+    await deployment.eventually("a default reaches both brokers", async () => {
+      for (const id of [0, 1]) assert.equal(await call("settingOf", id, "message.max.bytes"), "2000000");
     });
-    await ask("configureDirectly", "users", "alice", "SCRAM-SHA-256=[password=right]");
-    await site.soon(
+    await call("configureDirectly", "users", "alice", "SCRAM-SHA-256=[password=right]");
+    await deployment.eventually(
       "a user written to ZooKeeper authenticates but is not authorized",
       refused("right", /TopicAuthorization/),
     );
-    await site.check("a wrong password is refused", refused("wrong", /SaslAuthentication/));
-    await ask("allow");
-    await site.soon("an ACL lets the user write", () => ask("produceAsAlice", "right"));
-    await ask("forbid");
-    await site.soon("without the ACL the user is rejected again", refused("right", /TopicAuthorization/));
-    await ask("reassign", 1);
-    await site.soon("a partition is reassigned", () => this.#inSync(this.#partitions - 1));
-    await ask("reassign", 2);
-    await site.soon("the partition is reassigned back", () => this.isWhole());
+    await deployment.check("a wrong password is refused", refused("wrong", /SaslAuthentication/));
+    await call("allow");
+    await deployment.eventually("an ACL lets the user write", () => call("produceAsAlice", "right"));
+    await call("forbid");
+    await deployment.eventually("without the ACL the user is rejected again", refused("right", /TopicAuthorization/));
+    await call("reassign", 1);
+    await deployment.eventually("a partition is reassigned", () => this.#inSync(this.#partitions - 1));
+    await call("reassign", 2);
+    await deployment.eventually("the partition is reassigned back", () => this.assertHealthy());
   }
 
   async failover(work) {
-    const site = this.#site;
-    const controller = async () => (await site.keepers.json("/kafka/controller")).brokerid;
+    const deployment = this.#deployment;
+    const controller = async () => (await deployment.zookeeper.json("/kafka/controller")).brokerid;
     const id = await controller();
-    await site.kill(`broker${id}`);
-    await site.soon("the controller is killed: the other takes over", async () => {
+    await deployment.kill(`broker${id}`);
+    await deployment.eventually("the controller is killed: the other takes over", async () => {
       assert.equal(await controller(), 1 - id);
       await this.#registered(1 - id);
     });
     await work();
     this.#start(id);
-    await site.soon("the broker rejoins and leads its preferred partitions", async () => {
-      await this.isWhole();
-      assert.equal(Number(await this.#ask("electPreferred")), this.#partitions);
+    await deployment.eventually("the broker rejoins and leads its preferred partitions", async () => {
+      await this.assertHealthy();
+      assert.equal(Number(await this.#call("electPreferred")), this.#partitions);
     });
   }
 
   async end() {
-    const site = this.#site;
-    await this.#ask("delete");
-    await site.soon("a deleted topic is removed from ZooKeeper", async () => {
-      assert.deepEqual(await site.keepers.children("/kafka/brokers/topics"), ["__consumer_offsets"]);
-      assert.deepEqual(await site.keepers.children("/kafka/admin/delete_topics"), []);
+    const deployment = this.#deployment;
+    await this.#call("delete");
+    await deployment.eventually("a deleted topic is removed from ZooKeeper", async () => {
+      assert.deepEqual(await deployment.zookeeper.children("/kafka/brokers/topics"), ["__consumer_offsets"]);
+      assert.deepEqual(await deployment.zookeeper.children("/kafka/admin/delete_topics"), []);
     });
-    await site.check("the brokers stop, and their nodes are deleted immediately", () =>
-      site.stop("broker1", "broker0").then(() => this.#registered()),
+    await deployment.check("the brokers stop, and their nodes are deleted immediately", () =>
+      deployment.stop("broker1", "broker0").then(() => this.#registered()),
     );
   }
 }

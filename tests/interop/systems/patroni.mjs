@@ -5,7 +5,7 @@ import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { must, needFiles, needVersion } from "../lib/command.mjs";
 import { testdata } from "../tls/stores.mjs";
-import { freePorts, PATIENCE_MS } from "./deployment.mjs";
+import { freePorts, TIMEOUT_MS } from "./deployment.mjs";
 
 const version = "3.0.2";
 const BIN = "/usr/lib/postgresql/15/bin";
@@ -28,31 +28,33 @@ export const patroni = {
     await needFiles([join(BIN, "initdb"), "/usr/lib/python3/dist-packages/kazoo"], ["postgresql-15", "python3-kazoo"]);
     await needVersion("patroni", version);
   },
-  at: async (site) => new Databases(site, await freePorts(4)),
+  at: async (deployment) => new Databases(deployment, await freePorts(4)),
 };
 
-function tlsSettings(site) {
+function tlsSettings(deployment) {
   // Copy the files, because the postgres user may not be able to read this checkout.
-  const [cacert, cert] = ["ca.pem", "bob.pem"].map((name) => site.file(name, readFileSync(testdata(name), "utf8")));
+  const [cacert, cert] = ["ca.pem", "bob.pem"].map((name) =>
+    deployment.file(name, readFileSync(testdata(name), "utf8")),
+  );
   return { use_ssl: true, cacert, cert, key: cert, set_acls: { "CN=bob,O=Example,DC=org": ["ALL"] } };
 }
 
-function settingsOf(site, { name, http, port }) {
+function settingsOf(deployment, { name, http, port }) {
   const at = (own) => ({ listen: `127.0.0.1:${own}`, connect_address: `127.0.0.1:${own}` });
   const postgresql = { use_pg_rewind: true, parameters: { shared_buffers: "16MB" } };
   return {
     scope: "shop",
     name,
     restapi: at(http),
-    zookeeper: { hosts: site.keepers.addresses, ...(site.isSecure && tlsSettings(site)) },
+    zookeeper: { hosts: deployment.zookeeper.addresses, ...(deployment.isSecure && tlsSettings(deployment)) },
     bootstrap: { dcs: { ttl: 20, loop_wait: 2, retry_timeout: 8, postgresql }, initdb: [{ auth: "trust" }, "no-sync"] },
     postgresql: {
       ...at(port),
-      data_dir: join(site.dir, name),
+      data_dir: join(deployment.dir, name),
       bin_dir: BIN,
-      pgpass: join(site.dir, `${name}.pgpass`),
+      pgpass: join(deployment.dir, `${name}.pgpass`),
       authentication: { superuser: { username: "postgres" }, replication: { username: "replicator" } },
-      parameters: { unix_socket_directories: site.dir },
+      parameters: { unix_socket_directories: deployment.dir },
       basebackup: [{ checkpoint: "fast" }, "no-sync"],
     },
   };
@@ -64,33 +66,33 @@ async function sql({ port }, text) {
 }
 
 async function rest({ http }, path, method = "GET", body = undefined) {
-  const signal = AbortSignal.timeout(PATIENCE_MS);
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
   const response = await fetch(`http://127.0.0.1:${http}/${path}`, { method, body: JSON.stringify(body), signal });
   assert.ok(response.ok, `${path}: ${await response.text()}`);
 }
 
 class Databases {
   presence = `${SCOPE}/members`;
-  #site;
+  #deployment;
   #nodes;
 
-  constructor(site, ports) {
-    this.#site = site;
+  constructor(deployment, ports) {
+    this.#deployment = deployment;
     this.#nodes = [0, 1].map((id) => ({ name: `node${id}`, http: ports[id], port: ports[2 + id] }));
-    if (AS_USER.length > 0) chmodSync(site.dir, 0o1777);
-    for (const node of this.#nodes) site.atEnd(() => this.#killPostgres(node));
+    if (AS_USER.length > 0) chmodSync(deployment.dir, 0o1777);
+    for (const node of this.#nodes) deployment.atEnd(() => this.#killPostgres(node));
   }
 
   #start(node) {
     // JSON is valid YAML.
-    const file = this.#site.file(`${node.name}.yml`, JSON.stringify(settingsOf(this.#site, node)));
-    this.#site.start(node.name, [...AS_USER, "env", "-C", this.#site.dir, "patroni", file]);
+    const file = this.#deployment.file(`${node.name}.yml`, JSON.stringify(settingsOf(this.#deployment, node)));
+    this.#deployment.start(node.name, [...AS_USER, "env", "-C", this.#deployment.dir, "patroni", file]);
   }
 
   /** PostgreSQL outlives a killed Patroni. SIGQUIT stops it and its children without a clean shutdown. */
   #killPostgres({ name }) {
     try {
-      const pid = Number.parseInt(readFileSync(join(this.#site.dir, name, "postmaster.pid"), "utf8"), 10);
+      const pid = Number.parseInt(readFileSync(join(this.#deployment.dir, name, "postmaster.pid"), "utf8"), 10);
       process.kill(Math.abs(pid), "SIGQUIT");
     } catch (error) {
       if (error.code !== "ENOENT" && error.code !== "ESRCH") throw error;
@@ -99,17 +101,19 @@ class Databases {
 
   /** Returns the primary and the replica, according to ZooKeeper. */
   async #roles() {
-    const { data } = await this.#site.keepers.look((zk) => zk.getData(`${SCOPE}/leader`));
+    const { data } = await this.#deployment.zookeeper.withSession((zk) => zk.getData(`${SCOPE}/leader`));
     return String(data) === this.#nodes[0].name ? this.#nodes : this.#nodes.toReversed();
   }
 
   async begin() {
     for (const node of this.#nodes) this.#start(node);
-    await this.#site.soon("one node initializes the database, and the other replicates it", () => this.isWhole());
+    await this.#deployment.eventually("one node initializes the database, and the other replicates it", () =>
+      this.assertHealthy(),
+    );
     await sql((await this.#roles())[0], "CREATE TABLE rounds (round int PRIMARY KEY)");
   }
 
-  async isWhole() {
+  async assertHealthy() {
     const [primary, replica] = await this.#roles();
     await rest(primary, "primary");
     await rest(replica, "replica");
@@ -122,35 +126,37 @@ class Databases {
     await rest(primary, "config", "PATCH", { round });
   }
 
-  async holds(rounds) {
-    const running = this.#nodes.filter(({ name }) => this.#site.isRunning(name));
+  async assertWritten(rounds) {
+    const running = this.#nodes.filter(({ name }) => this.#deployment.isRunning(name));
     for (const node of running) assert.equal(Number(await sql(node, "SELECT count(*) FROM rounds")), rounds);
-    assert.equal((await this.#site.keepers.json(`${SCOPE}/config`)).round, rounds - 1);
+    assert.equal((await this.#deployment.zookeeper.json(`${SCOPE}/config`)).round, rounds - 1);
   }
 
   async features() {
-    const site = this.#site;
+    const deployment = this.#deployment;
     const [primary, replica] = await this.#roles();
-    await site.soon("a setting reaches both", async () => {
+    await deployment.eventually("a setting reaches both", async () => {
       await rest(primary, "config", "PATCH", { postgresql: { parameters: { work_mem: "5MB" } } });
       for (const node of this.#nodes) assert.equal(await sql(node, "SHOW work_mem"), "5MB");
     });
     await rest(primary, "switchover", "POST", { leader: primary.name, candidate: replica.name });
-    await site.soon("a switchover swaps the roles", () => rest(replica, "primary").then(() => this.isWhole()));
+    await deployment.eventually("a switchover swaps the roles", () =>
+      rest(replica, "primary").then(() => this.assertHealthy()),
+    );
   }
 
   async failover(work) {
     const [primary, replica] = await this.#roles();
-    await Promise.all([this.#site.kill(primary.name), this.#killPostgres(primary)]);
-    await this.#site.soon("the primary is killed: the other takes over", () => rest(replica, "primary"));
+    await Promise.all([this.#deployment.kill(primary.name), this.#killPostgres(primary)]);
+    await this.#deployment.eventually("the primary is killed: the other takes over", () => rest(replica, "primary"));
     await work();
     this.#start(primary);
   }
 
   async end() {
     const [primary, replica] = await this.#roles();
-    await this.#site.stop(replica.name, primary.name);
-    await this.#site.soon("both stop, and the leader node is deleted", () =>
+    await this.#deployment.stop(replica.name, primary.name);
+    await this.#deployment.eventually("both stop, and the leader node is deleted", () =>
       assert.rejects(this.#roles(), { name: "NoNodeError" }),
     );
   }

@@ -20,82 +20,84 @@ export const pulsar = {
   about: "caches, versions, counters, locks; loss of the leader",
   security: { about: "TLS, SASL", tls: true, sasl: true },
   prepare: () => jvm.prepare(),
-  at: (site) => new Stores(site),
+  at: (deployment) => new Stores(deployment),
 };
 
 class Stores {
   presence = "/brokers";
-  #site;
+  #deployment;
   #brokers = [];
 
-  constructor(site) {
-    this.#site = site;
+  constructor(deployment) {
+    this.#deployment = deployment;
   }
 
   async #start(id) {
-    const broker = jvm.client(this.#site, [this.#site.keepers.addresses.join(), SESSION_MS, id]);
+    const broker = jvm.client(this.#deployment, [this.#deployment.zookeeper.addresses.join(), SESSION_MS, id]);
     this.#brokers[id] = broker;
-    await broker.ask("lock", `/brokers/${id}`);
-    await broker.ask("elect");
+    await broker.call("lock", `/brokers/${id}`);
+    await broker.call("elect");
   }
 
-  #askAll(...order) {
-    return Promise.all(this.#brokers.filter(Boolean).map(({ ask }) => ask(...order)));
+  #callAll(...request) {
+    return Promise.all(this.#brokers.filter(Boolean).map(({ call }) => call(...request)));
   }
 
   async begin() {
-    await this.#site.check("two brokers register", () => this.#start(0).then(() => this.#start(1)));
-    await this.#site.soon("one of them leads", () => this.isWhole());
+    await this.#deployment.check("two brokers register", () => this.#start(0).then(() => this.#start(1)));
+    await this.#deployment.eventually("one of them leads", () => this.assertHealthy());
   }
 
-  async isWhole() {
-    assert.deepEqual((await this.#askAll("role")).sort(), ["Following", "Leading"]);
-    assert.deepEqual(await this.#site.keepers.children(this.presence), ["0", "1"]);
+  async assertHealthy() {
+    assert.deepEqual((await this.#callAll("role")).sort(), ["Following", "Leading"]);
+    assert.deepEqual(await this.#deployment.zookeeper.children(this.presence), ["0", "1"]);
   }
 
   write(round) {
-    return this.#askAll("put", `/topics/${round}`, round);
+    return this.#callAll("put", `/topics/${round}`, round);
   }
 
-  async holds(rounds) {
+  async assertWritten(rounds) {
     for (let round = 0; round < rounds; round++) {
-      for (const value of await this.#askAll("cached", `/topics/${round}`)) assert.equal(value, String(round));
+      for (const value of await this.#callAll("cached", `/topics/${round}`)) assert.equal(value, String(round));
     }
-    assert.equal((await this.#site.keepers.children("/topics")).length, rounds);
+    assert.equal((await this.#deployment.zookeeper.children("/topics")).length, rounds);
   }
 
   async features() {
-    const site = this.#site;
+    const deployment = this.#deployment;
     const [one, other] = this.#brokers;
     for (const value of ["old", "new"]) {
-      await one.ask("put", "/policy", value);
-      await site.soon(`the other's cache has the ${value} value`, async () =>
-        assert.equal(await other.ask("cached", "/policy"), value),
+      await one.call("put", "/policy", value);
+      await deployment.eventually(`the other's cache has the ${value} value`, async () =>
+        assert.equal(await other.call("cached", "/policy"), value),
       );
     }
-    await site.check("an old version is refused", () =>
-      assert.rejects(one.ask("putAtVersion", "/policy", 0), /BadVersion/),
+    await deployment.check("an old version is refused", () =>
+      assert.rejects(one.call("putAtVersion", "/policy", 0), /BadVersion/),
     );
-    await site.check("a lock has one owner", () => assert.rejects(other.ask("lock", "/brokers/0"), /LockBusy/));
-    await site.check("a counter returns unique numbers", async () => assert.notEqual(...(await this.#askAll("count"))));
+    await deployment.check("a lock has one owner", () => assert.rejects(other.call("lock", "/brokers/0"), /LockBusy/));
+    await deployment.check("a counter returns unique numbers", async () =>
+      assert.notEqual(...(await this.#callAll("count"))),
+    );
   }
 
   async failover(work) {
-    const leader = (await this.#askAll("role")).indexOf("Leading");
+    const leader = (await this.#callAll("role")).indexOf("Leading");
     this.#brokers[leader].kill();
     this.#brokers[leader] = undefined;
-    await this.#site.soon("the leader is killed: the other leads", async () =>
-      assert.deepEqual(await this.#askAll("role"), ["Leading"]),
+    await this.#deployment.eventually("the leader is killed: the other leads", async () =>
+      assert.deepEqual(await this.#callAll("role"), ["Leading"]),
     );
     await work();
     await this.#start(leader);
   }
 
   end() {
-    return this.#site.check("both close, and leave no topic and no leader", async () => {
-      await this.#brokers[0].ask("delete", "/topics");
-      await this.#askAll("close");
-      assert.doesNotMatch(String(await this.#site.keepers.children("/")), /topics|leader/);
+    return this.#deployment.check("both close, and leave no topic and no leader", async () => {
+      await this.#brokers[0].call("delete", "/topics");
+      await this.#callAll("close");
+      assert.doesNotMatch(String(await this.#deployment.zookeeper.children("/")), /topics|leader/);
     });
   }
 }

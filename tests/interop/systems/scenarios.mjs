@@ -22,34 +22,36 @@ import { SESSION_MS } from "./deployment.mjs";
 const BETWEEN_ROUNDS_MS = 500;
 
 /** Waits until a session that was not resumed has expired: its timeout plus a server tick. */
-const lostSessionsShow = () => sleep(SESSION_MS + 2000);
+const waitForSessionExpiry = () => sleep(SESSION_MS + 2000);
 
 /** Simulates a system's users. Each write is retried until it is acknowledged, and must be readable from then on. */
-export class Users {
-  #site;
+export class Workload {
+  #deployment;
   #cluster;
   #rounds = 0;
 
   /** @param {Cluster} cluster */
-  constructor(site, cluster) {
-    this.#site = site;
+  constructor(deployment, cluster) {
+    this.#deployment = deployment;
     this.#cluster = cluster;
   }
 
   async #write() {
-    await this.#site.persist(`round ${this.#rounds} to be written`, () => this.#cluster.write(this.#rounds));
+    await this.#deployment.retry(`round ${this.#rounds} to be written`, () => this.#cluster.write(this.#rounds));
     this.#rounds++;
   }
 
   work() {
-    return this.#site.check("it accepts writes and keeps all acknowledged ones", async () => {
+    return this.#deployment.check("it accepts writes and keeps all acknowledged ones", async () => {
       await this.#write();
-      await this.#site.persist(`${this.#rounds} rounds to be read`, () => this.#cluster.holds(this.#rounds));
+      await this.#deployment.retry(`${this.#rounds} rounds to be read`, () =>
+        this.#cluster.assertWritten(this.#rounds),
+      );
     });
   }
 
   async #recovered() {
-    await this.#site.soon("all processes are healthy", () => this.#cluster.isWhole());
+    await this.#deployment.eventually("all processes are healthy", () => this.#cluster.assertHealthy());
     await this.work();
   }
 
@@ -60,13 +62,13 @@ export class Users {
 
   /** Keeps writing while `action` disrupts ZooKeeper. */
   async during(title, action) {
-    let isOver = false;
+    let isDone = false;
     const writing = async () => {
-      while (!isOver) await this.#write().then(() => sleep(BETWEEN_ROUNDS_MS));
+      while (!isDone) await this.#write().then(() => sleep(BETWEEN_ROUNDS_MS));
     };
-    await this.#site.check(title, async () => {
+    await this.#deployment.check(title, async () => {
       // Wait for both, so that neither starts a process after the deployment has been torn down.
-      const outcomes = await Promise.allSettled([writing(), action().finally(() => (isOver = true))]);
+      const outcomes = await Promise.allSettled([writing(), action().finally(() => (isDone = true))]);
       for (const { reason } of outcomes) assert.ifError(reason);
     });
     await this.#recovered();
@@ -76,68 +78,70 @@ export class Users {
    * Runs `during` for each event and checks that no session was lost. A system recovers from a lost session, but has
    * downtime.
    */
-  async unharmedBy(events) {
+  async assertSessionsSurvive(events) {
     const { presence } = this.#cluster;
-    const owners = () => this.#site.persist("its sessions to be listed", () => this.#site.keepers.owners(presence));
+    const owners = () =>
+      this.#deployment.retry("its sessions to be listed", () => this.#deployment.zookeeper.owners(presence));
     const before = presence && (await owners());
     for (const [title, action] of Object.entries(events)) await this.during(title, action);
     if (presence === undefined) return;
-    await lostSessionsShow();
-    await this.#site.check("all sessions survived", async () => {
+    await waitForSessionExpiry();
+    await this.#deployment.check("all sessions survived", async () => {
       assert.notDeepEqual(before, {});
       assert.deepEqual(await owners(), before);
     });
   }
 }
 
-async function assertGuarded(keepers, { path, scheme }) {
-  const { acl } = await keepers.look((zk) => zk.getACL(path));
+async function assertProtected(zookeeper, { path, scheme }) {
+  const { acl } = await zookeeper.withSession((zk) => zk.getACL(path));
   const writers = acl.filter(({ perms }) => perms !== Perms.READ).map(({ id }) => id.scheme);
   assert.ok(writers.includes(scheme) && !writers.includes("world"), JSON.stringify(acl));
 }
 
-export const acts = {
-  life: {
+export const scenarios = {
+  lifecycle: {
     about: (system) => system.about,
-    async play({ cluster, users }) {
-      await users.work();
+    async run({ cluster, workload }) {
+      await workload.work();
       await cluster.features();
-      await users.failover();
+      await workload.failover();
     },
   },
   crashes: {
     about: () => "ZooKeeper killed under load, for 2 s and for 15 s; failover",
-    async play({ keepers, users }) {
-      await users.unharmedBy({ "ZooKeeper is killed for 2 s": () => keepers.crash(2000) });
-      await users.during("ZooKeeper is killed for 15 s", () => keepers.crash(15_000).then(lostSessionsShow));
-      await users.failover();
+    async run({ zookeeper, workload }) {
+      await workload.assertSessionsSurvive({ "ZooKeeper is killed for 2 s": () => zookeeper.crash(2000) });
+      await workload.during("ZooKeeper is killed for 15 s", () => zookeeper.crash(15_000).then(waitForSessionExpiry));
+      await workload.failover();
     },
   },
   membership: {
     about: () => "a server joins and the leader leaves, under load",
-    async play({ keepers, users }) {
-      await users.unharmedBy({
-        "a fourth server joins": () => keepers.addMember(),
-        "the leader leaves": () => keepers.removeLeader(),
+    async run({ zookeeper, workload }) {
+      await workload.assertSessionsSurvive({
+        "a fourth server joins": () => zookeeper.addMember(),
+        "the leader leaves": () => zookeeper.removeLeader(),
       });
     },
   },
   migration: {
     about: () => "migration from Apache to Vivarium and back, under load",
-    async play({ keepers, users }) {
-      await users.unharmedBy({
-        "all servers are migrated to Vivarium": () => keepers.become("vivarium"),
-        "all servers are rolled back to Apache": () => keepers.become("apache"),
+    async run({ zookeeper, workload }) {
+      await workload.assertSessionsSurvive({
+        "all servers are migrated to Vivarium": () => zookeeper.migrateTo("vivarium"),
+        "all servers are rolled back to Apache": () => zookeeper.migrateTo("apache"),
       });
     },
   },
   security: {
     about: (system) => `${system.security.about}; ZooKeeper killed`,
-    async play({ system, site, keepers, users }) {
+    async run({ system, deployment, zookeeper, workload }) {
       const { guards } = system.security;
-      await users.work();
-      if (guards) await site.check(`${guards.path} is protected by an ACL`, () => assertGuarded(keepers, guards));
-      await users.unharmedBy({ "ZooKeeper is killed for 2 s": () => keepers.crash(2000) });
+      await workload.work();
+      if (guards)
+        await deployment.check(`${guards.path} is protected by an ACL`, () => assertProtected(zookeeper, guards));
+      await workload.assertSessionsSurvive({ "ZooKeeper is killed for 2 s": () => zookeeper.crash(2000) });
     },
   },
 };

@@ -5,14 +5,14 @@ export const columns = { apache: "Apache 3.9, three", one: "Vivarium, one", thre
 
 /** `runs` lists the scenarios in order, each with the table column that gets its result. */
 export const setups = [
-  { kind: "vivarium", servers: 1, plays: { life: "one", crashes: "one" } },
-  { kind: "vivarium", servers: 3, plays: { life: "three", crashes: "three", membership: "three" } },
+  { kind: "vivarium", servers: 1, runs: { lifecycle: "one", crashes: "one" } },
+  { kind: "vivarium", servers: 3, runs: { lifecycle: "three", crashes: "three", membership: "three" } },
   {
     kind: "apache",
     servers: 3,
-    plays: { life: "apache", crashes: "apache", migration: "three", membership: "apache" },
+    runs: { lifecycle: "apache", crashes: "apache", migration: "three", membership: "apache" },
   },
-  { kind: "vivarium", servers: 1, isSecure: true, plays: { security: "one" } },
-  { kind: "vivarium", servers: 3, isSecure: true, plays: { security: "three" } },
-  { kind: "apache", servers: 3, isSecure: true, plays: { security: "apache" } },
+  { kind: "vivarium", servers: 1, isSecure: true, runs: { security: "one" } },
+  { kind: "vivarium", servers: 3, isSecure: true, runs: { security: "three" } },
+  { kind: "apache", servers: 3, isSecure: true, runs: { security: "apache" } },
 ];

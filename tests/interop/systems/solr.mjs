@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
-import { freePorts, PATIENCE_MS, SESSION_MS } from "./deployment.mjs";
+import { freePorts, SESSION_MS, TIMEOUT_MS } from "./deployment.mjs";
 import { Jvm } from "./jvm.mjs";
 import { LOGIN } from "./security.mjs";
 
@@ -25,7 +25,7 @@ export const solr = {
     guards: { path: "/collections/books", scheme: "sasl" },
   },
   prepare: () => jvm.prepare(),
-  at: async (site) => new Cloud(site, await freePorts(2)),
+  at: async (deployment) => new Cloud(deployment, await freePorts(2)),
 };
 
 const configset = {
@@ -45,34 +45,34 @@ const solrXml = ({ isSecure }, port) => `<solr><metrics enabled="false"/><solrcl
 
 class Cloud {
   presence = "/live_nodes";
-  #site;
+  #deployment;
   #ports;
 
-  constructor(site, ports) {
-    this.#site = site;
+  constructor(deployment, ports) {
+    this.#deployment = deployment;
     this.#ports = ports;
   }
 
   #start(port) {
-    const site = this.#site;
-    const home = dirname(site.file(`node${port}/solr.xml`, solrXml(site, port)));
+    const deployment = this.#deployment;
+    const home = dirname(deployment.file(`node${port}/solr.xml`, solrXml(deployment, port)));
     const properties = {
-      zkHost: site.keepers.addresses.join(),
-      "solr.install.dir": site.dir,
+      zkHost: deployment.zookeeper.addresses.join(),
+      "solr.install.dir": deployment.dir,
       "solr.authorization.superuser": LOGIN.user,
     };
-    site.start(`node${port}`, jvm.command(site, ["SolrNode", home, port], properties));
+    deployment.start(`node${port}`, jvm.command(deployment, ["SolrNode", home, port], properties));
   }
 
   get #running() {
-    return this.#ports.filter((port) => this.#site.isRunning(`node${port}`));
+    return this.#ports.filter((port) => this.#deployment.isRunning(`node${port}`));
   }
 
   async #call(path, { port = this.#running[0], body, type = "application/json" } = {}) {
     const post = body && { method: "POST", body, headers: { "content-type": type } };
     const response = await fetch(`http://127.0.0.1:${port}/solr/${path}`, {
       ...post,
-      signal: AbortSignal.timeout(PATIENCE_MS),
+      signal: AbortSignal.timeout(TIMEOUT_MS),
     });
     const text = await response.text();
     assert.ok(response.ok, text.slice(0, 600));
@@ -88,23 +88,23 @@ class Cloud {
   }
 
   async #live(count) {
-    assert.equal((await this.#site.keepers.children(this.presence)).length, count);
+    assert.equal((await this.#deployment.zookeeper.children(this.presence)).length, count);
   }
 
   async begin() {
-    const site = this.#site;
+    const deployment = this.#deployment;
     for (const port of this.#ports) this.#start(port);
-    await site.soon("two nodes are live", () => this.isWhole());
+    await deployment.eventually("two nodes are live", () => this.assertHealthy());
     for (const [file, body] of Object.entries(configset)) {
       const path = `admin/configs?action=UPLOAD&name=books&filePath=${file}`;
-      await site.check(`${file} is uploaded`, () => this.#call(path, { body, type: "application/octet-stream" }));
+      await deployment.check(`${file} is uploaded`, () => this.#call(path, { body, type: "application/octet-stream" }));
     }
     const collection = { name: "books", numShards: 2, replicationFactor: 2, "collection.configName": "books" };
     // On a busy machine, creating the first cores can time out. Solr then rolls the collection back, so retry.
-    await site.soon("a collection is created", () => this.#admin("CREATE", collection));
+    await deployment.eventually("a collection is created", () => this.#admin("CREATE", collection));
   }
 
-  async isWhole() {
+  async assertHealthy() {
     await this.#live(2);
     for (const port of this.#ports) {
       const { cluster } = await this.#admin("CLUSTERSTATUS", {}, { port });
@@ -121,35 +121,36 @@ class Cloud {
     await this.#admin("COLLECTIONPROP", { name: "books", propertyName: "round", propertyValue: round });
   }
 
-  async holds(rounds) {
+  async assertWritten(rounds) {
     for (const port of this.#running) assert.equal(await this.#found("books", port), rounds * DOCUMENTS);
-    const { round } = await this.#site.keepers.json("/collections/books/collectionprops.json");
+    const { round } = await this.#deployment.zookeeper.json("/collections/books/collectionprops.json");
     assert.equal(Number(round), rounds - 1);
   }
 
   async features() {
     await this.#admin("CREATEALIAS", { name: "shelf", collections: "books" });
-    await this.#site.soon("an alias works on the other node", async () =>
+    await this.#deployment.eventually("an alias works on the other node", async () =>
       assert.equal(await this.#found("shelf", this.#ports[1]), await this.#found("books")),
     );
     await this.#admin("DELETEALIAS", { name: "shelf" });
-    await this.#site.check("the overseer responds through its queue", async () =>
+    await this.#deployment.check("the overseer responds through its queue", async () =>
       assert.match((await this.#admin("OVERSEERSTATUS")).leader, /_solr$/),
     );
     await this.#admin("CLUSTERPROP", { name: "maxCoresPerNode", val: 50 });
-    await this.#site.soon("a property of the cluster reaches the other node", async () => {
+    await this.#deployment.eventually("a property of the cluster reaches the other node", async () => {
       const { cluster } = await this.#admin("CLUSTERSTATUS", {}, { port: this.#ports[1] });
       assert.equal(cluster.properties.maxCoresPerNode, "50");
     });
     await this.#admin("SPLITSHARD", { collection: "books", shard: "shard1" });
-    await this.#site.soon("a shard is split", () => this.isWhole());
+    await this.#deployment.eventually("a shard is split", () => this.assertHealthy());
   }
 
   async failover(work) {
-    const overseer = async () => /:(\d+)_solr/.exec((await this.#site.keepers.json("/overseer_elect/leader")).id)[1];
+    const overseer = async () =>
+      /:(\d+)_solr/.exec((await this.#deployment.zookeeper.json("/overseer_elect/leader")).id)[1];
     const port = await overseer();
-    await this.#site.kill(`node${port}`);
-    await this.#site.soon("the overseer is killed: the other takes over", async () =>
+    await this.#deployment.kill(`node${port}`);
+    await this.#deployment.eventually("the overseer is killed: the other takes over", async () =>
       assert.notEqual(await overseer(), port),
     );
     await work();
@@ -157,12 +158,12 @@ class Cloud {
   }
 
   async end() {
-    const site = this.#site;
+    const deployment = this.#deployment;
     await this.#admin("DELETE", { name: "books" });
-    await site.soon("a deleted collection is removed from ZooKeeper", async () =>
-      assert.deepEqual(await site.keepers.children("/collections"), []),
+    await deployment.eventually("a deleted collection is removed from ZooKeeper", async () =>
+      assert.deepEqual(await deployment.zookeeper.children("/collections"), []),
     );
-    await site.stop(...this.#ports.map((port) => `node${port}`));
-    await site.soon("nodes stop, and none is live", () => this.#live(0));
+    await deployment.stop(...this.#ports.map((port) => `node${port}`));
+    await deployment.eventually("nodes stop, and none is live", () => this.#live(0));
   }
 }

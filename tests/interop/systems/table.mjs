@@ -4,28 +4,28 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { replaceBetweenMarks } from "../../../benchmarks/dist/comparison/index.js";
 import { interopDir, repoDir } from "../lib/paths.mjs";
-import { acts } from "./scenarios.mjs";
+import { scenarios } from "./scenarios.mjs";
 import { columns, setups } from "./setups.mjs";
 
 /** @typedef {Record<string, {passed: number, failure?: string, date: string}>} Results by `keyOf` */
 
 /** The key includes the system's version, so that results for an old version are not shown for a new one. */
-export const keyOf = ({ name, version }, act, column) => `${name} ${version} ${act} ${column}`;
+export const keyOf = ({ name, version }, scenario, column) => `${name} ${version} ${scenario} ${column}`;
 
 /** @param {Results} results */
 export function tableOf(systems, results) {
-  const cell = (system, act, column) => {
-    if (!setups.some(({ plays }) => plays[act] === column)) return "-";
-    const result = results[keyOf(system, act, column)];
+  const cell = (system, scenario, column) => {
+    if (!setups.some(({ runs }) => runs[scenario] === column)) return "-";
+    const result = results[keyOf(system, scenario, column)];
     if (result === undefined) return "not run";
     return `${result.failure === undefined ? "passed" : "FAILED after"} ${result.passed}`;
   };
   const head = ["system", "version", "scenario", ...Object.values(columns)];
   const rows = systems.flatMap((system) =>
-    Object.entries(acts).map(([act, { about }], index) => [
+    Object.entries(scenarios).map(([scenario, { about }], index) => [
       ...(index === 0 ? [system.title, system.version] : ["", ""]),
       about(system),
-      ...Object.keys(columns).map((column) => cell(system, act, column)),
+      ...Object.keys(columns).map((column) => cell(system, scenario, column)),
     ]),
   );
   const widths = head.map((_, at) => Math.max(...[head, ...rows].map((row) => row[at].length)));

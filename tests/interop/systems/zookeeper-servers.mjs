@@ -5,10 +5,10 @@ import { startEnsemble } from "../lib/ensemble.mjs";
 import { freePort, sleep, until } from "../lib/net.mjs";
 import { LOGIN, serverSettings } from "./security.mjs";
 
-const PATIENCE = { timeoutMs: 120_000, everyMs: 300 };
+const WAIT_OPTIONS = { timeoutMs: 120_000, everyMs: 300 };
 
 /** The one or three ZooKeeper servers that a system uses, with operations to crash, migrate and reconfigure them. */
-export class Keepers {
+export class ZooKeeperServers {
   #ensemble;
   /** The members that are expected to be running. */
   #members;
@@ -16,7 +16,7 @@ export class Keepers {
 
   /** @param {{kind: "apache" | "vivarium", servers: number, dir: string, security?: import("./security.mjs").Security}} options */
   static async create({ kind, servers, dir, security }) {
-    const keepers = new Keepers();
+    const zookeeper = new ZooKeeperServers();
     const canChange = servers > 1 && security === undefined;
     const secure = serverSettings(security, dir);
     const ensemble = await startEnsemble({
@@ -28,16 +28,16 @@ export class Keepers {
       config: { tickTime: 1000, maxClientCnxns: 0, reconfigEnabled: canChange, ...secure.config },
       properties: { ...superProperties, ...secure.properties },
     });
-    keepers.#ensemble = ensemble;
-    keepers.#members = ensemble.members.slice(0, servers);
-    keepers.#security = security;
+    zookeeper.#ensemble = ensemble;
+    zookeeper.#members = ensemble.members.slice(0, servers);
+    zookeeper.#security = security;
     for (const member of ensemble.members) {
       // A reconfig needs the client address in each server's line.
-      const lines = [...keepers.#members, member].map((each) => ensemble.lineOf(each).split("="));
+      const lines = [...zookeeper.#members, member].map((each) => ensemble.lineOf(each).split("="));
       if (canChange) member.config = Object.fromEntries(lines);
       if (security?.tls) member.config = { secureClientPort: await freePort() };
     }
-    return keepers;
+    return zookeeper;
   }
 
   start() {
@@ -47,7 +47,7 @@ export class Keepers {
   async #start(members, options) {
     for (const member of members) await member.start({ wait: false, ...options });
     const allServe = async () => (await Promise.all(this.#ensemble.running.map((one) => one.mode()))).every(Boolean);
-    await until("all servers to serve", allServe, PATIENCE);
+    await until("all servers to serve", allServe, WAIT_OPTIONS);
     this.assertAlive();
   }
 
@@ -66,7 +66,7 @@ export class Keepers {
   }
 
   /** Calls `use` with a synced superuser session. */
-  async look(use) {
+  async withSession(use) {
     const hosts = this.#members.map(({ port }) => `127.0.0.1:${port}`).join();
     const login = this.#security?.sasl ? { sasl: { ...LOGIN, mechanism: "DIGEST-MD5" } } : {};
     const zk = await connect(hosts, { auth: [{ scheme: "digest", auth: superUser }], ...login });
@@ -79,12 +79,12 @@ export class Keepers {
   }
 
   children(path) {
-    return this.look(async (zk) => (await zk.getChildren(path)).children.sort());
+    return this.withSession(async (zk) => (await zk.getChildren(path)).children.sort());
   }
 
   /** Returns the owner session of each ephemeral child, by name. */
   owners(path) {
-    return this.look(async (zk) => {
+    return this.withSession(async (zk) => {
       const { children } = await zk.getChildren(path);
       const ownerOf = async (name) => [name, (await zk.exists(`${path}/${name}`))?.ephemeralOwner];
       return Object.fromEntries((await Promise.all(children.map(ownerOf))).filter(([, owner]) => owner));
@@ -92,11 +92,11 @@ export class Keepers {
   }
 
   json(path) {
-    return this.look(async (zk) => JSON.parse((await zk.getData(path)).data));
+    return this.withSession(async (zk) => JSON.parse((await zk.getData(path)).data));
   }
 
   async #leader() {
-    return this.#members.length === 1 ? this.#members[0] : this.#ensemble.leader(PATIENCE);
+    return this.#members.length === 1 ? this.#members[0] : this.#ensemble.leader(WAIT_OPTIONS);
   }
 
   /** Kills the leader, or the only server, and restarts it after `downMs`. */
@@ -108,12 +108,12 @@ export class Keepers {
   }
 
   /** Restarts each server as `kind` on the same data directory, the leader last. */
-  async become(kind) {
+  async migrateTo(kind) {
     const leader = await this.#leader();
     for (const member of [...this.#members.filter((one) => one !== leader), leader]) {
       await member.stop();
       await this.#start([member], { kind });
-      assert.equal(/vivarium/.test(await member.word("srvr")), kind === "vivarium");
+      assert.equal(/vivarium/.test(await member.fourLetterWord("srvr")), kind === "vivarium");
     }
   }
 
@@ -131,14 +131,18 @@ export class Keepers {
   }
 
   async #change(change, members) {
-    await this.look((zk) => zk.reconfig(change)).catch((error) => {
+    await this.withSession((zk) => zk.reconfig(change)).catch((error) => {
       // If the leader changes, the response may be lost with the connection.
       if (error.name !== "ConnectionLossError") throw error;
     });
     this.#members = members;
     const expected = members.map(({ sid }) => `server.${sid}`).join();
     const listed = async (zk) => String((await zk.getData("/zookeeper/config")).data).match(/^server\.\d+/gm);
-    await until(`the members ${expected}`, async () => (await this.look(listed)).sort().join() === expected, PATIENCE);
+    await until(
+      `the members ${expected}`,
+      async () => (await this.withSession(listed)).sort().join() === expected,
+      WAIT_OPTIONS,
+    );
   }
 
   kill() {

@@ -6,10 +6,10 @@ import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { connect as connectClient } from "../../../packages/client/dist/index.js";
-import { Trial } from "../ensembles/scenario.mjs";
+import { EnsembleScenario } from "../ensembles/scenario.mjs";
 import { freePort, sleep, until } from "../lib/net.mjs";
 import { temporaryDir } from "../lib/suite.mjs";
-import { Authority } from "./certificate-authority.mjs";
+import { CertificateAuthority } from "./certificate-authority.mjs";
 import { probe } from "./openssl-probes.mjs";
 import { NETTY } from "./stores.mjs";
 
@@ -42,65 +42,65 @@ async function startWriter(port, { own, authority }) {
   const zk = await connectClient(`127.0.0.1:${port}`, { tls: { caFile: authority, certFile: own, keyFile: own } });
   const path = `/over-tls-${port}`;
   await zk.create(path);
-  let isOver = false;
+  let isStopped = false;
   const writing = async () => {
-    for (let version = 0; !isOver; version++) await sleep(20).then(() => zk.setData(path, "", { version }));
+    for (let version = 0; !isStopped; version++) await sleep(20).then(() => zk.setData(path, "", { version }));
     await zk.delete(path);
   };
   const outcome = Promise.allSettled([writing().finally(() => zk.close())]);
   return async () => {
-    isOver = true;
+    isStopped = true;
     const [{ reason }] = await outcome;
     if (reason !== undefined) throw reason;
   };
 }
 
-async function renew(trial, { keys, trusted, old, renewed, securePorts }) {
-  const { ensemble } = trial;
+async function rotate(scenario, { keys, trusted, old, renewed, securePorts }) {
+  const { ensemble } = scenario;
   const [before, after] = [await old.issue("client"), await renewed.issue("client")];
   const electionPorts = Object.values(ensemble.serverLines()).map((line) => Number(line.split(":")[2]));
-  const everywhere = async (what, ports, isSo) => {
-    for (const port of ports) await until(`${what} at port ${port}`, () => isSo(port), { everyMs: 300 });
+  const waitOnAllPorts = async (what, ports, condition) => {
+    for (const port of ports) await until(`${what} at port ${port}`, () => condition(port), { everyMs: 300 });
   };
-  const clientsAre = (expected, certificate) =>
-    everywhere(
+  const expectOutcome = (expected, certificate) =>
+    waitOnAllPorts(
       `a client to be ${expected}`,
       securePorts,
       async (port) => (await probe(port, { certificate })) === expected,
     );
   const epoch = async () => Number((await (await ensemble.leader()).zxid()) >> 32n);
   const firstEpoch = await epoch();
-  await clientsAre("served", before);
+  await expectOutcome("served", before);
   const writers = await Promise.all(
     securePorts.map((port) => startWriter(port, { own: before, authority: old.certificate })),
   );
 
-  await trial.step("the new CA is not trusted yet", () => clientsAre("refused", after));
-  await trial.step("both CAs are trusted", async () => {
+  await scenario.step("the new CA is not trusted yet", () => expectOutcome("refused", after));
+  await scenario.step("both CAs are trusted", async () => {
     replace(trusted, old.certificate, renewed.certificate);
-    await clientsAre("served", after);
-    await clientsAre("served", before);
+    await expectOutcome("served", after);
+    await expectOutcome("served", before);
   });
-  await trial.step("the client and election ports present the new certificates", async () => {
+  await scenario.step("the client and election ports present the new certificates", async () => {
     replace(keys, await renewed.issue("server"));
     const ports = [...securePorts, ...electionPorts];
-    await everywhere("the new certificate", ports, async (port) => (await issuerAt(port, after)) === "renewed");
+    await waitOnAllPorts("the new certificate", ports, async (port) => (await issuerAt(port, after)) === "renewed");
   });
-  await trial.step("the old CA is no longer trusted", async () => {
+  await scenario.step("the old CA is no longer trusted", async () => {
     replace(trusted, renewed.certificate);
-    await clientsAre("refused", before);
+    await expectOutcome("refused", before);
   });
-  await trial.step("existing TLS connections were not interrupted", async () => {
+  await scenario.step("existing TLS connections were not interrupted", async () => {
     await Promise.all(writers.map((stop) => stop()));
   });
-  await trial.step("no election took place", async () => assert.deepEqual(await epoch(), firstEpoch));
-  await trial.step("servers reconnect with the new certificates", async () => {
-    await trial.killAndRestart(await trial.follower("vivarium"));
-    await trial.killAndRestart(await ensemble.leader());
+  await scenario.step("no election took place", async () => assert.deepEqual(await epoch(), firstEpoch));
+  await scenario.step("servers reconnect with the new certificates", async () => {
+    await scenario.killAndRestart(await scenario.follower("vivarium"));
+    await scenario.killAndRestart(await ensemble.leader());
   });
 }
 
-export const renewing = {
+export const caRotation = {
   title: "the CA of a mixed ensemble is rotated under load",
   async run(options) {
     const dir = temporaryDir(options.t);
@@ -117,13 +117,16 @@ export const renewing = {
       "ssl.quorum.trustStore.location": trusted,
     };
     const configOf = ({ sid }) => ({ secureClientPort: securePorts[sid - 1] });
-    const trial = new Trial({ kinds, config, configOf, ...options });
-    return trial.run(async () => {
-      const [old, renewed] = [await Authority.found(dir, "old"), await Authority.found(dir, "renewed")];
+    const scenario = new EnsembleScenario({ kinds, config, configOf, ...options });
+    return scenario.run(async () => {
+      const [old, renewed] = [
+        await CertificateAuthority.create(dir, "old"),
+        await CertificateAuthority.create(dir, "renewed"),
+      ];
       replace(keys, await old.issue("server"));
       replace(trusted, old.certificate);
-      await trial.begin([1, 2, 3], ["vivarium", "kazoo"]);
-      await renew(trial, { keys, trusted, old, renewed, securePorts });
+      await scenario.begin([1, 2, 3], ["vivarium", "kazoo"]);
+      await rotate(scenario, { keys, trusted, old, renewed, securePorts });
     });
   },
 };

@@ -23,12 +23,12 @@ policy=any
 commonName=supplied
 `;
 
-export class Authority {
+export class CertificateAuthority {
   #dir;
 
   /** Creates a CA with the subject `CN=name` in the directory `parent/name`. */
-  static async found(parent, name) {
-    const authority = new Authority();
+  static async create(parent, name) {
+    const authority = new CertificateAuthority();
     authority.#dir = join(parent, name);
     mkdirSync(authority.#dir);
     writeFileSync(join(authority.#dir, "ca.cnf"), SETTINGS);
@@ -68,12 +68,12 @@ export class Authority {
   async startResponder() {
     const server = createServer(async (request, response) => {
       // Java sends short requests in the URL of a GET.
-      const inAddress = () => Buffer.from(decodeURIComponent(request.url.slice(1)), "base64");
-      const question = request.method === "GET" ? inAddress() : Buffer.concat(await request.toArray());
+      const fromUrl = () => Buffer.from(decodeURIComponent(request.url.slice(1)), "base64");
+      const ocspRequest = request.method === "GET" ? fromUrl() : Buffer.concat(await request.toArray());
       const file = join(mkdtempSync(join(this.#dir, "ocsp-")), "message");
-      writeFileSync(file, question);
-      const answering = "ocsp -index index -CA ca.pem -rsigner ca.pem -rkey ca.key -ndays 1";
-      await this.#openssl(answering, "-reqin", file, "-respout", file);
+      writeFileSync(file, ocspRequest);
+      const respondCommand = "ocsp -index index -CA ca.pem -rsigner ca.pem -rkey ca.key -ndays 1";
+      await this.#openssl(respondCommand, "-reqin", file, "-respout", file);
       response.setHeader("content-type", "application/ocsp-response").end(readFileSync(file));
     });
     await once(server.listen(0, "127.0.0.1"), "listening");

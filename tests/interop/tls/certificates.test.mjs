@@ -3,14 +3,14 @@
 import { test } from "node:test";
 import { prepareLoad } from "../ensembles/load.mjs";
 import { against, long, servers, verbose } from "../lib/suite.mjs";
-import { renewing } from "./ca-rotation.mjs";
-import { probing } from "./openssl-probes.mjs";
+import { caRotation } from "./ca-rotation.mjs";
+import { runProbes } from "./openssl-probes.mjs";
 
-for (const kind of against) test(`openssl s_client and OCSP against ${kind}`, (t) => probing(t, servers[kind]));
+for (const kind of against) test(`openssl s_client and OCSP against ${kind}`, (t) => runProbes(t, servers[kind]));
 
 if (long && against.includes("vivarium")) {
-  test(renewing.title, async (t) => {
+  test(caRotation.title, async (t) => {
     await prepareLoad();
-    await renewing.run({ t, verbose });
+    await caRotation.run({ t, verbose });
   });
 }

@@ -58,11 +58,11 @@ const kazoo = {
 const c = {
   title: "C client (with OpenSSL)",
   // The C client cannot use TLS without a client certificate.
-  can: (certificate) => certificate !== undefined,
+  supports: (certificate) => certificate !== undefined,
   owner: (target, { pem, keyFile }) => secureC(target, ["tls", testdata("ca.pem"), pem, keyFile]),
 };
 
-const ours = {
+const vivarium = {
   title: "@vivarium/client",
   async owner({ address, path }, certificate) {
     const own = certificate === undefined ? {} : { certFile: certificate.pem, keyFile: certificate.pem };
@@ -82,4 +82,4 @@ const ours = {
   },
 };
 
-export const everybody = [zkCli, c, kazoo, ours];
+export const allClients = [zkCli, c, kazoo, vivarium];

@@ -1,4 +1,4 @@
-"""Makes a node over TLS with kazoo and says whose it is. Arguments: host:port, path, CA file, and certificate and key, or none."""
+"""Creates a node over TLS with kazoo and prints its owner. Arguments: host:port, path, CA file, optional certificate and key."""
 
 import logging
 import sys
@@ -17,7 +17,7 @@ try:
     client.create(path, b"", acl=CREATOR_ALL_ACL)
     print(*(f"{acl.id.scheme}:{acl.id.id}" for acl in client.get_acls(path)[0]))
 except InvalidACLError:
-    print("stranger")
+    print("anonymous")
 except KazooTimeoutError:
     print("refused")
 finally:

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { run } from "../lib/command.mjs";
 import { freePort, until } from "../lib/net.mjs";
 import { temporaryDir } from "../lib/suite.mjs";
-import { Authority } from "./certificate-authority.mjs";
+import { CertificateAuthority } from "./certificate-authority.mjs";
 import { NETTY } from "./stores.mjs";
 
 /** OpenSSL offers weak versions and cipher suites only at security level 0. */
@@ -17,11 +17,11 @@ async function probesOf(authority, responderUrl) {
   const revoked = await authority.issue("revoked", { responderUrl });
   await authority.revoke(revoked);
   const expired = await authority.issue("expired", { responderUrl, isExpired: true });
-  const unheard = await authority.issue("unreachable", { responderUrl: `http://127.0.0.1:${await freePort()}/` });
+  const unreachable = await authority.issue("unreachable", { responderUrl: `http://127.0.0.1:${await freePort()}/` });
   return [
     { title: "TLS 1.3, good by OCSP", certificate: good, flags: ["-tls1_3"], expected: "served" },
     { title: "revoked by OCSP", certificate: revoked, expected: "refused" },
-    { title: "unreachable OCSP responder", certificate: unheard, expected: "refused" },
+    { title: "unreachable OCSP responder", certificate: unreachable, expected: "refused" },
     {
       title: "no OCSP responder in the certificate",
       certificate: await authority.issue("silent"),
@@ -48,9 +48,9 @@ export async function probe(port, { certificate, flags = [] }) {
  * @param {import("node:test").TestContext} t
  * @param start startApache or startVivarium
  */
-export async function probing(t, start) {
+export async function runProbes(t, start) {
   const dir = temporaryDir(t);
-  const authority = await Authority.found(dir, "authority");
+  const authority = await CertificateAuthority.create(dir, "authority");
   const responder = await authority.startResponder();
   let server;
   try {

@@ -1,6 +1,6 @@
 // Tests the procedure in docs/tls.md that enables and disables TLS between servers with rolling restarts under load.
 
-import { Trial } from "../ensembles/scenario.mjs";
+import { EnsembleScenario } from "../ensembles/scenario.mjs";
 import { storeSettings, testdata } from "./stores.mjs";
 
 const rounds = {
@@ -15,18 +15,18 @@ const rounds = {
 /** The stores are configured from the start. They have no effect until TLS is enabled. */
 const stores = storeSettings("ssl.quorum.", { keyStore: testdata("server.p12"), trustStore: testdata("trust.jks") });
 
-export const movingToTls = {
+export const tlsRollout = {
   title: "TLS between servers is enabled and disabled by rolling restarts",
   async run(options) {
     // The highest ID wins an election between up-to-date servers, so this order lets both implementations lead.
-    const trial = new Trial({ kinds: ["vivarium", "vivarium", "apache"], config: stores, ...options });
-    return trial.run(async () => {
-      await trial.begin([1, 2, 3], ["vivarium", "kazoo"]);
+    const scenario = new EnsembleScenario({ kinds: ["vivarium", "vivarium", "apache"], config: stores, ...options });
+    return scenario.run(async () => {
+      await scenario.begin([1, 2, 3], ["vivarium", "kazoo"]);
       for (const [title, config] of Object.entries(rounds)) {
-        await trial.step(title, () => trial.restartAll(config));
+        await scenario.step(title, () => scenario.restartAll(config));
         if (title !== "servers accept only TLS") continue;
         for (const kind of ["apache", "vivarium"]) {
-          await trial.step(`over TLS, led by ${kind}`, () => trial.lead(kind).then(() => trial.moveSession()));
+          await scenario.step(`over TLS, led by ${kind}`, () => scenario.lead(kind).then(() => scenario.moveSession()));
         }
       }
     });

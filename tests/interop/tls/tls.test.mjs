@@ -9,8 +9,8 @@ import { clients } from "../clients.mjs";
 import { prepareLoad } from "../ensembles/load.mjs";
 import { freePort } from "../lib/net.mjs";
 import { against, servers, temporaryDir, verbose } from "../lib/suite.mjs";
-import { everybody } from "./clients.mjs";
-import { movingToTls } from "./rollout.mjs";
+import { allClients } from "./clients.mjs";
+import { tlsRollout } from "./rollout.mjs";
 import { prepareStores, storeSettings, testdata } from "./stores.mjs";
 
 const BOB = "x509:CN=bob,O=Example,DC=org";
@@ -22,10 +22,10 @@ const stores = (format) =>
  * The server configurations, which Apache and Vivarium both accept unchanged, with the expected identity of each
  * client.
  */
-const stages = ({ bob, untrusted }) => [
+const configurations = ({ bob, untrusted }) => [
   {
     format: "jks",
-    visits: [
+    cases: [
       { title: "JKS: a certificate is the identity", certificate: bob, expected: BOB },
       { title: "JKS: a missing client certificate is rejected", certificate: undefined, expected: "refused" },
       { title: "JKS: an untrusted certificate is rejected", certificate: untrusted, expected: "refused" },
@@ -34,7 +34,7 @@ const stages = ({ bob, untrusted }) => [
   {
     format: "p12",
     config: { "ssl.clientAuth": "none", "ssl.enabledProtocols": "TLSv1.2,TLSv1.3" },
-    visits: [{ title: "PKCS12: no client certificate is requested", certificate: undefined, expected: "anonymous" }],
+    cases: [{ title: "PKCS12: no client certificate is requested", certificate: undefined, expected: "anonymous" }],
   },
   {
     format: "p12",
@@ -44,14 +44,14 @@ const stages = ({ bob, untrusted }) => [
       "authProvider.x509": "org.apache.zookeeper.server.auth.X509AuthenticationProvider",
     },
     isUnified: true,
-    visits: [
+    cases: [
       { title: "a unified clientPort accepts TLS", certificate: bob, expected: BOB },
       { title: "a unified clientPort rejects an untrusted certificate", certificate: untrusted, expected: "refused" },
     ],
   },
 ];
 
-async function runStage(t, { format, config, isUnified = false, visits }, name) {
+async function runConfiguration(t, { format, config, isUnified = false, cases }, name) {
   const secureClientPort = await freePort();
   const server = await servers[name]({
     config: { tickTime: 500, ...(isUnified ? {} : { secureClientPort }), ...stores(format), ...config },
@@ -61,12 +61,12 @@ async function runStage(t, { format, config, isUnified = false, visits }, name) 
   try {
     await server.serving();
     const address = `localhost:${isUnified ? server.port : secureClientPort}`;
-    for (const { title, certificate, expected } of visits) {
-      for (const who of everybody) {
-        if (who.can?.(certificate) === false) continue;
+    for (const { title, certificate, expected } of cases) {
+      for (const client of allClients) {
+        if (client.supports?.(certificate) === false) continue;
         const path = `/${Math.random().toString(36).slice(2)}`;
-        await t.test(`${who.title}: ${title}`, async () =>
-          assert.equal(await who.owner({ address, path, format }, certificate), expected),
+        await t.test(`${client.title}: ${title}`, async () =>
+          assert.equal(await client.owner({ address, path, format }, certificate), expected),
         );
       }
     }
@@ -81,13 +81,13 @@ for (const kind of against) {
     await clients.find(({ name }) => name === "kazoo").prepare();
     await prepareSecureC();
     const owners = await prepareStores(temporaryDir(t));
-    for (const stage of stages(owners)) await runStage(t, stage, kind);
+    for (const configuration of configurations(owners)) await runConfiguration(t, configuration, kind);
   });
 }
 
 if (against.includes("vivarium")) {
-  test(movingToTls.title, async (t) => {
+  test(tlsRollout.title, async (t) => {
     await prepareLoad();
-    await movingToTls.run({ t, verbose });
+    await tlsRollout.run({ t, verbose });
   });
 }

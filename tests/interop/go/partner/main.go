@@ -1,4 +1,4 @@
-// Holds a lock of go-zookeeper when it is told to: `take mutex <path>` is answered with `taken`, `give` with `given`.
+// Uses go-zookeeper's lock on command: `take mutex <path>` acquires it and prints `taken`, and `give` releases it and prints `given`.
 package main
 
 import (
@@ -28,9 +28,9 @@ func main() {
 	var lock *zk.Lock
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
-		words := strings.Fields(lines.Text())
-		if words[0] == "take" {
-			lock = zk.NewLock(conn, words[2], zk.WorldACL(zk.PermAll))
+		parts := strings.Fields(lines.Text())
+		if parts[0] == "take" {
+			lock = zk.NewLock(conn, parts[2], zk.WorldACL(zk.PermAll))
 			must(lock.Lock())
 			fmt.Println("taken")
 		} else {

@@ -11,7 +11,7 @@ import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.WatchedEvent;
 import org.apache.zookeeper.Watcher;
 
-/** Prints one line per check, and commands the proxy that stands between client and server. */
+/** Prints one line per check, and controls the proxy between client and server. */
 final class Checks {
     interface Action {
         void run() throws Exception;
@@ -34,7 +34,7 @@ final class Checks {
             return event;
         }
 
-        /** The next event of a znode; events about the connection are passed over. */
+        /** Returns the next znode event, skipping connection events. */
         WatchedEvent nextOfNode() throws Exception {
             for (;;) {
                 WatchedEvent event = next();
@@ -70,7 +70,7 @@ final class Checks {
         }
     }
 
-    /** Prints the summary; the exit code of the program. */
+    /** Prints the summary and returns the program's exit code. */
     int summary() {
         System.out.println("passed " + passed + " of " + all);
         return passed == all ? 0 : 1;

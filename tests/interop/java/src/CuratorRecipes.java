@@ -219,7 +219,7 @@ public final class CuratorRecipes {
             Checks.same("m", Checks.text(b.getData().forPath(ROOT + "/mine")));
             node.close();
         });
-        checks.check("session lost and made anew", () -> {
+        checks.check("new session after expiry", () -> {
             BlockingQueue<ConnectionState> seen = new LinkedBlockingQueue<>();
             CuratorFramework brief =
                     CuratorFrameworkFactory.newClient(address, 1500, 1500, new ExponentialBackoffRetry(100, 20));

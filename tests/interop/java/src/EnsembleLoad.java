@@ -14,8 +14,8 @@ import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.apache.zookeeper.ZooKeeper;
 
 /**
- * The load of Java: Curator writes, the plain client reads and watches. Arguments: servers, root. See ensembles/load.mjs.
- * Where members come and go, Curator's EnsembleTracker says where they are, to both.
+ * The Java load generator: Curator writes, and the plain client reads and watches. Arguments: servers, root path.
+ * Both follow membership changes through Curator's EnsembleTracker. ensembles/load.mjs describes the protocol.
  */
 public final class EnsembleLoad {
     private interface Call<T> {
@@ -37,9 +37,9 @@ public final class EnsembleLoad {
         writer = CuratorFrameworkFactory.newClient(servers, SESSION_TIMEOUT_MS, 15_000, new RetryForever(50));
         writer.getConnectionStateListenable().addListener((client, state) -> {
             if (state == ConnectionState.SUSPENDED) {
-                say("lost");
+                report("lost");
             } else if (state == ConnectionState.LOST && !ended) {
-                say("fail the session of the writer is lost");
+                report("fail the session of the writer is lost");
             }
         });
         writer.start();
@@ -49,13 +49,13 @@ public final class EnsembleLoad {
             if (event.getState() == KeeperState.SyncConnected) {
                 connected.complete(null);
             } else if (event.getState() == KeeperState.Expired) {
-                say("fail the session of the reader is expired");
+                report("fail the session of the reader is expired");
             }
         });
         connected.get(30, TimeUnit.SECONDS);
     }
 
-    private static synchronized void say(String line) {
+    private static synchronized void report(String line) {
         System.out.println(line);
     }
 
@@ -63,17 +63,17 @@ public final class EnsembleLoad {
         try {
             writer.create().creatingParentsIfNeeded().withMode(mode).forPath(path, data.getBytes());
         } catch (KeeperException.NodeExistsException alreadyThere) {
-            // An attempt whose answer was lost has made it.
+            // An earlier attempt succeeded, but its response was lost.
         }
     }
 
-    /** The plain client retries nothing. */
+    /** Retries a call after a connection loss, which the plain client does not do itself. */
     private <T> T retried(Call<T> call) throws Exception {
         for (;;) {
             try {
                 return call.run();
             } catch (KeeperException.ConnectionLossException lost) {
-                say("retry");
+                report("retry");
                 Thread.sleep(50);
             }
         }
@@ -93,7 +93,7 @@ public final class EnsembleLoad {
         return Integer.parseInt(new String(retried(() -> reader.getData(root + "/last", false, null))));
     }
 
-    /** Curator's own list follows by itself. */
+    /** Updates the plain client's server list. Curator updates its own automatically. */
     private void follow() throws Exception {
         String now = writer.getZookeeperClient().getCurrentConnectionString();
         if (!now.equals(servers)) {
@@ -102,7 +102,7 @@ public final class EnsembleLoad {
         }
     }
 
-    /** Completes when the data have changed, whatever happens to the connection meanwhile. */
+    /** Completes when the data changes, even across reconnects. */
     private CompletableFuture<Void> change() throws Exception {
         CompletableFuture<Void> change = new CompletableFuture<>();
         retried(() -> reader.getData(root + "/last", event -> {
@@ -120,29 +120,29 @@ public final class EnsembleLoad {
             create(root + "/n-" + i, String.valueOf(i), CreateMode.PERSISTENT);
         }
         writer.setData().forPath(root + "/last", String.valueOf(i).getBytes());
-        say("ack " + i);
+        report("ack " + i);
         int plain = read();
         if (plain < seen) {
-            say("stale " + plain + " read after " + seen);
+            report("stale " + plain + " read after " + seen);
         }
         retried(this::sync);
         int fresh = read();
         if (fresh < i) {
             String port = reader.toString().replaceFirst("(?s).*remoteserver:[^ ]*:(\\d+) .*", "$1");
-            say("unsynced " + port + " " + fresh + " read after sync when " + i + " was written");
+            report("unsynced " + port + " " + fresh + " read after sync when " + i + " was written");
         }
         change.get(60, TimeUnit.SECONDS);
         return fresh;
     }
 
-    private void obey() {
-        try (BufferedReader orders = new BufferedReader(new InputStreamReader(System.in))) {
-            for (String word = orders.readLine(); word != null; word = orders.readLine()) {
-                if (word.equals("pause")) {
+    private void readCommands() {
+        try (BufferedReader commands = new BufferedReader(new InputStreamReader(System.in))) {
+            for (String command = commands.readLine(); command != null; command = commands.readLine()) {
+                if (command.equals("pause")) {
                     paused = true;
-                } else if (word.equals("resume")) {
+                } else if (command.equals("resume")) {
                     paused = false;
-                } else if (word.equals("end")) {
+                } else if (command.equals("end")) {
                     ended = true;
                 }
             }
@@ -155,14 +155,14 @@ public final class EnsembleLoad {
         create(root + "/last", "0", CreateMode.PERSISTENT);
         create(root + "/alive", "", CreateMode.EPHEMERAL);
         long session = writer.getZookeeperClient().getZooKeeper().getSessionId();
-        say("session " + Long.toHexString(session));
-        Thread orders = new Thread(this::obey);
-        orders.setDaemon(true);
-        orders.start();
+        report("session " + Long.toHexString(session));
+        Thread commands = new Thread(this::readCommands);
+        commands.setDaemon(true);
+        commands.start();
         int seen = 0;
         for (int i = 1; !ended; ) {
             if (paused) {
-                say("paused " + (i - 1));
+                report("paused " + (i - 1));
                 while (paused && !ended) {
                     Thread.sleep(20);
                 }
@@ -172,11 +172,11 @@ public final class EnsembleLoad {
             Thread.sleep(15);
         }
         if (writer.getZookeeperClient().getZooKeeper().getSessionId() != session) {
-            say("fail the writer has got another session");
+            report("fail the writer has got another session");
         }
         writer.close();
         reader.close();
-        say("ended");
+        report("ended");
     }
 
     public static void main(String[] args) throws Exception {
@@ -184,7 +184,7 @@ public final class EnsembleLoad {
             new EnsembleLoad(args[0], args[1]).run();
             System.exit(0);
         } catch (Exception problem) {
-            say("fail " + problem.toString().replace('\n', ' '));
+            report("fail " + problem.toString().replace('\n', ' '));
             System.exit(1);
         }
     }

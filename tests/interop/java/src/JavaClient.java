@@ -367,7 +367,7 @@ public final class JavaClient {
             create(ROOT + "/rw/later", "", CreateMode.PERSISTENT);
             expect(recursive, EventType.NodeCreated, ROOT + "/rw/later");
         });
-        checks.check("missed change is told after reconnect", () -> {
+        checks.check("missed change is notified after reconnect", () -> {
             Checks.Events events = new Checks.Events();
             zk.getData(ROOT + "/c2", events, null);
             ZooKeeper other = new ZooKeeper(System.getProperty("direct"), 8000, event -> { });
@@ -397,7 +397,7 @@ public final class JavaClient {
             ZooKeeper other = new ZooKeeper(address, 8000, events, zk.getSessionId(), new byte[16]);
             events.await(KeeperState.Expired);
             other.close();
-            // Apache's server closes the owner's connection before it looks at the password, and the owner comes back.
+            // Apache closes the owner's connection before it checks the password, so the owner reconnects.
             Checks.until("the session's owner goes on", () -> {
                 try {
                     return zk.exists("/", false) != null;

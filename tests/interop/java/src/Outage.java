@@ -6,7 +6,7 @@ import java.util.concurrent.TimeUnit;
 import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.apache.zookeeper.ZooKeeper;
 
-/** 20 sessions of Apache's client per proxy. Arguments: host:port=timeoutMs ...; see outage/index.mjs. */
+/** Opens 20 sessions of Apache's client per proxy. Arguments: host:port=timeoutMs ...; see outage/outage.test.mjs. */
 public final class Outage {
     private record Session(String timeoutMs, ZooKeeper client, long id) {
         boolean isKept() {
@@ -23,16 +23,16 @@ public final class Outage {
     public static void main(String[] args) throws Exception {
         List<Session> sessions = new ArrayList<>();
         for (String group : args) {
-            String[] words = group.split("=");
+            String[] parts = group.split("=");
             for (int i = 0; i < 20; i++) {
                 CountDownLatch connected = new CountDownLatch(1);
-                ZooKeeper client = new ZooKeeper(words[0], Integer.parseInt(words[1]), event -> {
+                ZooKeeper client = new ZooKeeper(parts[0], Integer.parseInt(parts[1]), event -> {
                     if (event.getState() == KeeperState.SyncConnected) {
                         connected.countDown();
                     }
                 });
                 connected.await(20, TimeUnit.SECONDS);
-                sessions.add(new Session(words[1], client, client.getSessionId()));
+                sessions.add(new Session(parts[1], client, client.getSessionId()));
             }
         }
         System.out.println("ready");

@@ -15,7 +15,7 @@ import org.apache.curator.framework.recipes.shared.SharedCount;
 import org.apache.curator.framework.state.ConnectionState;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 
-/** Values that go from one side to the other: what is put into Curator's queues and counters, and what is found there. */
+/** Writes values to and reads values from Curator's queues and counters, for RecipePartner. */
 final class PartnerValues {
     private static final QueueSerializer<String> TEXT = new QueueSerializer<>() {
         @Override
@@ -88,7 +88,7 @@ final class PartnerValues {
         }));
         queue.start();
         String value = found.poll(10, TimeUnit.SECONDS);
-        // It deletes the entry after the value was consumed.
+        // Curator deletes the entry only after the value has been consumed.
         while (curator.checkExists().forPath(path).getNumChildren() > 0) Thread.sleep(20);
         queue.close();
         return value;

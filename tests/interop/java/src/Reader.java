@@ -3,7 +3,7 @@ import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.apache.zookeeper.ZooKeeper;
 
-/** One reader of Apache's client. Argument: the servers; see readers/index.mjs. */
+/** A read-only client using Apache's library. Argument: the connect string; see read-only/read-only.test.mjs. */
 public final class Reader {
     public static void main(String[] args) throws Exception {
         CountDownLatch connected = new CountDownLatch(1);
@@ -21,7 +21,7 @@ public final class Reader {
             } catch (KeeperException.NotReadOnlyException expected) {
                 System.out.println("refused");
             } catch (KeeperException onItsWay) {
-                // To another server.
+                // The client is moving to another server.
             }
             Thread.sleep(100);
         }

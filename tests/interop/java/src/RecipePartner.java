@@ -22,9 +22,9 @@ import org.apache.curator.x.discovery.ServiceDiscoveryBuilder;
 import org.apache.curator.x.discovery.ServiceInstance;
 
 /**
- * Holds what it is told to: `take <recipe> <path>` is answered with `taken` once it is held, `give` with `given`, and
- * `see <recipe> <path>` with `seen` and the names of all who are there. And passes values on: `put <recipe> <path> <value>`
- * is answered with `done`, `get <recipe> <path>` with the value. The recipes are Curator's.
+ * Uses Curator's recipes on command. `take <recipe> <path>` acquires one and prints `taken`, and `give` releases it and
+ * prints `given`. `see <recipe> <path>` prints `seen` and the member names. `put <recipe> <path> <value>` writes to a
+ * queue or counter and prints `done`, and `get <recipe> <path>` prints the value.
  */
 public final class RecipePartner {
     private interface Held {
@@ -147,17 +147,17 @@ public final class RecipePartner {
         Held held = null;
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in));
         for (String line = in.readLine(); line != null; line = in.readLine()) {
-            String[] words = line.split(" ");
-            if (words[0].equals("take")) {
-                held = take(words[1], words[2]);
+            String[] parts = line.split(" ");
+            if (parts[0].equals("take")) {
+                held = take(parts[1], parts[2]);
                 System.out.println("taken");
-            } else if (words[0].equals("see")) {
-                System.out.println("seen " + see(words[1]));
-            } else if (words[0].equals("put")) {
-                PartnerValues.put(curator, words[1], words[2], words[3]);
+            } else if (parts[0].equals("see")) {
+                System.out.println("seen " + see(parts[1]));
+            } else if (parts[0].equals("put")) {
+                PartnerValues.put(curator, parts[1], parts[2], parts[3]);
                 System.out.println("done");
-            } else if (words[0].equals("get")) {
-                System.out.println(PartnerValues.get(curator, words[1], words[2]));
+            } else if (parts[0].equals("get")) {
+                System.out.println(PartnerValues.get(curator, parts[1], parts[2]));
             } else {
                 held.give();
                 System.out.println("given");

@@ -23,8 +23,8 @@ import org.apache.curator.retry.RetryNTimes;
 import org.apache.curator.retry.RetryOneTime;
 
 /**
- * Curator's recipes at one task of `npm run bench -- --only recipes`, as benchmarks/drivers/recipes-worker.mjs does it with ours:
- * `RecipeSpeed HOST:PORT TASK SECONDS CROWD BATCH` prints its figures as JSON.
+ * Runs one task of `npm run bench -- --only recipes` with Curator, as benchmarks/drivers/recipes-worker.mjs does with Vivarium.
+ * `RecipeSpeed HOST:PORT TASK SECONDS WAITERS BATCH` prints the results as JSON.
  */
 public final class RecipeSpeed {
     private static final double WARM_UP_SECONDS = 3;
@@ -46,7 +46,7 @@ public final class RecipeSpeed {
         return curator;
     }
 
-    /** How many operations a second the median step is worth, one after the other. */
+    /** Repeats a step sequentially, and returns operations per second based on its median duration. */
     private static double perSecond(double seconds, int operations, Callable<?> step) throws Exception {
         List<Long> took = new ArrayList<>();
         long end = System.nanoTime() + (long) (seconds * 1e9);
@@ -69,7 +69,7 @@ public final class RecipeSpeed {
         };
     }
 
-    /** Each waiter is a thread with a session of its own; a step is over when all have had the lock. */
+    /** Each waiter is a thread with its own session. A step ends when all of them have held the lock. */
     private Callable<?> passLock() throws InterruptedException {
         ExecutorService threads = Executors.newFixedThreadPool(crowd);
         List<Callable<Void>> waiters = new ArrayList<>();
@@ -89,7 +89,7 @@ public final class RecipeSpeed {
         return () -> threads.invokeAll(Collections.nCopies(atOnce, increment));
     }
 
-    /** With `lockPath`: without it an item is lost with its consumer. */
+    /** Uses `lockPath`, because otherwise an item is lost if its consumer crashes. */
     private Callable<?> queue() throws Exception {
         Semaphore done = new Semaphore(0);
         QueueConsumer<String> consumer = new QueueConsumer<>() {
@@ -134,7 +134,7 @@ public final class RecipeSpeed {
         return Runtime.getRuntime().totalMemory() - Runtime.getRuntime().freeMemory();
     }
 
-    /** Until all nodes below the path are there, in a process that has done nothing before. */
+    /** Measures how long a fresh process takes to load all nodes below the path. */
     private String cache(String path) throws Exception {
         OperatingSystemMXBean system = (OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();
         CuratorFramework curator = connect();

@@ -4,7 +4,7 @@ import org.apache.bookkeeper.client.*;
 import org.apache.bookkeeper.client.BookKeeper.DigestType;
 import org.apache.bookkeeper.conf.*;
 
-/** The BookKeeper client of bookkeeper.mjs: SETTINGS_FILE. */
+/** The BookKeeper client for bookkeeper.mjs. Argument: SETTINGS_FILE. */
 public class Ledgers {
   static final byte[] KEY = "key".getBytes();
 
@@ -15,7 +15,7 @@ public class Ledgers {
   public static void main(String[] args) throws Exception {
     Ledgers ledgers = new Ledgers();
     ledgers.settings.loadConf(new File(args[0]).toURI().toURL());
-    Orders.serve(ledgers);
+    CommandLoop.serve(ledgers);
   }
 
   boolean found() throws Exception {
@@ -42,7 +42,7 @@ public class Ledgers {
     open.close();
   }
 
-  /** How many entries are as they were written. A writer who still has the ledger is fenced off. */
+  /** Counts the intact entries. Opening the ledger fences off any remaining writer. */
   long read(int id) throws Exception {
     try (LedgerHandle ledger = client.openLedger(id, DigestType.CRC32C, KEY)) {
       return Collections.list(ledger.readEntries(0, ledger.getLastAddConfirmed())).stream()

@@ -4,7 +4,7 @@ import org.apache.pulsar.metadata.api.coordination.*;
 import org.apache.pulsar.metadata.coordination.impl.CoordinationServiceImpl;
 import org.apache.pulsar.metadata.impl.ZKMetadataStore;
 
-/** What a Pulsar broker does with its metadata store, for pulsar.mjs: ZOOKEEPER SESSION_MS NAME. */
+/** Uses the metadata store as a Pulsar broker does, for pulsar.mjs. Arguments: ZOOKEEPER SESSION_MS NAME. */
 public class Metadata {
   final String name;
   final ZKMetadataStore store;
@@ -14,7 +14,7 @@ public class Metadata {
   final LeaderElection<String> election;
 
   public static void main(String[] args) throws Exception {
-    Orders.serve(new Metadata(args[0], Integer.parseInt(args[1]), args[2]));
+    CommandLoop.serve(new Metadata(args[0], Integer.parseInt(args[1]), args[2]));
   }
 
   Metadata(String hosts, int sessionMs, String name) throws Exception {

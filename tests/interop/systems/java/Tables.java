@@ -8,10 +8,10 @@ public class Tables {
   static final byte[] COLUMN = Bytes.toBytes("c");
 
   public static void main(String[] args) throws Exception {
-    Orders.serve(new Tables());
+    CommandLoop.serve(new Tables());
   }
 
-  /** Each order has a connection of its own, which has to find the master and the regions through ZooKeeper. */
+  /** Each command opens a new connection, which must find the master and the regions through ZooKeeper. */
   private Connection connect() throws Exception {
     return ConnectionFactory.createConnection(HBaseConfiguration.create());
   }
@@ -24,7 +24,7 @@ public class Tables {
     }
   }
 
-  /** With four regions. */
+  /** Creates a table with four regions. */
   void create(String name) throws Exception {
     try (Connection hbase = connect()) {
       var table = TableDescriptorBuilder.newBuilder(TableName.valueOf(name)).setColumnFamily(ColumnFamilyDescriptorBuilder.of(COLUMN));
@@ -43,7 +43,7 @@ public class Tables {
     }
   }
 
-  /** How many rows are as they were put. */
+  /** Counts the intact rows. */
   int scan(String name) throws Exception {
     try (Connection hbase = connect(); ResultScanner rows = hbase.getTable(TableName.valueOf(name)).getScanner(COLUMN)) {
       int count = 0;

@@ -11,7 +11,7 @@ import org.apache.kafka.common.quota.*;
 import org.apache.kafka.common.resource.*;
 import org.apache.kafka.common.serialization.*;
 
-/** The Kafka client of kafka.mjs: BROKERS BROKERS_WITH_LOGIN ZOOKEEPER. */
+/** The Kafka client for kafka.mjs. Arguments: BROKERS SASL_BROKERS ZOOKEEPER. */
 public class Topics {
   static final String TOPIC = "events";
   static final AclBinding ALICE = new AclBinding(
@@ -22,7 +22,7 @@ public class Topics {
   final Admin admin;
 
   public static void main(String[] args) throws Exception {
-    Orders.serve(new Topics(args[0], args[1], args[2]));
+    CommandLoop.serve(new Topics(args[0], args[1], args[2]));
   }
 
   Topics(String brokers, String brokersWithLogin, String zookeeper) {
@@ -48,7 +48,7 @@ public class Topics {
     return admin.describeTopics(List.of(TOPIC)).allTopicNames().get().get(TOPIC).partitions();
   }
 
-  /** How many partitions have both replicas in sync. */
+  /** Counts the partitions that have both replicas in sync. */
   long inSync() throws Exception {
     return partitions().stream().filter(p -> p.isr().size() == 2).count();
   }
@@ -58,9 +58,9 @@ public class Topics {
     admin.alterPartitionReassignments(Map.of(new TopicPartition(TOPIC, 0), Optional.of(target))).all().get();
   }
 
-  /** How many partitions are led by their first replica afterwards. */
+  /** Elects the preferred leaders, and counts the partitions that are then led by their first replica. */
   long electPreferred() throws Exception {
-    // A client that remembers the old controller goes on asking that one, for minutes.
+    // Use a new client, because one that knows the old controller keeps contacting it for minutes.
     try (Admin fresh = Admin.create(Map.of("bootstrap.servers", brokers))) {
       fresh.electLeaders(ElectionType.PREFERRED, null).all().get();
     }
@@ -85,7 +85,7 @@ public class Topics {
     admin.incrementalAlterConfigs(Map.of(of, List.of(change))).all().get();
   }
 
-  /** By Kafka's own tool, which writes straight to ZooKeeper. */
+  /** Uses Kafka's own tool, which writes directly to ZooKeeper. */
   void configureDirectly(String type, String name, String setting) {
     kafka.admin.ConfigCommand.main(new String[] {"--zookeeper", zookeeper, "--alter", "--entity-type", type, "--entity-name", name, "--add-config", setting});
   }
@@ -122,7 +122,7 @@ public class Topics {
     }
   }
 
-  /** How many different numbers a new group reads, when it waits a while for as many as expected. */
+  /** Counts the distinct numbers that a new consumer group reads, until it has the expected count or times out. */
   int consume(int expected) {
     Map<String, Object> settings = Map.of("bootstrap.servers", brokers, "group.id", UUID.randomUUID().toString(), "auto.offset.reset", "earliest");
     Set<Integer> seen = new HashSet<>();
