@@ -51,11 +51,11 @@ test("backups move from Apache to Vivarium and back", async (t) => {
 
   const apache = await withServer(startApache, pathOf("apache"), {}, async (server) => {
     await writeAll(server, { root: "/first" });
-    await vivarium(/A new backup/, "backup", pathOf("apache"), "--to", pathOf("of-apache"));
+    await vivarium(/New full backup/, "backup", pathOf("apache"), "--to", pathOf("of-apache"));
     await writeAll(server, { root: "/second", withDeletions: false });
-    await vivarium(/Continued/, "backup", pathOf("apache"), "--to", pathOf("of-apache"));
+    await vivarium(/Incremental backup/, "backup", pathOf("apache"), "--to", pathOf("of-apache"));
   });
-  await vivarium(/: whole/, "backup", "verify", pathOf("of-apache"));
+  await vivarium(/: intact/, "backup", "verify", pathOf("of-apache"));
   await vivarium(/Restored/, "restore", pathOf("of-apache"), "--to", pathOf("ours"));
 
   const adminPort = await freePort();
@@ -64,14 +64,14 @@ test("backups move from Apache to Vivarium and back", async (t) => {
   const fromAdmin = ["backup", `http://127.0.0.1:${adminPort}`, "--auth-file", pathOf("super.txt")];
   const restored = await withServer(startVivarium, pathOf("ours"), admin, async (server) => {
     await writeAll(server, { root: "/third", withDeletions: false });
-    await vivarium(/A new backup/, ...fromAdmin, "--to", pathOf("of-ours"));
+    await vivarium(/New full backup/, ...fromAdmin, "--to", pathOf("of-ours"));
   });
   await check("Apache's tree is restored into Vivarium", compareTrees(apache.after, restored.before));
   await vivarium(/Restored/, "restore", pathOf("of-ours"), "--to", pathOf("back"));
   // Apache's admin server provides only a snapshot, so this backup cannot be incremental.
   const back = await withServer(startApache, pathOf("back"), admin, () =>
-    vivarium(/A new backup/, ...fromAdmin, "--to", pathOf("by-admin")),
+    vivarium(/New full backup/, ...fromAdmin, "--to", pathOf("by-admin")),
   );
-  await vivarium(/: whole/, "backup", "verify", pathOf("by-admin"));
+  await vivarium(/: intact/, "backup", "verify", pathOf("by-admin"));
   await check("Vivarium's tree is restored into Apache", compareTrees(restored.after, back.before));
 });

@@ -83,7 +83,7 @@ export async function migrate(t) {
     const [first] = await inOrder();
     await stepUnderLoad("a migration is rolled back if Vivarium fails to start", async () => {
       const { code, output } = await command(first, "--vivarium", "false {}");
-      if (code !== 1 || !output.includes("The server runs as before"))
+      if (code !== 1 || !output.includes("The old server is running"))
         throw new Error(`exited with ${code}: ${output}`);
       if ((await versionAt(first)).includes("vivarium")) throw new Error("expected Apache to be running");
     });
