@@ -1,4 +1,7 @@
-/** Whatever step an ACL forbids, a recipe says which and what to do, asks no more, and leaves nothing that it may delete. */
+/**
+ * Checks every recipe against every missing permission. A denied recipe must report an actionable error, stop sending
+ * requests, and delete the nodes that it is allowed to delete.
+ */
 import assert from "node:assert/strict";
 import { json, text, worldAcl, type ZooKeeper } from "@vivarium/client";
 import * as recipes from "./index.ts";
@@ -21,7 +24,7 @@ async function useQueue(queue: Pick<recipes.Queue<string>, "take">, put: Promise
   await item.done().finally(() => item.release());
 }
 
-/** Runs until it has once done something. */
+/** Runs a long-running recipe until it invokes its callback for the first time. */
 async function once(run: (tell: () => void, options: { signal: AbortSignal }) => Promise<void>): Promise<void> {
   const controller = new AbortController();
   await run(() => controller.abort(), controller);
@@ -104,7 +107,7 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
 };
 
 const PERMISSIONS = { CREATE: "rwda", DELETE: "rwca", READ: "wcda", WRITE: "rcda" };
-/** What a recipe may ask until it gives up; a loop without a pause would ask thousands. */
+/** Upper bound on the requests before a recipe fails. A retry loop without a delay would send thousands. */
 const MOST_REQUESTS = 60;
 
 for (const [name, use] of Object.entries(uses)) {
@@ -124,7 +127,7 @@ for (const [name, use] of Object.entries(uses)) {
         const requests = user.counters.requests - before;
         assert.ok(requests <= MOST_REQUESTS, `${requests} requests`);
         if (error !== null) assert.match(`${error}`, /^NoAuthError: .* in the ACL of \/guarded\/it; prove by addAuth/);
-        // Only what nobody may delete stays, until its session ends; and that is told.
+        // Nodes may remain only if DELETE is denied, and then the recipe must have reported an error.
         if (missing !== "DELETE" || error === null) assert.deepEqual(leftIn(server), []);
         await user.close();
       },

@@ -1,4 +1,4 @@
-/** The code on the pages of docs/recipes runs as it stands there, one page after the other, each on a server of its own. */
+/** Runs the code examples in docs/recipes unchanged, with a separate server for each page. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -24,7 +24,7 @@ for (const page of pages) {
       for (const code of examples) {
         const body = code.replaceAll(/^import .*$/gm, "");
         const names = { ...client, ...recipes, connect, zk: await server.connect() };
-        // A name that the example declares itself is not given to it.
+        // Do not inject names that the example declares itself.
         const given = Object.keys(names).filter((name) => !new RegExp(`^const ${name}\\b`, "m").test(body));
         await new AsyncFunction(`{ ${given.join(", ")} }`, body)(names);
       }
@@ -34,7 +34,7 @@ for (const page of pages) {
   });
 }
 
-test("the table beside others: a yes of ours links to a test that exists", () => {
+test("every supported feature in the comparison table links to an existing test", () => {
   const rows = readFileSync(new URL("recipes.md", docs), "utf8")
     .split("\n")
     .filter((line) => line.includes(" | yes"));

@@ -1,6 +1,6 @@
 /**
- * What programs use ZooKeeper for, safe by construction. One folder a subject, one file a recipe; README.md says how they are
- * built and how a new one is added.
+ * Distributed coordination recipes for ZooKeeper: locks, leader election, barriers, queues, counters, caches and
+ * service discovery. README.md describes the layout and how to add a recipe.
  */
 
 export type { WaitOptions } from "@vivarium/client";

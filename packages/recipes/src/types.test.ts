@@ -1,4 +1,7 @@
-/** What must compile and what must not: the compiler is the test, and this only runs to be counted. */
+/**
+ * Compile-time tests of the public types. The compiler performs the checks; the test at the end only adds them to the
+ * count.
+ */
 import { test } from "node:test";
 import type { Stat } from "@vivarium/client";
 import type { Handle, LeaderLatch, MultiLock, Mutex } from "./index.ts";
@@ -9,15 +12,15 @@ export async function wrongUsesDoNotCompile(mutex: Mutex, all: MultiLock, latch:
   const [created, stat] = await lock.guard((tx) => tx.create("/a", "1").setData("/b", "2"));
   const path: string = created.path;
   const changed: Stat = stat;
-  // @ts-expect-error the check in front is not among the results
+  // @ts-expect-error the lock check is not among the results
   await lock.guard((tx) => tx.setData("/b", path)).then(([, second]) => second);
-  // @ts-expect-error it may be held by somebody else
+  // @ts-expect-error tryAcquire may return null
   await (await mutex.tryAcquire()).release();
-  // @ts-expect-error a handle comes from a recipe that has taken its turn
+  // @ts-expect-error only a recipe can create a handle
   const forged: Handle = { path, token: changed.czxid };
-  // @ts-expect-error several locks are no handle of one
+  // @ts-expect-error `within` does not accept the handle of a MultiLock
   await mutex.acquire({ within: await all.acquire() });
-  // @ts-expect-error nobody leads for certain
+  // @ts-expect-error leadership may be null
   latch.leadership.token;
   void forged;
 }

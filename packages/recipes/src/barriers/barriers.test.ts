@@ -5,7 +5,7 @@ import { leftIn, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/barriers/import";
 
-recipeTest("a barrier holds back until it is removed", async ({ zk, connect, waits }) => {
+recipeTest("a barrier blocks waiters until it is removed", async ({ zk, connect, waits }) => {
   const barrier = new Barrier(zk, PATH);
   await barrier.wait();
   await barrier.set();
@@ -18,7 +18,7 @@ recipeTest("a barrier holds back until it is removed", async ({ zk, connect, wai
   await barrier.remove();
 });
 
-recipeTest("a barrier that is put up again meanwhile holds back", async ({ server, zk, waits }) => {
+recipeTest("a barrier that is removed and immediately set again keeps blocking", async ({ server, zk, waits }) => {
   const barrier = new Barrier(zk, PATH);
   await barrier.set();
   const waiting = barrier.wait({ timeoutMs: 1000 });
@@ -29,7 +29,7 @@ recipeTest("a barrier that is put up again meanwhile holds back", async ({ serve
   await barrier.remove();
 });
 
-recipeTest("waiting outlasts the session, where the client renews it", async ({ server, zk, connect, waits }) => {
+recipeTest("a wait survives session expiry if the client renews its session", async ({ server, zk, connect, waits }) => {
   const client = await connect({ renewSession: true });
   const barrier = new Barrier(client, PATH);
   await barrier.set();
@@ -41,9 +41,9 @@ recipeTest("waiting outlasts the session, where the client renews it", async ({ 
   await server.advanceUntil(waiting);
 });
 
-// kazoo gives the loss of a connection to whoever waits; Curator took any wake-up for an open barrier (curator#1290).
+// kazoo reports a connection loss to the waiter. Curator treated any wake-up as an open barrier (curator#1290).
 recipeTest(
-  "neither a lost connection nor a wake-up for something else opens anything",
+  "neither a connection loss nor an unrelated watch event opens a barrier",
   async ({ server, zk, connect, waits, pass }) => {
     const client = await connect();
     const barrier = new Barrier(client, PATH);
@@ -84,7 +84,7 @@ recipeTest("all enter together and leave together, round after round", async ({ 
   assert.deepEqual(leftIn(server), []);
 });
 
-recipeTest("who gives up, or is gone, is not counted", async ({ server, zk, connect, waits }) => {
+recipeTest("a double barrier does not count members that timed out or whose session expired", async ({ server, zk, connect, waits }) => {
   const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
   await assert.rejects(server.advanceUntil(barrier.enter({ timeoutMs: 100 })), RequestTimeoutError);
   const gone = await connect();
@@ -98,7 +98,7 @@ recipeTest("who gives up, or is gone, is not counted", async ({ server, zk, conn
   await Promise.all(both.map((inside) => inside.leave()));
 });
 
-recipeTest("one more than needed begins nothing alone", async ({ server, zk, waits }) => {
+recipeTest("a surplus member waits for the next round", async ({ server, zk, waits }) => {
   const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
   const inside = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
   const third = barrier.enter();
@@ -107,8 +107,8 @@ recipeTest("one more than needed begins nothing alone", async ({ server, zk, wai
   await Promise.all([...inside, ...next].map((each: Inside) => each.leave()));
 });
 
-// Curator waited for ever here (CURATOR-536), and left its node (CURATOR-80).
-recipeTest("who gives up leaving has left", async ({ server, zk }) => {
+// Curator blocked forever here (CURATOR-536) and leaked its node (CURATOR-80).
+recipeTest("a member that times out in leave() has still left", async ({ server, zk }) => {
   const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
   const [one, two] = (await Promise.all([barrier.enter(), barrier.enter()])) as [Inside, Inside];
   await assert.rejects(server.advanceUntil(one.leave({ timeoutMs: 500 })), RequestTimeoutError);
@@ -117,7 +117,7 @@ recipeTest("who gives up leaving has left", async ({ server, zk }) => {
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  recipeTest(`${fault}: the beginning survives a lost answer`, async ({ server, zk }) => {
+  recipeTest(`${fault}: a double barrier opens and closes despite a connection loss`, async ({ server, zk }) => {
     const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
     server[fault]("multi");
     const both = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
@@ -126,7 +126,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
   });
 }
 
-recipeTest("whose node is deleted while it waits is told", async ({ server, zk, waits }) => {
+recipeTest("enter() fails with EvictedError if the member's node is deleted", async ({ server, zk, waits }) => {
   const entering = new DoubleBarrier(zk, PATH, { members: 2 }).enter().catch((error) => error);
   await waits(entering);
   const [path = ""] = leftIn(server);
@@ -135,7 +135,7 @@ recipeTest("whose node is deleted while it waits is told", async ({ server, zk, 
   assert.ok(error instanceof EvictedError && error.path === path, String(error));
 });
 
-recipeTest("a latch opens when everything is done, and is counted once", async ({ server, zk, connect, waits }) => {
+recipeTest("a latch opens at zero, and each countDown() is applied exactly once", async ({ server, zk, connect, waits }) => {
   const latch = new CountdownLatch(zk, PATH, { count: 3 });
   const other = new CountdownLatch(await connect(), PATH, { count: 3 });
   const waiting = [latch.wait(), other.wait()];
@@ -148,7 +148,7 @@ recipeTest("a latch opens when everything is done, and is counted once", async (
   await latch.wait();
 });
 
-recipeTest("a latch that was deleted, or is none, is told to those who wait", async ({ server, zk, waits }) => {
+recipeTest("wait() fails if the latch node is deleted or holds invalid data", async ({ server, zk, waits }) => {
   const latch = new CountdownLatch(zk, PATH, { count: 2 });
   await server.advanceUntil(latch.countDown());
   const waiting = latch.wait().catch((error) => error);

@@ -1,18 +1,3 @@
-/**
- * Begins something together and ends it together: `enter` holds back until so many are there, `leave` until all have left.
- *
- *   /jobs/import   "_c_01f7c6de-…-member-0000000008"      the last one of those who have begun
- *     _c_6e3ac9b2-…-member-0000000007                     has entered
- *     _c_01f7c6de-…-member-0000000008
- *     _c_99ab0c1f-…-member-0000000009                     waits for the next ones
- *
- * What must hold: nobody passes before there were so many at one moment. So their beginning is written in a transaction that
- * checks each of them; and it counts only for those who were there, so that what one round leaves opens nothing in the next.
- *
- * The last to come sees all others, because it looks after it has joined. So joining wakes nobody.
- *
- * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_doubleBarriers
- */
 import { BadVersionError, NoNodeError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, type Patience, patiently, persist, persistUnless, untilConnected } from "@vivarium/client/internal";
 import type { ContestOptions } from "../core/contest.ts";
@@ -26,15 +11,41 @@ import { until } from "../core/until.ts";
 
 const NAMES = new NodeNames({ curator: { member: "member-" } });
 
+/** Options for {@link DoubleBarrier}. */
 export interface DoubleBarrierOptions extends Pick<ContestOptions, "holder" | "acl" | "stopAt"> {
-  /** How many begin and end together, from 1; the same for all. */
+  /** The number of members in a round, at least 1. All processes must use the same value. */
   members: number;
 }
 
+/**
+ * Synchronizes the start and the end of a computation. `enter` blocks until the required number of members has arrived,
+ * and `leave` blocks until all of them have left. The barrier can be reused for further rounds.
+ *
+ * ```text
+ * /jobs/import   "_c_01f7c6de-…-member-0000000008"    data: the last member of the current round
+ *   _c_6e3ac9b2-…-member-0000000007                   has entered
+ *   _c_01f7c6de-…-member-0000000008                   has entered
+ *   _c_99ab0c1f-…-member-0000000009                   waits for the next round
+ * ```
+ *
+ * Invariant: no member passes unless enough members were present at the same time. A round is therefore started by a
+ * transaction that checks each member's node. It admits only those members, so one round cannot open the next.
+ *
+ * Each member lists the others after joining, so the last to arrive sees them all and joining need not wake waiters.
+ *
+ * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_doubleBarriers
+ * @example
+ * const barrier = new DoubleBarrier(zk, "/jobs/import", { members: 3 });
+ * await barrier.run(() => console.log("all three members have arrived"));
+ */
 export class DoubleBarrier {
   readonly #line: Line;
   readonly #options: DoubleBarrierOptions;
 
+  /**
+   * Sends no request.
+   * @throws TypeError if `options.members` is not a positive integer
+   */
   constructor(zk: ZooKeeper, path: string, options: DoubleBarrierOptions) {
     const { members, acl } = options;
     if (!(Number.isSafeInteger(members) && members > 0))
@@ -44,7 +55,7 @@ export class DoubleBarrier {
   }
 
   /**
-   * Resolves when all are there. Who gives up waiting is not counted any more.
+   * Joins the barrier and waits for the other members. A caller that times out or aborts is no longer counted.
    * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError
    */
   enter(options: WaitOptions = {}): Promise<Inside> {
@@ -63,7 +74,7 @@ export class DoubleBarrier {
     });
   }
 
-  /** Runs `work` between `enter` and `leave`, and gives what it gives. */
+  /** Enters the barrier, runs `work`, leaves the barrier, and returns the result of `work`. */
   async run<T>(work: (inside: Inside) => T | Promise<T>, options?: WaitOptions): Promise<T> {
     const inside = await this.enter(options);
     try {
@@ -73,7 +84,7 @@ export class DoubleBarrier {
     }
   }
 
-  /** Null when the node is of a session that was replaced. */
+  /** Waits for the round to start. Returns null if the member's node belongs to a replaced session. */
   async #pass(place: Place, patience: Patience): Promise<Inside | null> {
     const line = this.#line;
     for (;;) {
@@ -96,7 +107,7 @@ export class DoubleBarrier {
     }
   }
 
-  /** Whether it was written, or somebody has gone or begun it meanwhile, shows at the next look. */
+  /** Tries to start a round. The caller's next read shows whether this succeeded or lost a race. */
   async #begin(waiting: readonly Member[], version: number): Promise<void> {
     const { zk, path } = this.#line;
     const last = waiting.reduce((a, b) => (distance(a, b) > 0 ? a : b));
@@ -105,12 +116,18 @@ export class DoubleBarrier {
       for (const member of waiting) tx.check(this.#line.pathOf(member));
       return tx.setData(path, last.name, { version }).commit(FOREVER);
     });
-    // The server in use may be behind the one that refused.
+    // The connected server may lag behind the one that rejected the transaction.
     if (written === null) await persist(() => zk.sync(path, FOREVER));
   }
 }
 
-/** One who has begun with the others, and ends with them. */
+/**
+ * Membership in one round of a {@link DoubleBarrier}, as returned by `enter`.
+ *
+ * @example
+ * const membership = await new DoubleBarrier(zk, "/jobs/import", { members: 3 }).enter();
+ * await membership.leave({ timeoutMs: 60_000 });
+ */
 export class Inside implements AsyncDisposable {
   readonly #line: Line;
   readonly #handle: Handle;
@@ -124,18 +141,18 @@ export class Inside implements AsyncDisposable {
     this.#last = last;
   }
 
-  /** The node that stands for it. */
+  /** The path of this member's node. */
   get path(): string {
     return this.#handle.path;
   }
 
-  /** Fires when the others may think that this one has left: its session is over, or somebody deleted its node. */
+  /** Aborted when the other members may consider this one gone: its session ended or its node was deleted. */
   get signal(): AbortSignal {
     return this.#handle.signal;
   }
 
   /**
-   * Resolves when all have left. Who gives up waiting has left all the same.
+   * Leaves the barrier and waits until all members have left. A caller that times out or aborts has still left.
    * @throws AbortError, RequestTimeoutError, SessionExpiredError
    */
   leave(options: WaitOptions = {}): Promise<void> {
@@ -147,7 +164,7 @@ export class Inside implements AsyncDisposable {
     return this.leave();
   }
 
-  /** The first one stays until the others have left, and they wait for it alone: so leaving wakes only one. */
+  /** The first member leaves last, and all others watch only its node. This avoids a herd effect. */
   async #leave(options: WaitOptions): Promise<void> {
     const { zk, path } = this.#line;
     const leaving = patiently(zk, options, { op: "leave", path }, async (patience) => {
@@ -166,7 +183,7 @@ export class Inside implements AsyncDisposable {
     await leaving.finally(() => this.#handle.release());
   }
 
-  /** Those who have begun together and have not left, in order. */
+  /** Returns the members of this round that have not left yet, in order. */
   async #begun(): Promise<Member[]> {
     const members = await this.#line.members();
     return members.filter((member) => distance(member, this.#last) <= 0).sort(distance);

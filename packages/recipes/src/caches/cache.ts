@@ -1,20 +1,34 @@
-/** What all caches have in common: when they are there, how old they are, how one hears of news, and their end. */
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { Patience } from "@vivarium/client/internal";
 import type { NodeChange } from "./changes/differences.ts";
 import { type CacheOptions, Mirror } from "./mirror.ts";
 import { Selection } from "./selection.ts";
 
-/** Called after each new view with what changed; not for the first view. A node that was deleted and made again is told as both. */
+/**
+ * Receives the changes of each new view, except the first. A node that was deleted and re-created is reported as a
+ * deletion and a creation.
+ */
 export type CacheListener = (changes: readonly NodeChange[]) => void;
 
+/**
+ * The base class of all caches. It provides the life cycle, staleness tracking and change notification.
+ *
+ * A cache exposes a sequence of views. Each view is a consistent copy of the cached nodes as of one zxid.
+ *
+ * @example
+ * const cache: Cache<Buffer | null> = new TreeCache(zk, "/config");
+ * await cache.ready();
+ * cache.onChange((changes) => console.log(cache.zxid, changes));
+ * await cache.close();
+ */
 export abstract class Cache<T> implements AsyncDisposable {
+  /** The path of the cache's root node. */
   readonly path: string;
   readonly #zk: ZooKeeper;
   protected readonly mirror: Mirror<T>;
   readonly #listeners = new Set<CacheListener>();
   readonly #viewers = new Set<() => void>();
-  /** How many views there have been. @internal */
+  /** The number of views published so far. @internal */
   views = 0;
   #running: Promise<void> | undefined;
 
@@ -24,20 +38,25 @@ export abstract class Cache<T> implements AsyncDisposable {
     this.mirror = new Mirror(zk, path, { ...options, depth, onView: (changes) => this.#tell(changes) });
   }
 
-  /** Begins to fill the cache, if nobody has yet. */
+  /** Starts loading the cache in the background. Does nothing if it has already started. */
   start(): void {
     if (this.#running !== undefined) return;
     this.#running = this.mirror.run().finally(() => this.#tellViewers());
-    // Who does not look at it sees that the cache gets old.
+    // Avoid an unhandled rejection. Callers that ignore `ended` still see the failure through `isCurrent`.
     this.#running.catch(() => undefined);
   }
 
-  /** Settles when the cache gets no news any more: after `close`, or rejected when the client has no session any more. */
+  /**
+   * Settles when the cache stops updating. Resolves after `close`, and rejects if the session ends and is not renewed.
+   */
   get ended(): Promise<void> {
     return this.#running ?? Promise.resolve();
   }
 
-  /** Starts, and resolves when the first view is there. @throws AbortError, RequestTimeoutError; the error of `ended` */
+  /**
+   * Starts the cache and waits for the first view.
+   * @throws AbortError, RequestTimeoutError, or the error that `ended` rejects with
+   */
   async ready(options: WaitOptions = {}): Promise<this> {
     this.start();
     if (this.views > 0) return this;
@@ -58,50 +77,52 @@ export abstract class Cache<T> implements AsyncDisposable {
     }
   }
 
-  /** The cache is the tree as it was after this transaction; 0 before the first view. */
+  /** The zxid of the current view, or 0 before the first view. */
   get zxid(): number {
     return this.mirror.zxid;
   }
 
-  /** True while nothing is known to have changed since, and the connection is there. */
+  /** True while the client is connected and knows of no change that the view is missing. */
   get isCurrent(): boolean {
     return this.mirror.isCurrent;
   }
 
   /**
-   * For how long the tree may already have been another one, in milliseconds: with a connection never more than the time since
-   * the server's last sign of life; without one it grows. Infinity before the first view.
+   * An upper bound on the staleness of the view, in milliseconds. While the cache is current, this is the time since
+   * the last contact with the server. It grows while the client is disconnected, and is Infinity before the first view.
    */
   get staleMs(): number {
     return this.mirror.staleMs;
   }
 
-  /** Nodes without data, by path: a CodecError for what the codec refuses, a NoAuthError for what may not be read. */
+  /**
+   * The errors of unreadable nodes, by path: a `CodecError` for invalid data, or a `NoAuthError` if access is denied.
+   */
   get problems(): ReadonlyMap<string, Error> {
     return this.mirror.problems;
   }
 
-  /** Returns the way to stop. */
+  /** Registers a change listener and returns a function that removes it. */
   onChange(listener: CacheListener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Called for each view, the first one too, and at the end. @internal */
+  /** Registers a callback for every view, including the first, and for the end of the cache. @internal */
   onView(viewer: () => void): () => void {
     this.#viewers.add(viewer);
     return () => this.#viewers.delete(viewer);
   }
 
   /**
-   * Something that is made of the cache and followed by itself: `select((cache) => cache.get("/a")?.data)`. For React's
-   * `useSyncExternalStore`, for signals, and for loops; see Selection.
+   * Derives an observable value from the cache, for example `select((cache) => cache.get("/a")?.data)`. See
+   * {@link CacheSelection}.
    */
   select<S>(choose: (cache: this) => S): Selection<S> {
     return new Selection(this, () => choose(this));
   }
 
-  /** Stops following; what is in the cache stays as it is. */
+  /** Stops updating the cache. The last view remains readable. */
   async close(): Promise<void> {
     this.mirror.stop();
     await this.#running?.catch(() => undefined);
@@ -122,7 +143,9 @@ export abstract class Cache<T> implements AsyncDisposable {
   }
 }
 
-/** A listener that throws must not stop the cache: its error surfaces as an uncaught one, as with the client's. */
+/**
+ * Calls a listener. An exception is rethrown as an uncaught one, as in the client, so that it cannot stop the cache.
+ */
 function safely(call: () => void): void {
   try {
     call();

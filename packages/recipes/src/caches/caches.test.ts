@@ -7,7 +7,7 @@ function told(changes: NodeChange[]): string[] {
   return changes.splice(0).map(({ type, path, observed }) => `${type} ${path}${observed ? "" : " ?"}`);
 }
 
-cacheTest("a tree cache has all nodes, and follows them", async ({ server, zk, connect, pass }) => {
+cacheTest("a tree cache loads all nodes and tracks their changes", async ({ server, zk, connect, pass }) => {
   await server.seed({ app: { a: "1", b: { c: "3" } }, other: "x" });
   const cache = new TreeCache(await connect(), "/app", { codec: text });
   assert.equal(cache.staleMs, Number.POSITIVE_INFINITY);
@@ -29,7 +29,7 @@ cacheTest("a tree cache has all nodes, and follows them", async ({ server, zk, c
   assert.deepEqual(server.leaks().watches, []);
 });
 
-cacheTest("each node is read once, and only those with children are asked for them", async ({ server, connect }) => {
+cacheTest("each node is read once, and only nodes with children are listed", async ({ server, connect }) => {
   const leaves = Object.fromEntries(Array.from({ length: 100 }, (_, at) => [`leaf-${at}`, "1"]));
   await server.seed({ app: { a: leaves, b: leaves } });
   const follower = await connect();
@@ -41,7 +41,7 @@ cacheTest("each node is read once, and only those with children are asked for th
   await cache.close();
 });
 
-cacheTest("a transaction is seen as a whole", async ({ zk, connect, pass }) => {
+cacheTest("a transaction becomes visible atomically", async ({ zk, connect, pass }) => {
   await zk.multi().create("/t").create("/t/a", "1").create("/t/b", "1").commit();
   const cache = new TreeCache(await connect(), "/t", { codec: text });
   await cache.ready();
@@ -56,7 +56,7 @@ cacheTest("a transaction is seen as a whole", async ({ zk, connect, pass }) => {
 });
 
 cacheTest(
-  "a node that was deleted and made again while the connection was gone is a new one, with the same version too",
+  "a node re-created during a disconnection is reported as deleted and created, even with the same version",
   async ({ server, zk, connect, pass }) => {
     await server.seed({ app: { again: "old", gone: "", kept: "", set: "1" } });
     const follower = await connect();
@@ -82,7 +82,7 @@ cacheTest(
   },
 );
 
-cacheTest("it says how old it may be", async ({ server, zk, connect, pass }) => {
+cacheTest("staleMs bounds the age of the view", async ({ server, zk, connect, pass }) => {
   const cache = new NodeCache(await connect(), "/n", { codec: text });
   await cache.ready();
   await pass(60_000);
@@ -99,7 +99,7 @@ cacheTest("it says how old it may be", async ({ server, zk, connect, pass }) => 
   await cache.close();
 });
 
-cacheTest("it goes on in a new session, and ends with the last one", async ({ server, zk, connect, pass }) => {
+cacheTest("a cache continues in a renewed session, and fails if the session is not renewed", async ({ server, zk, connect, pass }) => {
   const renewing = await connect({ renewSession: true });
   const cache = new NodeCache(renewing, "/n", { codec: text });
   await cache.ready();
@@ -163,7 +163,7 @@ cacheTest("React, signals and loops get the same value until it changes", async 
   await cache.close();
 });
 
-cacheTest("what cannot be read or understood is named, and does not hide the others", async ({ zk, connect, pass }) => {
+cacheTest("unreadable and invalid nodes are listed in problems and do not affect other nodes", async ({ zk, connect, pass }) => {
   await zk.create("/p");
   await zk.create("/p/good", "1");
   await zk.create("/p/bad", "{");

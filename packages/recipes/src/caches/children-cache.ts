@@ -1,32 +1,33 @@
-/**
- * The children of a node and their data, in memory, always as they were at one moment.
- *
- *   const workers = new ChildrenCache(zk, "/workers", { codec: text });
- *   await workers.ready();
- *   workers.names
- */
 import { childPath, type ZooKeeper } from "@vivarium/client";
 import { Cache } from "./cache.ts";
 import type { CacheOptions } from "./mirror.ts";
 import type { CachedNode } from "./node-table.ts";
 
+/**
+ * Caches the children of a node and their data. Each view is consistent as of one zxid. Corresponds to Curator's
+ * `PathChildrenCache`.
+ *
+ * @example
+ * const workers = await new ChildrenCache(zk, "/workers", { codec: text }).ready();
+ * console.log(workers.names, workers.get("w1")?.data);
+ */
 export class ChildrenCache<T = Buffer | null> extends Cache<T> {
-  /** Does nothing yet: `ready` fills it. The node at `path` need not exist. */
+  /** Sends no request; call `ready` to load the cache. The node at `path` need not exist. */
   constructor(zk: ZooKeeper, path: string, options: CacheOptions<T> = {}) {
     super(zk, path, 1, options);
   }
 
-  /** Names of the children, in the order of the alphabet. */
+  /** The names of the children, sorted. */
   get names(): string[] {
     return Array.from(this.mirror.nodes.children(this.path), nameOf).sort();
   }
 
-  /** A child by its name. */
+  /** Returns the child with the given name, or undefined if it does not exist. */
   get(name: string): CachedNode<T> | undefined {
     return this.mirror.nodes.get(childPath(this.path, name));
   }
 
-  /** All children that have data, by name. */
+  /** The data of all readable children, by name. */
   get entries(): Map<string, T> {
     const entries = new Map<string, T>();
     for (const name of this.names) {

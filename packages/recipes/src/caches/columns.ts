@@ -1,16 +1,15 @@
 /**
- * Where a cache keeps the data of its nodes: bytes side by side in one buffer, or, with a codec, the values. A row is a
- * number that its owner chooses, the next free one or one that was cleared.
+ * Stores the data of cached nodes by row number. The owner assigns rows: the next unused one, or one that was cleared.
  */
 export interface Column<T> {
   get(row: number): T | undefined;
   set(row: number, value: T | undefined): void;
   clear(row: number): void;
-  /** Gives back what memory is left for rows to come. */
+  /** Releases spare capacity. */
   fit(): void;
 }
 
-/** The same numbers, with room for more or less. */
+/** Returns a copy of a typed array with a different length. */
 export function resized<Numbers extends Float64Array | BigInt64Array | Int32Array | Uint32Array>(
   numbers: Numbers,
   length: number,
@@ -20,6 +19,7 @@ export function resized<Numbers extends Float64Array | BigInt64Array | Int32Arra
   return next;
 }
 
+/** Stores decoded values, for caches with a codec. */
 export class ValueColumn<T> implements Column<T> {
   readonly #values: (T | undefined)[] = [];
 
@@ -38,24 +38,29 @@ export class ValueColumn<T> implements Column<T> {
   fit(): void {}
 }
 
-/** Of columns that are full. */
+/** The factor by which a full column grows. */
 export const GROWTH = 1.5;
 const NO_DATA = -1;
 const REFUSED = -2;
 const FIRST_BYTES = 4096;
 const FIRST_ROWS = 16;
 
-/** What was replaced stays as a hole until the buffer is full; then what is left moves together, into a larger one if need be. */
+/**
+ * Stores raw node data contiguously in one buffer. Replaced data leaves a hole. When the buffer is full, it is
+ * compacted and, if necessary, enlarged.
+ */
 export class ByteColumn implements Column<Buffer | null> {
   #bytes: Buffer = Buffer.alloc(FIRST_BYTES);
   #end = 0;
   #used = 0;
   #starts = new Uint32Array(FIRST_ROWS);
-  /** NO_DATA for null, which is not the same as empty, and REFUSED for undefined. */
+  /**
+   * The size of each row in bytes. NO_DATA stands for null (which differs from empty), and UNREADABLE for undefined.
+   */
   #sizes = new Int32Array(FIRST_ROWS).fill(NO_DATA);
   #rows = 0;
 
-  /** A copy: the bytes here move. */
+  /** Returns a copy, because compaction moves the stored bytes. */
   get(row: number): Buffer | null | undefined {
     const start = this.#starts[row] ?? 0;
     const size = this.#sizes[row] ?? NO_DATA;

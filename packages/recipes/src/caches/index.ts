@@ -1,4 +1,4 @@
-/** What is below a path, in memory; and what happens there, without silent gaps. */
+/** In-memory caches of nodes and subtrees, and a stream of the changes below a path. */
 export { Cache, type CacheListener } from "./cache.ts";
 export type { Gap } from "./changes/change-tracker.ts";
 export { type CaughtUp, type Change, type ChangesOptions, changes } from "./changes/changes.ts";

@@ -1,14 +1,3 @@
-/**
- * Keeps a copy of a subtree, as it was at one zxid, and moves it on:
- *
- *   watch ─► read all nodes ─► events ─► read what they concern ─► the next view ─► …
- *                 ▲                                                  │
- *                 └────────────── gap: something may be missing ◄────┘
- *
- * What is shown is replaced all at once, within one turn: whoever looks sees the tree at `zxid`. After a gap everything is read
- * again into another table, and the two are compared by czxid and mzxid: so a node that was deleted and made again is seen as
- * such, which its version would not show (as in Curator's CuratorCache).
- */
 import { type DataCodec, type LostEvent, NoAuthError, type WatchEvent, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, isReplaced, persist } from "@vivarium/client/internal";
 import type { NodeChange } from "./changes/differences.ts";
@@ -18,31 +7,47 @@ import { NodeReader } from "./node-reader.ts";
 import { NodeTable } from "./node-table.ts";
 import { type Reading, type Step, Timeline } from "./timeline.ts";
 
+/** Options common to all caches. */
 export interface CacheOptions<T> {
-  /** What the data is: `text`, `json()`, `schema(…)` of the client, or one's own. Default: bytes. */
+  /** Decodes node data: the client's `text`, `json()` or `schema(…)`, or a custom codec. Default: raw bytes. */
   codec?: DataCodec<T> | undefined;
-  /** True: a node whose new data the codec refuses keeps the value that it had. Default false: it has none. */
+  /**
+   * If true, a node keeps its last valid value when the codec rejects new data. Default false: its data is undefined.
+   */
   keepLast?: boolean | undefined;
-  /** Nodes read at a time. Default 500, half of what a client sends without an answer. */
+  /** The maximum number of concurrent reads. Default 500, half of the client's default limit on requests in flight. */
   maxReads?: number | undefined;
 }
 
 export interface MirrorOptions<T> extends CacheOptions<T> {
-  /** Levels below the path; 0 for the node alone. */
+  /** The number of levels to cache below the path. 0 caches only the node itself. */
   readonly depth: number;
-  /** A new view is there. Of the first one there are no changes. */
+  /** Called for each new view. `changes` is empty for the first one. */
   readonly onView: (changes: readonly NodeChange[]) => void;
 }
 
 interface Copy<T> {
   readonly nodes: NodeTable<T>;
   readonly problems: Map<string, Error>;
-  /** What was read is not older: it grows with each node that says that it has changed since. */
+  /** A lower bound on the zxid of this copy. It rises with the mzxid and pzxid of each node read. */
   since: number;
 }
 
 const MAX_READS = 500;
 
+/**
+ * Maintains an in-memory copy of a subtree that is always consistent as of one zxid.
+ *
+ * ```text
+ * add watch ─► read all nodes ─► events ─► read the affected nodes ─► publish a view ─► …
+ *                    ▲             │
+ *                    └──── gap ◄───┘
+ * ```
+ *
+ * A view is published within one event-loop turn, so readers never see a partial update. After a gap (missed events),
+ * the subtree is reloaded into a second table and the two are compared by czxid and mzxid. This detects re-created
+ * nodes, which a comparison of versions (as in Curator's `CuratorCache`) would miss.
+ */
 export class Mirror<T> {
   /** 0 before the first view. */
   zxid = 0;
@@ -51,16 +56,16 @@ export class Mirror<T> {
   readonly #options: MirrorOptions<T>;
   readonly #reader: NodeReader<T>;
   #shown: Copy<T>;
-  /** Read anew, and not yet shown. */
+  /** A reloaded copy that has not been published yet. */
   #next: Copy<T> | null = null;
   #timeline = new Timeline<T>();
   #hasGap = false;
-  /** The client will never again have a session. */
+  /** The session has ended and will not be renewed. */
   #isLost = false;
   #isStopped = false;
-  /** Takes the watch off, whether it is set already or not. */
+  /** Removes the watch, or cancels its registration if that is still in flight. */
   readonly #stop = new AbortController();
-  /** While something may have changed that is not shown: since when, by the client's clock. */
+  /** The monotonic time since which the view may be stale, or null while it is current. */
   #behindSinceMs: number | null = null;
   #isAwake = false;
   #wake: () => void = () => undefined;
@@ -87,7 +92,7 @@ export class Mirror<T> {
     return this.zxid > 0 && this.#behindSinceMs === null && !this.#isOver;
   }
 
-  /** Milliseconds for which the tree may have been another one. */
+  /** An upper bound on the staleness of the view, in milliseconds. */
   get staleMs(): number {
     if (this.zxid === 0) return Number.POSITIVE_INFINITY;
     return this.#behindSinceMs === null ? this.#silentMs : this.#nowMs - this.#behindSinceMs;
@@ -97,7 +102,7 @@ export class Mirror<T> {
     return this.#zk.ports.clock.monotonicMs();
   }
 
-  /** Since the last packet that the server has answered was sent. */
+  /** The time since the client sent the last packet that the server responded to. */
   get #silentMs(): number {
     return Math.max(0, this.#zk.sessionTimeoutMs - this.#zk.sessionRemainingMs);
   }
@@ -107,7 +112,10 @@ export class Mirror<T> {
     return { nodes: new NodeTable(column), problems: new Map(), since: this.#zk.session.lastZxid ?? 0 };
   }
 
-  /** Until `stop`, or until the client is closed. @throws the error of a session that is over, and of reads that cannot be made */
+  /**
+   * Keeps the copy updated until `stop` is called or the client is closed.
+   * @throws The session's error if it ends, or the error of a failed read.
+   */
   async run(): Promise<void> {
     const stopListening = this.#zk.onSessionEvent(({ type }) => {
       if (type === "suspended") this.#fallBehind();
@@ -138,7 +146,7 @@ export class Mirror<T> {
           this.#hasGap = true;
         }
       }
-      // A session that is over says itself why.
+      // A request on the ended session throws the error that explains why it ended.
       if (this.#isLost) await zk.exists(this.#path);
     } finally {
       await watch.close();
@@ -163,7 +171,7 @@ export class Mirror<T> {
     else this.#timeline.push(event);
   }
 
-  /** How many levels below the cache's own node. */
+  /** Returns the depth of `path` below the cache's root. */
   #levelOf(path: string): number {
     if (this.#options.depth === Number.POSITIVE_INFINITY || path === this.#path) return 0;
     let level = 0;
@@ -206,7 +214,7 @@ export class Mirror<T> {
       set(copy, path, this.#asShown(path, reading));
       if (reading.stat.numChildren === 0 || this.#levelOf(path) >= this.#options.depth) return undefined;
       return this.#reader.childrenOf(path).then((names) => {
-        // Not a template: the engine would keep its parts beside the whole.
+        // join() creates a flat string. With a template literal, V8 would also retain the parts.
         for (const name of names) paths.push([path === "/" ? "" : path, name].join("/"));
       });
     };
@@ -218,7 +226,7 @@ export class Mirror<T> {
     this.#next = copy;
   }
 
-  /** A value that has not changed stays the same object. */
+  /** Reuses the published value of an unchanged node, so that its object identity is stable. */
   #asShown(path: string, reading: Reading<T>): Reading<T> {
     const { nodes } = this.#shown;
     const { stat, problem } = reading;
@@ -228,7 +236,10 @@ export class Mirror<T> {
     return { ...reading, data: nodes.get(path)?.data };
   }
 
-  /** Asks at least one thing, so that the server has told everything up to then. */
+  /**
+   * Applies pending events. Sends at least one request, because its response proves that all earlier events have
+   * arrived.
+   */
   async #catchUp(): Promise<void> {
     const timeline = this.#timeline;
     while (!this.#isVain) {
@@ -253,12 +264,12 @@ export class Mirror<T> {
     try {
       await persist(() => this.#zk.exists(this.#path, FOREVER));
     } catch (error) {
-      // That is an answer, too.
+      // A NoAuth response serves the purpose as well as any other.
       if (!(error instanceof NoAuthError)) throw error;
     }
   }
 
-  /** The tree did not change any more up to `seen`. */
+  /** Publishes a view. `seen` is a zxid up to which the subtree is known to have no further changes. */
   #show(steps: readonly Step<T>[], seen: number): void {
     const next = this.#next;
     const isFirst = this.zxid === 0;

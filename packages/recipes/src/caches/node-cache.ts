@@ -1,29 +1,29 @@
-/**
- * One node's data, in memory.
- *
- *   const limits = new NodeCache(zk, "/config/limits", { codec: json<Limits>() });
- *   await limits.ready();
- *   limits.value
- *
- * It is itself what React, signals and loops want: see Selection.
- */
 import type { ZooKeeper } from "@vivarium/client";
 import type { CacheOptions } from "./mirror.ts";
 import type { CachedNode } from "./node-table.ts";
 import { ValueCache } from "./value-cache.ts";
 
+/**
+ * Caches the data of one node. Corresponds to Curator's `NodeCache`. The value is observable; see
+ * {@link CacheSelection}.
+ *
+ * @example
+ * const limits = new NodeCache(zk, "/config/limits", { codec: json<{ connections: number }>() });
+ * await limits.ready();
+ * console.log(limits.value?.connections);
+ */
 export class NodeCache<T = Buffer | null> extends ValueCache<T, T | undefined> {
-  /** Does nothing yet: `ready` fills it. The node need not exist. */
+  /** Sends no request; call `ready` to load the cache. The node need not exist. */
   constructor(zk: ZooKeeper, path: string, options: CacheOptions<T> = {}) {
     super(zk, path, 0, options);
   }
 
-  /** The node with its version and times; undefined when it does not exist. */
+  /** The node with its version and timestamps, or undefined if it does not exist. */
   get node(): CachedNode<T> | undefined {
     return this.mirror.nodes.get(this.path);
   }
 
-  /** The node's data; undefined when it does not exist, or when its codec refused it. */
+  /** The node's data, or undefined if the node does not exist or the codec rejected its data. */
   get value(): T | undefined {
     return this.getSnapshot();
   }

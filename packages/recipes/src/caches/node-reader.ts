@@ -1,4 +1,3 @@
-/** Reads nodes, many at a time, and lets nothing that is wrong with one of them get in the way of the others. */
 import {
   CodecError,
   ConnectionLossError,
@@ -16,7 +15,7 @@ export interface ReaderOptions<T> {
   readonly maxReads: number;
 }
 
-/** Of a node that is there, but may not be read. */
+/** The placeholder Stat of a node that exists but is not readable. */
 const HIDDEN: Stat = {
   czxid: -1,
   mzxid: -1,
@@ -31,9 +30,10 @@ const HIDDEN: Stat = {
   pzxid: -1,
 };
 
-/** May give something to wait for before all is read. */
+/** Receives each result. If it returns a promise, `readAll` waits for it. */
 type Found<T> = (path: string, reading: Reading<T> | null) => Promise<void> | undefined;
 
+/** Reads many nodes concurrently. An invalid or unreadable node does not affect the others. */
 export class NodeReader<T> {
   readonly #zk: ZooKeeper;
   readonly #codec: DataCodec<T> | undefined;
@@ -46,14 +46,15 @@ export class NodeReader<T> {
   }
 
   /**
-   * Reads all that is in `paths`, and what `found` adds to it meanwhile. Ends early, and gives false, once `isVain` says so.
-   * @throws SessionExpiredError, and whatever else concerns more than one node
+   * Reads all `paths`, including those that `found` appends. Stops early and returns false once `shouldStop` returns
+   * true.
+   * @throws SessionExpiredError, or any other error that is not specific to one node
    */
   readAll(paths: string[], found: Found<T>, isVain: () => boolean): Promise<boolean> {
     return new Promise((resolve, reject) => {
       let underWay = 0;
       const goOn = (): void => {
-        // Many at once, not one for each answer: that would be a packet each.
+        // Refill in batches. Sending one request per response would cost a packet each.
         const room = underWay <= this.#maxReads / 2 ? this.#maxReads : 0;
         while (underWay < room && paths.length > 0 && !isVain()) {
           const path = paths.pop() as string;
@@ -92,14 +93,16 @@ export class NodeReader<T> {
     try {
       return { data: await codec.decode(data ?? null, path), stat };
     } catch (cause) {
-      // Nodes that are only there for their children are no mistake.
+      // An empty node that only serves as a parent is not an error.
       if (stat.dataLength === 0) return { data: undefined, stat };
       const problem = cause instanceof CodecError ? cause : new CodecError(path, String(cause), { cause });
       return { data: undefined, stat, problem };
     }
   }
 
-  /** Empty for a node that is gone, or whose children may not be seen: that it says of itself, too. */
+  /**
+   * Returns the names of the children, or none if the node is gone or unreadable. Reading the node itself reports that.
+   */
   async childrenOf(path: string): Promise<string[]> {
     try {
       return (await persist(() => this.#zk.getChildren(path, FOREVER))).children;

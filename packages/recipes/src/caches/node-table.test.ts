@@ -1,4 +1,4 @@
-/** The table against a plain Map, while nodes come, change and go at random. */
+/** Compares the table with a plain Map while nodes are randomly created, changed and deleted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Stat } from "@vivarium/client";
@@ -7,7 +7,7 @@ import { NodeTable } from "./node-table.ts";
 
 const NAMES = "abcdefgh";
 
-test("nodes are found with all they have, however often their places were used before", () => {
+test("nodes keep their data, metadata and children when rows are reused", () => {
   for (let seed = 1; seed <= 50; seed++) {
     let state = seed;
     const int = (below: number): number => {

@@ -1,34 +1,36 @@
-/**
- * The nodes of a cache. What is known of each lies in columns, one number beside the other, so that a node costs its path, its
- * data and some 60 bytes, and no object; `get` makes one for who asks.
- */
 import type { Stat } from "@vivarium/client";
 import { type Column, GROWTH, resized } from "./columns.ts";
 
-/**
- * A node as the cache knows it. `data` is undefined when its codec refused it or when it may not be read, see `problems` of the
- * cache; then, in the latter case, the zxids are -1.
- */
+/** A cached node, with the Stat fields that cannot change without a watch event. */
 export interface CachedNode<T> extends Pick<Stat, (typeof NUMBERS)[number] | "ephemeralOwner"> {
+  /** The path of the node. */
   readonly path: string;
+  /**
+   * The node's data. Undefined if the codec rejected it or the node is not readable; see {@link Cache.problems}. The
+   * zxids of an unreadable node are -1.
+   */
   readonly data: T | undefined;
 }
 
-/** What a cache keeps of a Stat: what cannot change without an event. */
+/** The cached Stat fields: those that cannot change without a watch event. */
 const NUMBERS = ["czxid", "mzxid", "ctime", "mtime", "version"] as const;
 
 const NONE = -1;
 const FIRST_ROWS = 16;
 
+/**
+ * Stores the nodes of a cache in columns of typed arrays. A node costs its path, its data and about 60 bytes, and has
+ * no object until `get` creates one.
+ */
 export class NodeTable<T> {
   readonly #rows = new Map<string, number>();
   readonly #data: Column<T>;
   readonly #free: number[] = [];
   readonly #paths: string[] = [];
-  /** NUMBERS, for one row after the other. */
+  /** The NUMBERS fields in row-major order. */
   #numbers = new Float64Array(FIRST_ROWS * NUMBERS.length);
   #owners = new BigInt64Array(FIRST_ROWS);
-  /** Of each row its parent, first child, next and previous sibling. */
+  /** Four row numbers per row: parent, first child, next sibling and previous sibling. */
   #links = new Int32Array(FIRST_ROWS * 4);
 
   constructor(data: Column<T>) {
@@ -70,7 +72,7 @@ export class NodeTable<T> {
     return row === undefined ? 0 : (this.#numbers[row * NUMBERS.length + column] ?? 0);
   }
 
-  /** Paths of the children, in no order. */
+  /** Yields the paths of the children in unspecified order. */
   *children(path: string): Generator<string, void, undefined> {
     const row = this.#rows.get(path);
     if (row === undefined) return;
@@ -80,7 +82,7 @@ export class NodeTable<T> {
     }
   }
 
-  /** A new node comes after its parent, if that is in the table at all. */
+  /** Inserts or updates a node. If its parent is cached too, the parent must be inserted first. */
   set(path: string, data: T | undefined, stat: Stat): void {
     let row = this.#rows.get(path);
     if (row === undefined) {
@@ -101,7 +103,7 @@ export class NodeTable<T> {
     this.#data.set(row, data);
   }
 
-  /** False when there is no such node. Children go first. */
+  /** Deletes a node and its descendants. Returns false if it does not exist. */
   delete(path: string): boolean {
     const row = this.#rows.get(path);
     if (row === undefined) return false;
@@ -114,7 +116,7 @@ export class NodeTable<T> {
     return true;
   }
 
-  /** Gives back what memory is left for nodes to come: to be called when all are there. */
+  /** Releases spare capacity. Call it after the initial load. */
   fit(): void {
     this.#resize(Math.max(FIRST_ROWS, this.#paths.length));
     this.#data.fit();
@@ -146,7 +148,7 @@ export class NodeTable<T> {
   }
 }
 
-/** Places in #links; the parent is the first. */
+/** Offsets within a row of #links. The parent is at offset 0. */
 const FIRST = 1;
 const NEXT = 2;
 const PREVIOUS = 3;

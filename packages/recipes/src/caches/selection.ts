@@ -1,32 +1,40 @@
-/**
- * A part of a cache that is followed by itself. It changes only when its own value does, and gives the same object until then.
- *
- *   const port = useSyncExternalStore(selection.subscribe, selection.getSnapshot);      React
- *   selection.subscribe(() => signal.set(selection.getSnapshot()));                     signals
- *   for await (const value of selection) …                                              loops
- */
 export interface SelectionSource {
   readonly path: string;
   readonly ended: Promise<void>;
   start(): void;
-  /** How many views there have been. */
+  /** The number of views published so far. */
   readonly views: number;
   onView(viewer: () => void): () => void;
 }
 
+/**
+ * An observable value derived from a cache; see {@link Cache.select}. Its identity is stable until it changes.
+ *
+ * It works with React (`useSyncExternalStore(selection.subscribe, selection.getSnapshot)`), with signal libraries, and
+ * in `for await` loops.
+ *
+ * @example
+ * const cache = new TreeCache(zk, "/config", { codec: text });
+ * const port = cache.select((view) => view.get("/config/port")?.data);
+ * for await (const value of port) console.log(value);
+ */
 export class Selection<S> implements AsyncIterable<S> {
   readonly #source: SelectionSource;
   readonly #choose: () => S;
   #value: S | undefined;
-  /** How many views there had been when #value was made. */
+  /** The view count at which #value was computed. */
   #views = -1;
 
+  /** Use {@link Cache.select} to create a selection. */
   constructor(source: SelectionSource, choose: () => S) {
     this.#source = source;
     this.#choose = choose;
   }
 
-  /** The value now: the same one, by `===`, until it changes. Before the first view it is made of an empty cache. */
+  /**
+   * Returns the current value, which stays identical (`===`) until it changes. Before the first view, it is computed
+   * from an empty cache.
+   */
   readonly getSnapshot = (): S => {
     const { views } = this.#source;
     if (views !== this.#views) {
@@ -37,7 +45,10 @@ export class Selection<S> implements AsyncIterable<S> {
     return this.#value as S;
   };
 
-  /** Calls whenever the value has changed; begins to fill the cache if nobody has yet. Returns the way to stop. */
+  /**
+   * Calls `listener` whenever the value changes, and starts the cache if necessary. Returns a function that
+   * unsubscribes.
+   */
   readonly subscribe = (listener: () => void): (() => void) => {
     let told = this.getSnapshot();
     this.#source.start();
@@ -50,9 +61,9 @@ export class Selection<S> implements AsyncIterable<S> {
   };
 
   /**
-   * The value as soon as there is a first view, and again after each change; of changes in quick succession only the last.
-   * Ends when `signal` fires, when the loop is left, and when the cache is closed.
-   * @throws the error of the cache's end
+   * Yields the value of the first view and then each new value. Rapid changes are coalesced. Ends when `signal` is
+   * aborted, the loop exits, or the cache is closed.
+   * @throws The error that {@link Cache.ended} rejects with.
    */
   async *values({ signal }: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<S, void, undefined> {
     const source = this.#source;
@@ -90,7 +101,7 @@ export class Selection<S> implements AsyncIterable<S> {
   }
 }
 
-/** Lists, bytes and nodes are made anew each time: two are the same if their parts are. */
+/** Compares arrays, buffers and nodes by content, because selectors create new ones on each call. */
 function isSame(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;

@@ -1,13 +1,13 @@
 /**
- * The timeline against a tree that changes at random, transaction by transaction, while it is read: every view must be the tree at
- * some moment, and the last one the tree as it is.
+ * Tests the timeline against a tree that changes randomly while it is read. Every view must equal the tree after some
+ * transaction, and the last view must equal the final tree.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeEvent, Stat } from "@vivarium/client";
 import { type Reading, Timeline } from "./timeline.ts";
 
-/** A small generator, so that a failure repeats. */
+/** A small seeded random number generator, so that failures are reproducible. */
 function dice(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {
@@ -22,7 +22,7 @@ interface Node {
   mzxid: number;
 }
 
-/** Its events are under way for a while, but come before every answer that shows what they tell of. */
+/** A model server. Its events may be delayed, but arrive before any response that reflects their change. */
 class Server {
   readonly nodes = new Map<string, Node>();
   readonly history = new Set<string>();
@@ -74,7 +74,7 @@ class Follower {
     for (const event of this.#server.events.splice(0, count)) this.timeline.push(event);
   }
 
-  /** `meanwhile` is called between the reads, and before the answers arrive. */
+  /** `meanwhile` is called between the reads, before the responses arrive. */
   catchUp(int: Int, meanwhile: () => void): boolean {
     const { timeline } = this;
     const asked = timeline.pushed;
@@ -84,7 +84,7 @@ class Follower {
     });
     let heard = 0;
     for (const { path, reading, events } of answers) {
-      // Some that happened later may have come in the same packet.
+      // Later events may arrive in the same packet.
       const next = Math.min(this.#server.events.length, events - heard + int(2));
       this.hear(next);
       heard += next;
@@ -102,7 +102,7 @@ class Follower {
 }
 
 for (const tellsZxid of [true, false]) {
-  test(`every view is the tree at one moment${tellsZxid ? "" : ", also when events do not say their zxid"}`, () => {
+  test(`every view equals a past state of the tree${tellsZxid ? "" : ", even if events have no zxid"}`, () => {
     for (let seed = 1; seed <= 5000; seed++) {
       const int = dice(seed);
       const server = new Server(int);
@@ -122,7 +122,7 @@ for (const tellsZxid of [true, false]) {
         write();
         follower.hear(int(4));
         if (!follower.catchUp(int, write)) continue;
-        assert.ok(server.history.has(textOf(view)), `seed ${seed}: never was ${textOf(view)}`);
+        assert.ok(server.history.has(textOf(view)), `seed ${seed}: the tree was never in state ${textOf(view)}`);
       }
       for (let rounds = 0; rounds < 3; rounds++) {
         follower.hear();
@@ -134,7 +134,7 @@ for (const tellsZxid of [true, false]) {
   });
 }
 
-test("a node that is written faster than it can be read does not keep the others from being seen", () => {
+test("a node that is written faster than it can be read does not block updates of other nodes", () => {
   const timeline = new Timeline<string>();
   const read = (path: string, mzxid: number, asked: number): void =>
     timeline.answer(path, { data: "", stat: { czxid: 1, mzxid } as Stat }, asked);

@@ -1,51 +1,54 @@
-/**
- * From events, which say what has changed but not to what, and from readings, which say what is now but not since when, to views
- * that each were the tree at one moment.
- *
- *   events    created /a   dataChanged /b   deleted /c   dataChanged /b
- *   readings     ✓ mzxid         ?              -             ✓ mzxid
- *   views     ▲ yes         no              no           ▲ yes: everything up to here is known
- *
- * A reading belongs to the event whose zxid is its mzxid: so states are put where they were, though they are read later, and a
- * node that is written faster than it can be read does not keep the others from being seen.
- *
- * A machine without I/O. It relies on the server's order: the events of a transaction come before any answer that shows it.
- */
 import type { NodeEvent, Stat } from "@vivarium/client";
 
 export interface Reading<T> {
   readonly data: T | undefined;
   readonly stat: Stat;
-  /** Why there is no data. */
+  /** The error that explains why `data` is undefined. */
   readonly problem?: Error;
 }
 
 export interface Step<T> {
   readonly type: NodeEvent["type"];
   readonly path: string;
-  /** Null: the server did not say (before 3.9). */
+  /** Null if the server sent no zxid (before 3.9). */
   readonly zxid: number | null;
-  /** Null: the node was gone again. Undefined: what it was then is not known (yet). */
+  /** The node after this step: null if it had been deleted again, undefined if not known yet. */
   reading: Reading<T> | null | undefined;
-  /** What was read before the events were looked at shows it already. */
+  /** True if the initial load already reflects this step. */
   isOld: boolean;
-  /** How many came before it. */
+  /** The number of steps pushed before this one. */
   readonly place: number;
 }
 
+/**
+ * Combines watch events and read results into consistent views. An event names the changed node but not its data, and a
+ * read returns the data but may arrive after further changes.
+ *
+ * ```text
+ * events    created /a   dataChanged /b   deleted /c   dataChanged /b
+ * reads     ✓ mzxid      ?                -            ✓ mzxid
+ * view?     yes          no               no           yes: all data up to here is known
+ * ```
+ *
+ * A read result is attached to the event whose zxid equals its mzxid. Thus a node that is written faster than it can be
+ * read does not block updates of other nodes.
+ *
+ * The timeline performs no I/O. It relies on ZooKeeper's ordering guarantee: the events of a transaction arrive before
+ * any response that reflects the transaction.
+ */
 export class Timeline<T> {
   #steps: Step<T>[] = [];
   readonly #byPath = new Map<string, Step<T>[]>();
-  /** Before this step nothing was the tree at any moment: the nodes were being read one after the other. */
+  /** No view is consistent before this step, because the initial load read the nodes at different times. */
   #floor = 0;
   #pushed = 0;
 
-  /** Steps that wait to be taken. */
+  /** The number of pending steps. */
   get length(): number {
     return this.#steps.length;
   }
 
-  /** How many steps there have ever been: what `answer` and `take` want to know of the time when something was asked. */
+  /** The total number of steps pushed. Record it when sending a request, and pass it to `recordRead` and `take`. */
   get pushed(): number {
     return this.#pushed;
   }
@@ -58,7 +61,7 @@ export class Timeline<T> {
     else others.push(step);
   }
 
-  /** All nodes have been read while events came in: `czxid` and `mzxid` tell what was found, 0 for a node that was not there. */
+  /** Marks the end of the initial load. `found` returns the zxids of the loaded nodes, or 0 for a missing node. */
   begin(found: { czxid(path: string): number; mzxid(path: string): number }): void {
     this.#floor = this.#steps.length;
     for (const step of this.#steps) {
@@ -67,7 +70,7 @@ export class Timeline<T> {
     }
   }
 
-  /** The nodes to be read now. */
+  /** The paths that need to be read. */
   get wanted(): string[] {
     const paths: string[] = [];
     for (const [path, steps] of this.#byPath) {
@@ -78,8 +81,11 @@ export class Timeline<T> {
   }
 
   /**
-   * What was read when there had been `asked` steps; null: there was no such node.
-   * Without a zxid to go by it belongs to the last event before the question: it may be newer, but then another event follows.
+   * Records the result of a read that was sent when `pushed` was `pushedAtRequest`. Null means that the node did not
+   * exist.
+   *
+   * If no event matches its mzxid, the result is attached to the last event before the request. It may be newer than
+   * that event, but then another event follows.
    */
   answer(path: string, reading: Reading<T> | null, asked: number): void {
     const steps = this.#byPath.get(path) ?? [];
@@ -91,8 +97,10 @@ export class Timeline<T> {
   }
 
   /**
-   * The steps to the last view that is known, to be applied together; null if there is none yet. When the last request that was
-   * answered was sent, there had been `asked` steps: their transactions are complete.
+   * Removes and returns the steps up to the latest consistent view, or returns null if there is none yet. The caller
+   * must apply them together.
+   * @param asked The value of `pushed` when the last completed request was sent. The transactions of those steps are
+   *   complete.
    */
   take(asked: number): Step<T>[] | null {
     const open = new Set<string>();

@@ -1,17 +1,24 @@
-/** A cache of which one value matters: it is itself what React, signals and loops want, see Selection. */
+/**
+ * The base class of caches that expose a single observable value, with the same interface as {@link CacheSelection}.
+ *
+ * @example
+ * const mode: ValueCache<string, string | undefined> = new NodeCache(zk, "/mode", { codec: text });
+ * for await (const value of mode) console.log(value);
+ */
 import { Cache } from "./cache.ts";
 import type { Selection } from "./selection.ts";
 
 export abstract class ValueCache<T, Value> extends Cache<T> implements AsyncIterable<Value> {
+  /** Computes the value from the current view. */
   protected abstract choose(): Value;
 
   readonly #value: Selection<Value> = this.select((cache) => cache.choose());
-  /** See Selection. */
+  /** Returns the current value; see {@link CacheSelection.getSnapshot}. */
   readonly getSnapshot = this.#value.getSnapshot;
-  /** See Selection. */
+  /** Registers a listener for changes of the value; see {@link CacheSelection.subscribe}. */
   readonly subscribe = this.#value.subscribe;
 
-  /** The value, and each one that follows; see Selection. */
+  /** Yields the current value and each new one; see {@link CacheSelection.values}. */
   values(options?: { signal?: AbortSignal | undefined }): AsyncGenerator<Value, void, undefined> {
     return this.#value.values(options);
   }

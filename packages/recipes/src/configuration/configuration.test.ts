@@ -7,7 +7,7 @@ interface Limits {
   connections: number;
 }
 
-/** What Zod and others would make of it. */
+/** A minimal Standard Schema validator, like those of Zod. */
 const limits: StandardSchema<unknown, Limits> = {
   "~standard": {
     version: 1,
@@ -20,7 +20,7 @@ const limits: StandardSchema<unknown, Limits> = {
 };
 const options = { codec: schema(limits), initial: { connections: 1 }, unit: "host-1" };
 
-recipeTest("a configuration has a valid value at any time", async ({ zk, connect, pass }) => {
+recipeTest("a configuration always has a valid value", async ({ zk, connect, pass }) => {
   const mine = new Configuration(await connect(), "/config/limits", options);
   assert.deepEqual(mine.value, { connections: 1 });
   await mine.ready();
@@ -39,7 +39,7 @@ recipeTest("a configuration has a valid value at any time", async ({ zk, connect
   await mine.close();
 });
 
-recipeTest("a rollout reaches more and more, and then all at once", async ({ zk, connect, pass }) => {
+recipeTest("a rollout grows monotonically, and set() completes it atomically", async ({ zk, connect, pass }) => {
   const mine = await new Configuration(await connect(), "/limits", options).ready();
   const admin = new Configuration(zk, "/limits", options);
   const users = Array.from({ length: 1000 }, (_, at) => `user-${at}`);
@@ -50,7 +50,7 @@ recipeTest("a rollout reaches more and more, and then all at once", async ({ zk,
     await pass();
     const now = having();
     assert.ok(Math.abs(now.size - percent * 10) < 50, `${now.size} of 1000 have it at ${percent} %`);
-    for (const user of before) assert.ok(now.has(user), `${user} has lost it`);
+    for (const user of before) assert.ok(now.has(user), `${user} lost the new value`);
     before = now;
   }
   assert.deepEqual(mine.rollout, { value: { connections: 9 }, percent: 50 });
@@ -83,7 +83,7 @@ recipeTest("feature flags", async ({ zk, connect, pass }) => {
   assert.deepEqual([flags.isOn("checkout", "a"), [...flags.problems.keys()]], [true, ["/flags/checkout"]]);
   await assert.rejects(flags.set("dark", { percent: 200 }), CodecError);
   // @ts-expect-error A misspelt name does not compile.
-  assert.throws(() => flags.isOn("chekcout"), /there are checkout, dark/);
+  assert.throws(() => flags.isOn("chekcout"), /the known flags are checkout, dark/);
   await flags.set("dark", false);
   await pass();
   assert.equal(flags.isOn("dark"), false);

@@ -1,15 +1,3 @@
-/**
- * A value that all processes follow, checked by a schema, and changed for a part of them first.
- *
- *   const limits = new Configuration(zk, "/config/limits", { codec: schema(Limits), initial: { connections: 10 } });
- *   await limits.ready();
- *   limits.value.connections
- *
- *   <path>             the value, as the codec writes it
- *   <path>/rollout     another value for some percent; the data of the node is "10 " and the value
- *
- * Both are seen together, as they were at one zxid: when a rollout becomes the value of all, nobody falls back in between.
- */
 import { hostname } from "node:os";
 import { CodecError, type Data, type DataCodec, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, persist } from "@vivarium/client/internal";
@@ -18,47 +6,71 @@ import { bytesOf, encodeFor } from "../core/codec.ts";
 import { isAmong } from "../core/hash.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
 
+/** Options for {@link Configuration}. */
 export interface ConfigurationOptions<T> {
-  /** How the value is written and checked: `schema(…)` with any Standard Schema validator, `json()`, `text`, or one's own. */
+  /**
+   * Encodes and validates the value: `schema(…)` with any Standard Schema validator, `json()`, `text`, or a custom
+   * codec.
+   */
   codec: DataCodec<T>;
-  /** The value as long as there is no node. */
+  /** The value to use while the node does not exist. */
   initial: T;
-  /** Whom `value` is for in a rollout. Default: the host's name. */
+  /** The key that determines whether a rollout applies to `value` in this process. Default: the host name. */
   unit?: string | undefined;
 }
 
-/** A value that some have, and others not yet. */
+/** A gradual rollout in progress. */
 export interface Rollout<T> {
+  /** The new value. */
   readonly value: T;
-  /** 0 to 100. */
+  /** The percentage of units that get the new value, from 0 to 100. */
   readonly percent: number;
 }
 
+/**
+ * A validated configuration value that is shared by all processes and supports gradual rollouts.
+ *
+ * ```text
+ * <path>            the value, encoded by the codec
+ * <path>/rollout    a percentage, a space, and the encoded value that is being rolled out
+ * ```
+ *
+ * Both nodes are cached as of one zxid, so no process falls back to the old value when a rollout completes.
+ *
+ * @example
+ * const limits = new Configuration(zk, "/config/limits", {
+ *   codec: json<{ connections: number }>(),
+ *   initial: { connections: 10 },
+ * });
+ * await limits.ready();
+ * await limits.rollOut({ connections: 20 }, { percent: 10 });
+ * console.log(limits.value.connections);
+ */
 export class Configuration<T> extends ValueCache<Rollout<T>, T> {
   readonly #zk: ZooKeeper;
   readonly #options: ConfigurationOptions<T>;
 
-  /** Does nothing yet: `ready` reads it. */
+  /** Sends no request; call `ready` to load the value. */
   constructor(zk: ZooKeeper, path: string, options: ConfigurationOptions<T>) {
-    // What does not fit the schema changes nothing: `problems` says what is wrong with it.
+    // Invalid data leaves the value unchanged and is reported in `problems`.
     super(zk, path, 1, { codec: partCodec(path, options.codec), keepLast: true });
     this.#zk = zk;
     this.#options = options;
   }
 
-  /** The value for this process: always one that the schema accepts. */
+  /** The value for this process. Data that the codec rejects never appears here. */
   get value(): T {
     return this.valueFor(this.#options.unit ?? hostname());
   }
 
-  /** The value for somebody, a user or a customer perhaps: the same in every process. */
+  /** Returns the value for a rollout unit, such as a user id. The result is the same in every process. */
   valueFor(unit: string): T {
     const { rollout } = this;
     if (rollout !== null && isAmong(rollout.percent, this.path, unit)) return rollout.value;
     return this.#part(this.path)?.value ?? this.#options.initial;
   }
 
-  /** What is being rolled out now. */
+  /** The rollout in progress, or null. */
   get rollout(): Rollout<T> | null {
     return this.#part(rolloutOf(this.path)) ?? null;
   }
@@ -71,7 +83,10 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
     return this.value;
   }
 
-  /** Sets the value for all, which ends a rollout. @throws CodecError for one that the schema refuses: then nothing was written */
+  /**
+   * Sets the value for all units and ends any rollout.
+   * @throws CodecError if the codec rejects the value; nothing is written
+   */
   async set(value: T, options?: WaitOptions): Promise<void> {
     const data = this.#encode(value);
     await this.#write(async (tx) => {
@@ -82,9 +97,9 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
   }
 
   /**
-   * Gives a value to so many percent, and keeps the old one for the others. Again with more, until `set` gives it to all; 0 takes it
-   * back. Whoever has it at 10 percent has it at 20, too.
-   * @throws RangeError, CodecError: then nothing was written
+   * Rolls out a value to `percent` (0 to 100) of the units, while the others keep the old value. Call it again to raise
+   * the percentage, or with 0 to roll back. Call `set` to complete the rollout. Raising the percentage only adds units.
+   * @throws RangeError or CodecError for invalid arguments; nothing is written
    */
   async rollOut(value: T, { percent, ...options }: { percent: number } & WaitOptions): Promise<void> {
     if (!(percent >= 0 && percent <= 100)) throw new RangeError(`percent is ${percent}; it must be from 0 to 100`);
@@ -113,7 +128,7 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
 
 const rolloutOf = (path: string): string => `${path}/rollout`;
 
-/** Of both nodes; what all have is rolled out to 100 percent. */
+/** Returns the codec for both nodes. The main value is represented as a rollout to 100 percent. */
 function partCodec<T>(main: string, codec: DataCodec<T>): DataCodec<Rollout<T>> {
   return {
     encode: ({ value }) => codec.encode(value),
@@ -122,7 +137,7 @@ function partCodec<T>(main: string, codec: DataCodec<T>): DataCodec<Rollout<T>> 
       const end = data?.indexOf(" ") ?? -1;
       const percent = Number(data?.subarray(0, end).toString("latin1") || Number.NaN);
       if (end === -1 || !(percent >= 0 && percent <= 100)) {
-        throw new CodecError(path, 'no rollout: "10 " and the value is expected, with the percentage in front');
+        throw new CodecError(path, 'invalid rollout: expected a percentage, a space and the value, such as "10 <value>"');
       }
       return { value: await codec.decode(data?.subarray(end + 1) ?? null, path), percent };
     },

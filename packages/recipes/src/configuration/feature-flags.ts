@@ -1,27 +1,18 @@
-/**
- * Features that can be switched without a release: for all, for some percent, or for certain users.
- *
- *   const flags = new FeatureFlags(zk, "/flags", { newCheckout: false, darkMode: true });
- *   await flags.ready();
- *   if (flags.isOn("newCheckout", user.id)) …
- *
- *   <path>/newCheckout      true, false, or {"percent":25,"on":["user-1"],"off":["user-2"]}
- */
 
 import { childPath, type DataCodec, json, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { ChildrenCache } from "../caches/index.ts";
 import { isAmong } from "../core/hash.ts";
 import { AtomicValue } from "../counters/atomic-value.ts";
 
-/** For all or for nobody; or for so many percent, with exceptions. */
+/** The state of a feature flag: on or off for all units, or on for a percentage with exceptions. */
 export type Flag =
   | boolean
   | {
-      /** 0 to 100; default 0. Whoever is in at 10 is in at 20. */
+      /** The percentage of units with the feature on, from 0 to 100. Default 0. Raising it only adds units. */
       readonly percent?: number;
-      /** Always on for these. */
+      /** Units for which the feature is always on. */
       readonly on?: readonly string[];
-      /** Always off for these, which counts more. */
+      /** Units for which the feature is always off. Takes precedence over `on`. */
       readonly off?: readonly string[];
     };
 
@@ -43,27 +34,44 @@ function check(flag: unknown): asserts flag is Flag {
   const isPercent = typeof percent === "number" && percent >= 0 && percent <= 100;
   const areNames = [on, off].every((list) => Array.isArray(list) && list.every((name) => typeof name === "string"));
   if (typeof flag !== "object" || !isPercent || !areNames) {
-    throw new TypeError('a flag is true, false, or {"percent": 0 to 100, "on": [names], "off": [names]}');
+    throw new TypeError('a flag must be true, false, or {"percent": 0 to 100, "on": [names], "off": [names]}');
   }
 }
 
+/**
+ * Feature flags that can be switched at run time for all users, a percentage of them, or named users.
+ *
+ * Each flag is a child of `path` that holds `true`, `false`, or JSON such as
+ * `{"percent":25,"on":["user-1"],"off":["user-2"]}`.
+ *
+ * @example
+ * const flags = await new FeatureFlags(zk, "/flags", { newCheckout: false }).ready();
+ * await flags.set("newCheckout", { percent: 25 });
+ * if (flags.isOn("newCheckout", "user-1")) console.log("new checkout");
+ */
 export class FeatureFlags<Name extends string = string> extends ChildrenCache<Flag> {
   readonly #zk: ZooKeeper;
   readonly #defaults: Readonly<Record<Name, Flag>>;
 
-  /** Does nothing yet. `defaults` names all flags, and says what they are as long as nobody has set them. */
+  /**
+   * Sends no request; call `ready` to load the flags. `defaults` lists every flag with its state until it is first set.
+   */
   constructor(zk: ZooKeeper, path: string, defaults: Readonly<Record<Name, Flag>>) {
-    // A slip of the pen must not switch a feature: the flag stays as it was, and `problems` says why.
+    // A typo must not switch a feature. Invalid data leaves the flag unchanged and is reported in `problems`.
     super(zk, path, { codec, keepLast: true });
     this.#zk = zk;
     this.#defaults = defaults;
   }
 
-  /** Whether a feature is on for somebody: the same answer in every process. Without `unit` only what is on for all is on. */
+  /**
+   * Returns whether a feature is on for a unit, such as a user id. The result is the same in every process. Without
+   * `unit`, returns true only if the feature is on for all units.
+   * @throws TypeError if `name` is not in the defaults
+   */
   isOn(name: Name, unit?: string): boolean {
     const byDefault = this.#defaults[name];
     if (byDefault === undefined) {
-      throw new TypeError(`there is no flag "${name}"; there are ${Object.keys(this.#defaults).join(", ")}`);
+      throw new TypeError(`unknown flag "${name}"; the known flags are ${Object.keys(this.#defaults).join(", ")}`);
     }
     const flag = this.get(name)?.data ?? byDefault;
     if (typeof flag === "boolean") return flag;
@@ -72,7 +80,10 @@ export class FeatureFlags<Name extends string = string> extends ChildrenCache<Fl
     return !off.includes(unit) && (on.includes(unit) || isAmong(percent, name, unit));
   }
 
-  /** Sets a flag for everybody who follows it. @throws CodecError for what is no flag: then nothing was written */
+  /**
+   * Sets a flag for all processes.
+   * @throws CodecError if `flag` is invalid; nothing is written
+   */
   async set(name: Name, flag: Flag, options?: WaitOptions): Promise<void> {
     await new AtomicValue<Flag>(this.#zk, childPath(this.path, name), { codec, initial: false }).set(flag, options);
   }

@@ -1,7 +1,10 @@
-/** Values on their way into nodes. */
+/** Helpers for encoding values as node data. */
 import { CodecError, type Data, type DataCodec } from "@vivarium/client";
 
-/** @throws CodecError that names the node, whatever the codec throws */
+/**
+ * Encodes a value for the node at `path`.
+ * @throws CodecError that names the path and wraps the codec's error
+ */
 export function encodeFor<T>(path: string, codec: Pick<DataCodec<T>, "encode">, value: T): Data {
   try {
     return codec.encode(value);
@@ -10,7 +13,7 @@ export function encodeFor<T>(path: string, codec: Pick<DataCodec<T>, "encode">, 
   }
 }
 
-/** What would be written: a node without data has no bytes. */
+/** Converts node data to bytes. Null and undefined become an empty buffer. */
 export function bytesOf(data: Data | undefined): Buffer {
   return Buffer.from((data ?? "") as string);
 }

@@ -1,4 +1,4 @@
-/** Nodes that stand above those of recipes: containers, which the server deletes when they are empty. */
+/** Creates the parent nodes of recipes. Most are container nodes, which the server deletes once they are empty. */
 import {
   CreateMode,
   type Data,
@@ -9,10 +9,10 @@ import {
 } from "@vivarium/client";
 import { FOREVER, persist } from "@vivarium/client/internal";
 
-/** Somebody else may delete the parent again and again; we do not race them forever. */
+/** Limits the retries when another client keeps deleting the parent. */
 export const MAX_PARENTS_MADE = 10;
 
-/** Writes something below `parent`, which is made when it is missing. */
+/** Runs `write`. If it fails because `parent` is missing, creates the parent and retries. */
 export async function withParent<T>(zk: ZooKeeper, parent: string, write: () => Promise<T>): Promise<T> {
   for (let parentsMade = 0; ; parentsMade++) {
     try {
@@ -24,7 +24,7 @@ export async function withParent<T>(zk: ZooKeeper, parent: string, write: () => 
   }
 }
 
-/** Makes the node at `path`, with what is missing above it. It may be gone again when this resolves. */
+/** Creates a container node and its missing ancestors. The node may already be deleted again when this resolves. */
 export async function makeContainer(zk: ZooKeeper, path: string, data: Data = null): Promise<void> {
   try {
     await makeAs(zk, path, data, CreateMode.CONTAINER);
@@ -47,7 +47,7 @@ async function makeAs(
     await persist(() => zk.ensurePath(above, options));
     await persist(() => zk.create(path, data, options));
   } catch (error) {
-    // Somebody else has made it, or taken it away again: the next attempt will show.
+    // Another client created the node or deleted an ancestor. The caller's retry handles both cases.
     if (!(error instanceof NodeExistsError || error instanceof NoNodeError)) throw error;
   }
 }

@@ -1,4 +1,3 @@
-/** A waiting line with the options that users give it: what locks, leases and elections are made of. */
 import type { ACL, WaitOptions, ZooKeeper } from "@vivarium/client";
 import type { Handle, HandleOptions } from "./handle.ts";
 import { type Contender, contendersOf, DEFAULT_HOLDER } from "./holder.ts";
@@ -7,12 +6,13 @@ import { type Format, NodeNames, type RecipeNames } from "./node-names.ts";
 import { askToRelease } from "./revocation.ts";
 import { type Rule, takeTurn } from "./turn.ts";
 
+/** Options for locks, semaphores and elections. */
 export interface ContestOptions extends HandleOptions {
-  /** Whose node names are used; see Format. Default "curator". */
+  /** The node naming scheme, which determines the library that the recipe interoperates with. Default "curator". */
   format?: Format | undefined;
-  /** Put into our node for others to read. Default: host name and process id. */
+  /** An identifier stored in this client's node for other clients to read. Default: the host name and process id. */
   holder?: string | undefined;
-  /** Of our nodes. Others in the line must be able to read them. Default: the client's. */
+  /** The ACL of this client's nodes. It must allow the other contenders to read them. Default: the client's ACL. */
   acl?: ACL[] | undefined;
 }
 
@@ -21,34 +21,38 @@ export interface Entry<Kind extends string> {
   readonly rule: Rule<Kind>;
 }
 
+/** Combines a wait queue with the user's options. Locks, semaphores and elections are built on it. */
 export class Contest<Kind extends string> {
   readonly line: Line<Kind>;
   readonly #options: ContestOptions;
 
-  /** @throws TypeError when the format has no such recipe */
+  /** @throws TypeError if the recipe does not support the format */
   constructor(zk: ZooKeeper, path: string, names: RecipeNames<Kind>, options: ContestOptions & { note?: string }) {
     const { format, acl, note } = options;
     this.line = new Line(zk, path, { names: new NodeNames(names, format), acl, note });
     this.#options = options;
   }
 
-  /** What we call ourselves in our nodes. */
+  /** The identifier stored in this client's nodes. */
   get holder(): string {
     return this.#options.holder ?? DEFAULT_HOLDER;
   }
 
-  /** Null, if `waits` is false and it is not our turn at once. @throws see `takeTurn` */
+  /**
+   * Joins the queue and waits to acquire. If `waits` is false, returns null instead of waiting.
+   * @throws The same errors as `acquireInQueue`.
+   */
   enter({ kind, rule }: Entry<Kind>, { signal, timeoutMs }: WaitOptions, waits = true): Promise<Handle | null> {
     const { stopAt } = this.#options;
     return takeTurn(this.line, { kind, rule, data: this.holder, stopAt, signal, timeoutMs, waits });
   }
 
-  /** Everybody in the line, in order. */
+  /** Returns all holders and waiters in queue order. */
   contenders(): Promise<Contender<Kind>[]> {
     return contendersOf(this.line);
   }
 
-  /** Asks the first one in the line to give it back; false when nobody is there. */
+  /** Asks the first contender to release. Returns false if the queue is empty. */
   async askFirst(): Promise<boolean> {
     const [first] = await this.contenders();
     return first !== undefined && askToRelease(this.line.zk, first.path);

@@ -1,12 +1,14 @@
 /**
- * What recipes refuse with, beside the errors of the client's own calls. Waiting that ends early rejects as every call of
- * the client does: `AbortError` for a signal, `RequestTimeoutError` for a deadline.
+ * Errors that recipes throw in addition to the client's. As in the client, an aborted wait rejects with `AbortError`
+ * and a timed-out wait with `RequestTimeoutError`.
  */
 import { NoAuthError } from "@vivarium/client";
 
-/** Base of all below. `path` is the node that it is about. */
+/** The base class of all recipe errors. */
 export class RecipeError extends Error {
+  /** The name of the error's class. */
   override readonly name: string;
+  /** The path of the node that the error concerns. */
   readonly path: string;
 
   constructor(path: string, message: string, options?: ErrorOptions) {
@@ -17,47 +19,51 @@ export class RecipeError extends Error {
 }
 
 /**
- * Why something is no longer held.
- * - `suspended`: the connection is gone, and the holder wished to stop at the first doubt
- * - `session`: the session is over, or may be by this process's own clock
- * - `deleted`: somebody deleted the node
- * - `released`: it was given back
+ * The reason why a lock, lease or leadership is no longer held.
+ * - `suspended`: the connection was lost and `stopAt` is `"suspicion"`.
+ * - `session`: the session has ended, or may have expired according to the local clock.
+ * - `deleted`: the node was deleted.
+ * - `released`: the holder released it.
  */
 export type LossReason = "suspended" | "session" | "deleted" | "released";
 
 const LOSSES: Readonly<Record<LossReason, string>> = {
-  suspended: "the connection is lost, and with it the certainty that nobody else holds it",
-  session: "its session is over, or may be",
-  deleted: "somebody deleted its node",
+  suspended: "the connection was lost, so exclusive ownership is no longer certain",
+  session: "its session has ended or may have expired",
+  deleted: "its node was deleted",
   released: "it was released",
 };
 
-/** The ACL forbids to delete a node of ours: it stays until its session ends, and others wait for that. */
+/** Whether an ACL denied a delete. The node then blocks other clients until its session ends. */
 export function isStuck(error: unknown): boolean {
   return error instanceof NoAuthError && error.op === "delete";
 }
 
-/** It is not held any more: what was guarded by it has not been written. */
+/** The lock, lease or leadership is no longer held. A guarded write that fails with this error was not applied. */
 export class NotHeldError extends RecipeError {
+  /** Why it is no longer held. */
   readonly reason: LossReason;
 
   constructor(path: string, reason: LossReason) {
-    super(path, `${path} is not held any more: ${LOSSES[reason]}`);
+    super(path, `${path} is no longer held: ${LOSSES[reason]}`);
     this.reason = reason;
   }
 }
 
-/** Somebody deleted the node that waited in line; the session goes on. */
+/** A waiter's node was deleted while its session was still alive. */
 export class EvictedError extends RecipeError {
   constructor(path: string) {
-    super(path, `${path} was deleted while it waited; ask again if this was not meant to end the waiting`);
+    super(path, `${path} was deleted while waiting; retry unless the deletion was meant to cancel the wait`);
   }
 }
 
-/** A node with a sequence number that is no name of this format: its owner would not keep to the same order. */
+/**
+ * The recipe's path contains a sequential node of another format or recipe, whose owner would not follow the same
+ * order.
+ */
 export class ForeignNodeError extends RecipeError {
   constructor(path: string, format: string) {
-    const remedy = "use one format and one recipe per path, or delete the node if nobody needs it";
-    super(path, `${path} waits in line, but not by the names of "${format}": ${remedy}`);
+    const remedy = "use one format and one recipe per path, or delete the node if it is unused";
+    super(path, `${path} is a sequential node that does not match the "${format}" format: ${remedy}`);
   }
 }

@@ -1,9 +1,11 @@
-/** Writes that are made only while certain nodes are there: those by which something is held. */
 import { type CallOptions, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { NotHeldError } from "./errors.ts";
 import { type Build, commitBehind } from "./hidden-front.ts";
 
-/** @throws NotHeldError when one of the nodes is gone: then nothing was written */
+/**
+ * Commits a transaction only if all `held` lock nodes still exist.
+ * @throws NotHeldError if one of them is gone; nothing is written
+ */
 export async function guarded<Results extends readonly unknown[]>(
   zk: ZooKeeper,
   held: readonly string[],

@@ -1,11 +1,3 @@
-/**
- * What the holder of anything has: a lock, a lease, leadership. It knows that it is lost before anybody else can have it,
- * as far as one process can know that; and what is written through `guard` cannot be written once it is lost, which needs
- * no clock at all.
- *
- *   held ─► released
- *     └──► lost: `signal` fires    the connection or the session is gone, or somebody deleted the node
- */
 import { type CallOptions, NoNodeError, type SessionEvent, type Transaction, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, persist } from "@vivarium/client/internal";
 import { type LossReason, NotHeldError } from "./errors.ts";
@@ -14,30 +6,31 @@ import type { Line, Place } from "./line.ts";
 import { asksToRelease } from "./revocation.ts";
 import { traceTurn } from "./turn-trace.ts";
 
+/** Options that control when a {@link LockHandle} counts as lost. */
 export interface HandleOptions {
   /**
-   * When to stop while the connection is gone: `"suspicion"` at once, or `"loss"` shortly before the session may be over
-   * by this process's own clock (a tenth of its timeout). Default "loss".
+   * When to treat the handle as lost during a disconnection. `"suspicion"`: immediately. `"loss"` (the default): when
+   * only a tenth of the session timeout remains according to the local clock.
    */
   stopAt?: "suspicion" | "loss" | undefined;
 }
 
-/** So much of the session's timeout is left to the holder to stop. */
+/** The fraction of the session timeout that the holder gets to stop its work. */
 const MARGIN = 0.1;
 
-/** For those who want to be told. */
+/** The controllers behind a handle's signals, created on first use. */
 interface News {
   readonly lost: AbortController;
-  /** Aborted when somebody asks for it. */
+  /** Aborted when another client requests revocation. */
   readonly wanted: AbortController;
 }
 
-/** One node that is held, by one or more handles. */
+/** The state of one held node, shared by one or more handles. */
 class Holding {
   readonly line: Line;
   readonly place: Place;
   handles = 0;
-  /** Why it is not held any more. */
+  /** Set once the node is lost. */
   lost: NotHeldError | undefined;
   readonly options: HandleOptions;
   readonly #stopListening: () => void;
@@ -55,8 +48,8 @@ class Holding {
   }
 
   /**
-   * Somebody wants to be told: from now on the node is watched, for being deleted or asked for. A lock that is held for a
-   * moment and only used to guard a write does without.
+   * Starts watching the node for deletion and revocation. This is lazy, so that a briefly held lock that only guards a
+   * write needs no watch.
    */
   observe(): News {
     if (this.#news === undefined) {
@@ -67,7 +60,10 @@ class Holding {
     return this.#news;
   }
 
-  /** Whether others cannot have it, by all that is known now: also right after the process was stopped. */
+  /**
+   * Whether ownership is certain according to the session state and the clock. Accurate even right after a process
+   * pause.
+   */
   get isCertain(): boolean {
     const { zk } = this.line;
     return isCertain(zk, this.place) && this.lost === undefined;
@@ -83,7 +79,7 @@ class Holding {
         this.#timer?.cancel();
         if (!event.resumed) this.lose("session");
         break;
-      // A server without a quorum answers pings, but cannot keep a session alive.
+      // A read-only server responds to pings but cannot keep a session alive.
       case "readOnly":
       case "maybeExpired":
       case "expired":
@@ -101,7 +97,7 @@ class Holding {
     else this.#timer = this.line.zk.ports.clock.setTimer(ms, () => this.lose("session"), { background: true });
   }
 
-  /** One function for all reads, so that a second watch beside the first is none. */
+  /** All reads share this listener, so that the client deduplicates their watches. */
   readonly #onNews = (): void => {
     if (this.handles > 0) this.#watch();
   };
@@ -118,7 +114,10 @@ class Holding {
     );
   }
 
-  /** Lets go of a handle while a write is to end the node, so that its end is no loss; if the write fails, all is as before. */
+  /**
+   * Runs a write that deletes the node, without treating the deletion as a loss. If the write fails, the node stays
+   * held.
+   */
   async endIn<T>(write: () => Promise<T>): Promise<T> {
     this.handles--;
     try {
@@ -127,7 +126,7 @@ class Holding {
       return written;
     } catch (error) {
       this.handles++;
-      // What others did to the node meanwhile was not heard.
+      // Watch events were ignored during the write, so read the node again.
       if (this.#news !== undefined && !this.#isOver) this.#watch();
       throw error;
     }
@@ -139,7 +138,7 @@ class Holding {
     this.#news?.lost.abort(this.lost);
   }
 
-  /** Only the first end counts: what is lost may be released after that. */
+  /** Ends the hold. Only the first call has an effect, because a lost handle may still be released. */
   end(event: "released" | "lost" = "released", error?: NotHeldError): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -154,6 +153,21 @@ function isCertain({ state, session, sessionRemainingMs }: ZooKeeper, { sessionI
   return (state === "connected" || state === "suspended") && session.id === sessionId && sessionRemainingMs > 0;
 }
 
+/**
+ * A held lock, semaphore lease or leadership.
+ *
+ * It is lost when its session ends, its node is deleted, or the connection is down for too long. `signal` reports the
+ * loss, but a paused process may notice it late. Protect writes to ZooKeeper with {@link LockHandle.guard}, which does
+ * not depend on clocks, and pass {@link LockHandle.token} to other systems as a fencing token.
+ *
+ * @example
+ * const lock = await new Mutex(zk, "/locks/report").acquire();
+ * try {
+ *   await lock.guard((tx) => tx.setData("/report", "done"));
+ * } finally {
+ *   await lock.release();
+ * }
+ */
 export class Handle implements AsyncDisposable {
   readonly #holding: Holding;
   #released: Promise<void> | undefined;
@@ -163,53 +177,58 @@ export class Handle implements AsyncDisposable {
     holding.handles++;
   }
 
-  /** Null when the session that owns the place may not be the client's any more. */
+  /** Creates a handle, or returns null if the node's session may no longer be the client's current one. @internal */
   static take(line: Line, place: Place, options: HandleOptions): Handle | null {
     if (line.zk.state !== "connected" || !isCertain(line.zk, place)) return null;
     return new Handle(new Holding(line, place, options));
   }
 
-  /** The node that stands for it. */
+  /** The path of the held node. */
   get path(): string {
     return this.#holding.place.path;
   }
 
   /**
-   * A fencing token: the zxid that made the node. It rises from holder to holder, so a store outside of ZooKeeper can
-   * refuse writes with a token lower than the highest it has seen.
+   * The fencing token: the zxid that created the node. It increases from one holder to the next, so an external store
+   * can reject writes whose token is lower than the highest it has seen.
    */
   get token(): number {
     return this.#holding.place.token;
   }
 
-  /** Fires, with a `NotHeldError`, when it is lost; not when it is released. */
+  /** Aborted with a `NotHeldError` when the handle is lost. A normal release does not abort it. */
   get signal(): AbortSignal {
     return this.#holding.observe().lost.signal;
   }
 
-  /** Fires when somebody asks the holder to give it back; it need not, but it should hurry. */
+  /** Aborted when another client asks the holder to release. Revocation is cooperative: the handle stays valid. */
   get wanted(): AbortSignal {
     return this.#holding.observe().wanted.signal;
   }
 
-  /** False once it is lost or released. Always current, also right after the process was stopped. */
+  /**
+   * False once the handle is lost or released. It checks the clock, so it is accurate even right after a process pause.
+   */
   get isHeld(): boolean {
     this.#holding.observe();
     return this.#released === undefined && this.#holding.isCertain;
   }
 
-  /** @throws NotHeldError when it is known to be lost, or was released */
+  /**
+   * Checks that the handle is not known to be lost or released.
+   * @throws NotHeldError
+   */
   assertHeld(): void {
     if (this.#released !== undefined) throw new NotHeldError(this.path, "released");
     if (this.#holding.lost !== undefined) throw this.#holding.lost;
   }
 
   /**
-   * Writes that are made only while it is held: one transaction with a check of the node in it.
-   *
-   *   await lock.guard((tx) => tx.setData("/report", text));
-   *
-   * @throws NotHeldError when it was lost: then nothing was written. Otherwise the error of the operation at fault.
+   * Commits writes only if the handle is still held. The transaction includes a check that the held node exists.
+   * @param build Adds the writes to the given transaction and returns it.
+   * @returns The results of the writes.
+   * @throws NotHeldError if the handle was lost or released; nothing is written
+   * @throws The error of the failing operation otherwise.
    */
   async guard<Results extends readonly unknown[]>(
     build: (tx: Transaction) => Transaction<Results>,
@@ -220,16 +239,19 @@ export class Handle implements AsyncDisposable {
     return guarded(line.zk, [place.path], build, options);
   }
 
-  /** Another handle on the same node, which is kept until all of them are released. @throws NotHeldError */
+  /**
+   * Returns another handle on the same node. The node is deleted when all of its handles are released.
+   * @throws NotHeldError
+   */
   share(): Handle {
     this.assertHeld();
     return new Handle(this.#holding);
   }
 
   /**
-   * Goes on with another node, which `make` puts in the place of this one.
+   * Releases this handle and returns one for the node that `make` creates in its place.
    * @internal
-   * @throws NotHeldError; TypeError when other handles share the node
+   * @throws NotHeldError, or TypeError if other handles share the node
    */
   async exchange(make: (place: Place) => Promise<Place>): Promise<Handle> {
     const { line, place, options, handles } = this.#holding;
@@ -245,9 +267,9 @@ export class Handle implements AsyncDisposable {
   }
 
   /**
-   * Gives it back within `write`, a transaction that deletes the node.
+   * Releases the handle through `write`, a transaction that deletes the node.
    * @internal
-   * @throws NotHeldError, and what `write` throws: then it is still held
+   * @throws NotHeldError, or the error of `write`, in which case the handle stays held
    */
   async releaseIn(write: () => Promise<void>): Promise<void> {
     this.assertHeld();
@@ -256,9 +278,9 @@ export class Handle implements AsyncDisposable {
   }
 
   /**
-   * Gives it back, and resolves when others can have it. While there is no connection that takes until there is one, or
-   * until the session is over. Again, or after a loss, it does no harm.
-   * @throws NoAuthError when the ACL forbids to delete the node, which then stays until the session ends
+   * Releases the handle and resolves once its node is gone. While disconnected, this waits for a reconnection or the
+   * end of the session. It is safe to call repeatedly and after a loss.
+   * @throws NoAuthError if the ACL denies the delete; the node then remains until the session ends
    */
   release(): Promise<void> {
     this.#released ??= this.#release();

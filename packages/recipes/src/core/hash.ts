@@ -1,6 +1,6 @@
 /**
- * 32 bits that are the same in every process: FNV-1a, with the bits mixed once more at the end as in MurmurHash3, because
- * names differ mostly in their last letters.
+ * A deterministic 32-bit hash: FNV-1a followed by the MurmurHash3 finalizer. The finalizer is needed because names
+ * mostly differ in their last characters.
  */
 export function hash(text: string): number {
   let sum = 0x811c9dc5;
@@ -11,8 +11,8 @@ export function hash(text: string): number {
 }
 
 /**
- * Whether `unit` (a user, a host) is among the first `percent` of all. Whoever is in at 10 % is in at 20 %; and each `topic` begins
- * with others.
+ * Whether `unit` (such as a user or host) falls within `percent` of all units. Raising the percentage only adds units,
+ * and each `topic` selects different ones.
  */
 export function isAmong(percent: number, topic: string, unit: string): boolean {
   return hash(`${topic}\0${unit}`) < (percent / 100) * 2 ** 32;

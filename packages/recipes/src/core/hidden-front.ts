@@ -1,15 +1,13 @@
-/**
- * A transaction with operations in front that its caller does not see, neither in the results nor in an error's index: the
- * check of a lock, the mark in a journal.
- */
 import { type CallOptions, RequestError, type Transaction } from "@vivarium/client";
 
+/** Adds the caller's operations to a transaction and returns it. */
 export type Build<Results extends readonly unknown[]> = (tx: Transaction) => Transaction<Results>;
 
 /**
- * Adds what `build` adds to `front`, and sends it.
- * @throws the error of the operation at fault, its index counted from the first one that `build` added: those in front are
- *   -1 (the last of them), -2 and so on
+ * Appends the operations of `build` to `prefix` and commits the transaction. The prefix (a lock check or a journal
+ * marker update) is hidden from the results and from error indexes.
+ * @throws The error of the failing operation. Index 0 is the first operation of `build`, and prefix operations have
+ *   negative indexes (-1 is the last).
  */
 export async function commitBehind<Results extends readonly unknown[]>(
   front: Transaction<readonly unknown[]>,
@@ -19,7 +17,7 @@ export async function commitBehind<Results extends readonly unknown[]>(
   const hidden = front.size;
   const built = build(front as Transaction);
   if ((built as unknown) !== front) {
-    throw new TypeError("add the writes to the transaction that is given, and return it");
+    throw new TypeError("the callback must add its writes to the transaction it receives, and return that transaction");
   }
   try {
     const results = await built.commit(options);
@@ -30,11 +28,11 @@ export async function commitBehind<Results extends readonly unknown[]>(
   }
 }
 
-/** The same error, for an operation that its caller counts otherwise. */
+/** Returns a copy of the error with a different operation index. */
 export function withIndex(error: RequestError, index: number): RequestError {
   const RequestErrorClass = error.constructor as typeof RequestError;
   const { code, op, path, cause, message } = error;
-  // What it says of the node and of what to do stays.
+  // Keep the rest of the message, which describes the node and the remedy.
   const [, why = ""] = message.split(" of a multi");
   return new RequestErrorClass(code, { op, path, index, cause, detail: `operation ${index} of a multi${why}` });
 }

@@ -1,4 +1,3 @@
-/** Who holds or waits: what each one wrote into its node, and what the server knows of it. */
 import { hostname } from "node:os";
 import process from "node:process";
 import type { GetDataResult } from "@vivarium/client";
@@ -6,23 +5,26 @@ import { FOREVER, persistIfThere } from "@vivarium/client/internal";
 import type { Line } from "./line.ts";
 import { distance, type Member } from "./node-names.ts";
 
-/** One who stands in a line, first those ahead. */
+/** A holder of, or waiter for, a lock, lease or leadership. */
 export interface Contender<Kind extends string = string> {
+  /** The path of the contender's node. */
   readonly path: string;
+  /** The kind of node, such as "lock", "read", "write", "lease" or "candidate". */
   readonly kind: Kind;
-  /** What it calls itself: host and process id unless it was told otherwise. */
+  /** The contender's `holder` option; by default its host name and process id. */
   readonly holder: string;
+  /** The session that owns the node. */
   readonly sessionId: bigint;
-  /** See `Handle.token`. */
+  /** The fencing token; see {@link LockHandle.token}. */
   readonly token: number;
-  /** When it came, by the server's clock. */
+  /** When the contender joined, according to the server's clock. */
   readonly since: Date;
 }
 
-/** Readable, and enough to find the process. */
+/** The default holder id, which lets an operator find the process. */
 export const DEFAULT_HOLDER = `${hostname()}/${process.pid}`;
 
-/** Everybody in the line, in order. Those that leave meanwhile are left out. */
+/** Returns all contenders in queue order, omitting those that leave while they are being read. */
 export async function contendersOf<Kind extends string>(line: Line<Kind>): Promise<Contender<Kind>[]> {
   const members = (await line.members()).sort(distance);
   const found = await Promise.all(
@@ -34,7 +36,7 @@ export async function contendersOf<Kind extends string>(line: Line<Kind>): Promi
   return found.flat();
 }
 
-/** What its node says of a member. */
+/** Builds a contender from a queue member and its node. */
 export function contenderAt<Kind extends string>(
   line: Line<Kind>,
   member: Member<Kind>,

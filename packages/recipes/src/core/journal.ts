@@ -1,14 +1,3 @@
-/**
- * Transactions that are made exactly once, though an answer may be lost: each carries a mark, and the mark tells later whether
- * the transaction was made.
- *
- *   /vivarium/journal/<guid>      ephemeral; its version counts the transactions that were made with it
- *
- * So a lost answer is no reason to ask "did somebody else write the same, or was it me?", which data and versions cannot tell.
- * A mark serves one transaction at a time; there are as many as there were transactions at once. They go with the session.
- *
- * Only if the session ends before the question is answered, it stays open: then the error says `mayHaveHappened`.
- */
 import {
   BadVersionError,
   CreateMode,
@@ -29,9 +18,19 @@ interface Mark {
   version: number;
 }
 
-/** Before the version, an int32, comes to its end. */
+/** A marker is retired at this version, well before the int32 overflows. */
 const MAX_VERSION = 2 ** 30;
 
+/**
+ * Commits transactions exactly once, even if a response is lost.
+ *
+ * Each transaction also updates a marker, the ephemeral node `/vivarium/journal/<guid>`. After a connection loss, the
+ * marker's version shows whether the transaction was applied. The data and versions of the target nodes cannot show
+ * that, because another client may have made the same write.
+ *
+ * A marker serves one transaction at a time, so there is one for each concurrent transaction. If the session ends
+ * before the outcome is known, the marker is gone and the error has `mayHaveHappened` set.
+ */
 class Journal {
   readonly #zk: ZooKeeper;
   readonly #free: Mark[] = [];
@@ -41,10 +40,9 @@ class Journal {
   }
 
   /**
-   * Makes the transaction, and resolves when it is made. It goes on over broken connections, and cannot be cancelled: wait for
-   * it through `Patience`.
-   * @returns its results; null if the answer was lost
-   * @throws the error of the operation at fault, with its `index`: then nothing was written
+   * Commits a transaction, retrying after connection losses. It cannot be cancelled; use a `Deadline` to stop waiting.
+   * @returns The results, or null if the transaction was applied but its response was lost.
+   * @throws The error of the failing operation, with its `index`; nothing is written.
    */
   async commit<Results extends readonly unknown[]>(build: Build<Results>): Promise<Results | null> {
     for (;;) {
@@ -70,12 +68,15 @@ class Journal {
       if (!(error instanceof RequestError)) throw error;
       if (error.mayHaveHappened) return this.#findOut(mark, error);
       if (error.index === undefined) throw error;
-      // The session before this one had it.
+      // A negative index means that the marker belonged to an earlier session.
       return error.index < 0 ? "markGone" : error;
     }
   }
 
-  /** After the sync nothing of the lost request can still be on its way, unless the session was replaced. */
+  /**
+   * Determines whether a transaction was applied. After the sync it can no longer be in flight, unless the session was
+   * replaced.
+   */
   async #findOut(mark: Mark, error: RequestError): Promise<"made" | "notMade"> {
     const zk = this.#zk;
     const [, stat] = await persist(() => Promise.all([zk.sync(mark.path, FOREVER), zk.exists(mark.path, FOREVER)]));
@@ -85,7 +86,8 @@ class Journal {
       return "made";
     }
     if (mark.sessionId === zk.session.id) return "notMade";
-    // The servers still know the session that the client has given up. Without its mark the request can never be made.
+    // The abandoned session is still alive on the servers. Deleting its marker ensures that the transaction can never
+    // be applied.
     try {
       await zk.delete(mark.path, { version: mark.version, ...FOREVER });
       return "notMade";
@@ -104,7 +106,7 @@ class Journal {
         return { path, sessionId: stat.ephemeralOwner, version: 0 };
       } catch (error) {
         if (error instanceof NodeExistsError) {
-          // Made by the attempt before, whose answer was lost.
+          // The previous attempt created the node, but its response was lost.
           const stat = await persist(() => zk.exists(path, FOREVER));
           if (stat !== null) return { path, sessionId: stat.ephemeralOwner, version: 0 };
         } else if (!(error instanceof NoNodeError)) throw error;

@@ -1,15 +1,3 @@
-/**
- * A waiting line: ephemeral sequential nodes below one path, in the order in which the server numbered them.
- *
- *   /locks/report                        the line, a container: the server deletes it when it is empty
- *     _c_6e3ac9b2-…-lock-0000000007      holds
- *     _c_01f7c6de-…-lock-0000000009      waits, and watches 7
- *
- * What must hold: whoever asked for a place and went away leaves no node, whatever was lost on the way. So `join` is never
- * given up half-way: it ends with a place, which somebody then leaves, or with the certainty that there is none.
- *
- * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_Locks
- */
 import {
   type ACL,
   ConnectionLossError,
@@ -25,32 +13,46 @@ import { MAX_PARENTS_MADE, makeContainer } from "./container.ts";
 import { ForeignNodeError } from "./errors.ts";
 import { type Member, NodeNames } from "./node-names.ts";
 
-/** Our own node in a line. */
+/** This client's node in a wait queue. */
 export interface Place<Kind extends string = string> extends Member<Kind> {
   readonly path: string;
-  /** The zxid that made it: rises from holder to holder, also when the line was deleted and made anew. */
+  /** The fencing token: the node's czxid. It keeps increasing even if the parent is deleted and re-created. */
   readonly token: number;
   readonly sessionId: bigint;
 }
 
 export interface Joined<Kind extends string> {
   readonly place: Place<Kind>;
-  /** Who was there right after; null if that is not known. */
+  /** The children right after joining, or null if they are not known. */
   readonly children: readonly string[] | null;
 }
 
 export interface LineOptions<Kind extends string> {
   names: NodeNames<Kind>;
   acl?: ACL[] | undefined;
-  /** Put into the line's own node when we make it. */
+  /** The data of the parent node, if this client creates it. */
   note?: string | undefined;
 }
 
+/**
+ * A FIFO queue of waiters: ephemeral sequential nodes below one path, ordered by sequence number.
+ *
+ * ```text
+ * /locks/report                      a container node, deleted by the server when empty
+ *   _c_6e3ac9b2-…-lock-0000000007    holds the lock
+ *   _c_01f7c6de-…-lock-0000000009    waits, and watches node 7
+ * ```
+ *
+ * Invariant: a caller that stops waiting leaves no node behind, even if requests or responses are lost. `join`
+ * therefore cannot be cancelled. It ends either with a node, which the caller must remove, or knowing that none exists.
+ *
+ * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_Locks
+ */
 export class Line<Kind extends string = string> {
   readonly zk: ZooKeeper;
   readonly path: string;
   readonly names: NodeNames<Kind>;
-  /** As a create takes it. */
+  /** The ACL in the form of create options. */
   readonly acl: { acl?: ACL[] };
   readonly #note: string | undefined;
 
@@ -66,11 +68,12 @@ export class Line<Kind extends string = string> {
     return `${this.path}/${name}`;
   }
 
-  /** Makes a node at the end of the line. Cannot be cancelled, see above. */
+  /** Creates a node at the end of the queue. It cannot be cancelled; see the class invariant. */
   async join(kind: Kind, data: Data): Promise<Joined<Kind>> {
     for (let parentsMade = 0; ; ) {
       const marker = this.names.marker(this.zk.ports.random, this.zk.session.id);
-      // The list follows the create on the same connection, so it shows the new node: one round trip for both.
+      // The two requests are pipelined on one connection, so the listing includes the new node and costs no extra round
+      // trip.
       const [created, listed] = await Promise.allSettled([
         this.#create(`${this.path}/${marker}${this.names.textOf(kind)}`, data),
         this.zk.getChildren(this.path, FOREVER),
@@ -100,7 +103,7 @@ export class Line<Kind extends string = string> {
     return { path, name, kind, sequence, token: stat.czxid, sessionId: stat.ephemeralOwner };
   }
 
-  /** What became of a create without an answer: after a sync nothing of it can still be on its way. */
+  /** Finds the node of a create whose response was lost. After the sync, the create can no longer be in flight. */
   async #find(marker: string): Promise<CreateResult | undefined> {
     try {
       const children = await persist(() => this.#childrenAfterSync());
@@ -110,7 +113,7 @@ export class Line<Kind extends string = string> {
       const stat = await persist(() => this.zk.exists(path, FOREVER));
       if (stat === null || stat.ephemeralOwner === this.zk.session.id)
         return stat === null ? undefined : { path, stat };
-      // It belongs to the session before, which will take it away; until then it would be in everybody's way.
+      // The node belongs to the previous session and would block the queue until that session expires.
       await this.leave(path);
     } catch (error) {
       if (!(error instanceof NoNodeError || isReplaced(this.zk, error))) throw error;
@@ -126,7 +129,10 @@ export class Line<Kind extends string = string> {
     return children;
   }
 
-  /** Everybody in the line, in no order. @throws ForeignNodeError */
+  /**
+   * Returns all members in unspecified order.
+   * @throws ForeignNodeError
+   */
   async members(): Promise<Member<Kind>[]> {
     const found = await persistIfThere(() => this.zk.getChildren(this.path, FOREVER));
     return this.membersOf(found?.children ?? []);
@@ -143,7 +149,10 @@ export class Line<Kind extends string = string> {
     return members;
   }
 
-  /** Resolves when the node is gone for certain: deleted, or with its session. @throws NoAuthError */
+  /**
+   * Deletes a node. Resolves once the node is deleted or its session has expired.
+   * @throws NoAuthError
+   */
   async leave(path: string): Promise<void> {
     for (;;) {
       try {
@@ -151,7 +160,7 @@ export class Line<Kind extends string = string> {
         return;
       } catch (error) {
         if (error instanceof NoNodeError) return;
-        // The servers may still know the session that the client has given up: the next one deletes the node.
+        // The abandoned session may still be alive on the servers, so delete the node from the new session.
         if (isReplaced(this.zk, error)) continue;
         if (error instanceof SessionExpiredError) return;
         throw error;

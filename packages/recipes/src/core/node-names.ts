@@ -1,25 +1,12 @@
-/**
- * How the nodes of a line are called, in our own and in other people's formats, so that their holders and ours exclude
- * each other on one path:
- *
- *   _c_6e3ac9b2-…-lock-0000000007     a marker, the kind, the sequence number that the server appends
- *
- * The marker is random: by it a node is found again whose creation was not answered. Sequence numbers are the parent's
- * `cversion`, an int32: after 2147483647 comes -2147483648, written with its sign. So they are compared as the distance
- * between two, which is right as long as the nodes of a line are less than 2^31 apart.
- *
- * @see ProtectedUtils and StandardLockInternalsDriver (Curator), kazoo/recipe/lock.py, go-zookeeper's lock.go, and
- *   ZNodeName in ZooKeeper's own recipes
- */
 import type { Random } from "@vivarium/client";
 
-/** Whose names: Curator's (ours too), kazoo's, those of ZooKeeper's own recipes, or go-zookeeper's. */
+/** A node naming scheme: that of Curator (the default), kazoo, Apache ZooKeeper's bundled recipes, or go-zookeeper. */
 export type Format = "curator" | "kazoo" | "zookeeper" | "go";
 
-/** What each kind of node in a line is called, the text before its sequence number. */
+/** The text before the sequence number, for each kind of node. */
 export type KindNames<Kind extends string> = Readonly<Record<Kind, string>>;
 
-/** The names of one recipe; a format that has no such recipe is left out. */
+/** The names of one recipe in each format that it supports. */
 export type RecipeNames<Kind extends string> = Readonly<{ curator: KindNames<Kind> }> &
   Readonly<Partial<Record<Format, KindNames<Kind>>>>;
 
@@ -33,34 +20,46 @@ const MARKERS: Readonly<Record<Format, (guid: string, sessionId: bigint) => stri
 const SEQUENCE = "(\\d{10}|-\\d{9,10})$";
 const SEQUENTIAL = new RegExp(SEQUENCE);
 
-/** One who waits in a line, or is through. */
+/** A holder or waiter in a wait queue. */
 export interface Member<Kind extends string = string> {
   readonly name: string;
   readonly kind: Kind;
   readonly sequence: number;
 }
 
-/** A sequence number as servers write it. */
+/** Formats a sequence number as the server does. */
 export function digitsOf({ sequence }: Member): string {
   const digits = String(Math.abs(sequence));
   return sequence < 0 ? `-${digits.padStart(9, "0")}` : digits.padStart(10, "0");
 }
 
-/** Where `a` stands to `b`: negative before, positive behind. */
+/** Compares by sequence number, allowing for overflow. Negative if `a` is ahead of `b`, positive if it is behind. */
 export function distance(a: Member, b: Member): number {
   return (a.sequence - b.sequence) | 0;
 }
 
+/**
+ * Generates and parses the node names of a wait queue in the formats of several libraries, so that locks interoperate.
+ *
+ * A name such as `_c_6e3ac9b2-…-lock-0000000007` consists of a random marker, the kind, and the sequence number. The
+ * marker identifies the node if the response to its create is lost.
+ *
+ * The sequence number is the parent's `cversion`, an int32 that overflows from 2147483647 to -2147483648. Numbers are
+ * therefore compared by their difference, which is correct while they are less than 2^31 apart.
+ *
+ * @see Curator's ProtectedUtils and StandardLockInternalsDriver, kazoo/recipe/lock.py, go-zookeeper's lock.go, and
+ *   ZNodeName in ZooKeeper's recipes
+ */
 export class NodeNames<Kind extends string> {
   readonly format: Format;
   readonly #kinds: KindNames<Kind>;
   readonly #patterns: readonly (readonly [Kind, RegExp])[];
 
-  /** @throws TypeError when the format has no such recipe */
+  /** @throws TypeError if the recipe does not support the format */
   constructor(recipe: RecipeNames<Kind>, format: Format = "curator") {
     const kinds = recipe[format];
     if (kinds === undefined) {
-      throw new TypeError(`format is "${format}"; this recipe knows ${Object.keys(recipe).join(", ")}`);
+      throw new TypeError(`format is "${format}"; this recipe supports ${Object.keys(recipe).join(", ")}`);
     }
     this.format = format;
     this.#kinds = kinds;
@@ -71,7 +70,7 @@ export class NodeNames<Kind extends string> {
     ]);
   }
 
-  /** The beginning of one new node's name, which no other has. */
+  /** Returns a unique prefix for the name of a new node. */
   marker(random: Random, sessionId: bigint): string {
     return MARKERS[this.format](Buffer.from(random.bytes(16)).toString("hex"), sessionId);
   }
@@ -81,7 +80,7 @@ export class NodeNames<Kind extends string> {
     return this.#kinds[kind];
   }
 
-  /** Undefined for what is not in the line and not of this format. */
+  /** Parses a node name. Returns undefined if it does not match this recipe and format. */
   parse(name: string): Member<Kind> | undefined {
     for (const [kind, pattern] of this.#patterns) {
       const digits = pattern.exec(name)?.[1];
@@ -90,7 +89,10 @@ export class NodeNames<Kind extends string> {
     return undefined;
   }
 
-  /** Somebody else stands in line here, by other rules. A node without a number only lies there. */
+  /**
+   * Whether a name that `parse` rejected is sequential, and thus belongs to another recipe or format. Other nodes are
+   * ignored.
+   */
   static isForeign(name: string): boolean {
     return SEQUENTIAL.test(name);
   }

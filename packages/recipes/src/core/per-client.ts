@@ -1,7 +1,6 @@
-/** What all recipes on one client share. */
 import type { ZooKeeper } from "@vivarium/client";
 
-/** Gives each client its own, made when it is first asked for. */
+/** Returns a function that lazily creates one instance per client, for state that all recipes on a client share. */
 export function perClient<T>(make: (zk: ZooKeeper) => T): (zk: ZooKeeper) => T {
   const made = new WeakMap<ZooKeeper, { readonly one: T }>();
   return (zk) => {

@@ -1,14 +1,13 @@
 /**
- * Asking a holder to give back what it has: a word written into its node, which it watches. It is a request; who cannot wait
- * deletes the node, which the holder's guard then notices.
- * @see Curator's Revoker, whose word it is
+ * The data written to a holder's node to ask for a release, as in Curator's `Revoker`. Revocation is cooperative. To
+ * force a release, delete the node, which makes the holder's guarded writes fail.
  */
 import type { ZooKeeper } from "@vivarium/client";
 import { FOREVER, persistIfThere } from "@vivarium/client/internal";
 
 const WORD = "__REVOKE__";
 
-/** False when the node is gone already. */
+/** Asks the holder of a node to release it. Returns false if the node no longer exists. */
 export async function askToRelease(zk: ZooKeeper, path: string): Promise<boolean> {
   return (await persistIfThere(() => zk.setData(path, WORD, FOREVER))) !== null;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { recipeTest } from "../testing/recipe-test.ts";
 import { serverClockOf } from "./server-clock.ts";
 
-recipeTest("the servers' clock is right, though it was asked without a connection", async (stage) => {
+recipeTest("the server clock is accurate even if it is first read while disconnected", async (stage) => {
   const { server, zk, pass } = stage;
   const client = await stage.connect({ renewSession: true });
   await zk.ensurePath("/vivarium/clock");
@@ -17,7 +17,7 @@ recipeTest("the servers' clock is right, though it was asked without a connectio
 });
 
 recipeTest(
-  "the servers' clock is read in the next session when one ends meanwhile",
+  "reading the server clock is retried in the new session after an expiry",
   async ({ server, connect, pass }) => {
     const client = await connect({ renewSession: true });
     server.dropNextRequest("setData");

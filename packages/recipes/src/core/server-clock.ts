@@ -1,15 +1,15 @@
-/**
- * The time by the servers' clock, which is the leader's: so that it does not matter whose own clock is wrong. It is read off a
- * write, and counted on by the client's monotonic clock; it is right to about one round trip.
- */
 import { ConnectionLossError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, isReplaced, untilConnected } from "@vivarium/client/internal";
 import { perClient } from "./per-client.ts";
 
 const CLOCK_PATH = "/vivarium/clock";
-/** After so long it is read again: clocks drift, and leaders change. */
+/** How often the offset is measured again, because clocks drift and leaders change. */
 const READ_AGAIN_MS = 60_000;
 
+/**
+ * Estimates the time on the leader's clock, so that recipes are immune to clock skew between clients. It reads the
+ * mtime of a write and extrapolates with the local monotonic clock. It is accurate to about one round trip.
+ */
 export class ServerClock {
   readonly #zk: ZooKeeper;
   #offset: Promise<number> | undefined;
@@ -19,7 +19,10 @@ export class ServerClock {
     this.#zk = zk;
   }
 
-  /** Milliseconds since 1970. @throws SessionExpiredError, NoAuthError */
+  /**
+   * Returns the time in milliseconds since the Unix epoch.
+   * @throws SessionExpiredError, NoAuthError
+   */
   async nowMs(): Promise<number> {
     const { clock } = this.#zk.ports;
     if (this.#offset === undefined || clock.monotonicMs() - this.#readAtMs > READ_AGAIN_MS) {
@@ -39,7 +42,7 @@ export class ServerClock {
     for (let isMissing = false; ; ) {
       try {
         if (isMissing) await zk.ensurePath(CLOCK_PATH, FOREVER);
-        // With a wait for a connection in between, or a connection's end, it would be right to much less.
+        // Connect before starting the measurement, because waiting for a connection would distort the round-trip time.
         if (zk.state !== "connected") await untilConnected(zk);
         const sentMs = clock.monotonicMs();
         const { mtime } = await zk.setData(CLOCK_PATH, null, FOREVER);

@@ -1,7 +1,3 @@
-/**
- * Work that is done once for all who want its result at the same time. Whoever loses patience leaves the others alone; when
- * nobody is left the work is told to stop.
- */
 import type { Patience } from "@vivarium/client/internal";
 
 interface UnderWay<T> {
@@ -10,6 +6,10 @@ interface UnderWay<T> {
   wanted: number;
 }
 
+/**
+ * Runs one operation on behalf of all concurrent callers. A caller that times out or aborts does not affect the others.
+ * The operation is aborted when no callers remain.
+ */
 export class Shared<T> {
   readonly #work: (signal: AbortSignal) => Promise<T>;
   #underWay: UnderWay<T> | undefined;
@@ -27,7 +27,7 @@ export class Shared<T> {
       return await patience.wait(mine.result);
     } finally {
       mine.wanted--;
-      // Whoever comes from now on wants something newer.
+      // Later callers need a fresh result.
       if (this.#underWay === mine && mine.wanted === 0) this.#underWay = undefined;
       if (mine.wanted === 0) mine.stop.abort();
     }

@@ -1,12 +1,15 @@
-/** Work that goes on until it is told to stop, by whichever of several signals comes first. */
+/** AbortSignal helpers for long-running tasks. */
 import { setMaxListeners } from "node:events";
 import type { Clock } from "@vivarium/client";
 import { NotHeldError } from "./errors.ts";
 
-/** Fires with the first of the causes, and with its reason. Whoever aborts it lets go of them. */
+/**
+ * Returns a controller that aborts, with the same reason, as soon as one of `causes` does. Aborting it removes its
+ * listeners from them.
+ */
 export function stopWith(causes: readonly (AbortSignal | undefined)[]): AbortController {
   const stop = new AbortController();
-  // Any number may work until then: that is no leak.
+  // Any number of tasks may listen, so disable the listener leak warning.
   setMaxListeners(0, stop.signal);
   for (const cause of causes) {
     cause?.addEventListener("abort", () => stop.abort(cause.reason), { once: true, signal: stop.signal });
@@ -15,7 +18,7 @@ export function stopWith(causes: readonly (AbortSignal | undefined)[]): AbortCon
   return stop;
 }
 
-/** Resolves when the signal fires. */
+/** Resolves when the signal is aborted. */
 export function fired(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     signal.addEventListener("abort", () => resolve(), { once: true });
@@ -23,7 +26,7 @@ export function fired(signal: AbortSignal): Promise<void> {
   });
 }
 
-/** Resolves after so long, or when the signal fires. */
+/** Resolves after `ms` milliseconds, or as soon as the signal is aborted. */
 export function pause(clock: Clock, ms: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {
@@ -37,7 +40,10 @@ export function pause(clock: Clock, ms: number, signal: AbortSignal | undefined)
   });
 }
 
-/** The work ended because it was told to: with the reason itself, or with an error that names it. */
+/**
+ * Whether a task's error only means that it was stopped: a lost lock, the abort reason, or an error caused by that
+ * reason.
+ */
 export function isStopped(error: unknown, { aborted, reason }: AbortSignal): boolean {
   if (error instanceof NotHeldError) return true;
   return aborted && (error === reason || (error instanceof Error && error.cause === reason));

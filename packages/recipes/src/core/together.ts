@@ -1,7 +1,3 @@
-/**
- * Writes of many callers as one: what is asked for while a write is under way goes into the next one together. So those who
- * share the object are no rivals to each other, and a thousand calls at once cost a few requests.
- */
 import type { Patience } from "@vivarium/client/internal";
 
 interface Waiting<Ask, Result> {
@@ -11,12 +7,18 @@ interface Waiting<Ask, Result> {
 }
 
 export interface TogetherOptions<Ask, Result> {
-  /** Makes them all, in order, and gives each one's outcome; if it throws, that is the outcome of all. */
+  /**
+   * Writes a batch in order and returns the outcome of each request. If it throws, all requests fail with that error.
+   */
   write(asks: readonly Ask[]): Promise<PromiseSettledResult<Result>[]>;
-  /** How many of the first to write now, from 1; may wait. Default: all. */
+  /** Returns how many of the pending requests to write next, at least 1. It may wait. Default: all. */
   choose?(asks: () => readonly Ask[]): Promise<number>;
 }
 
+/**
+ * Batches the writes of concurrent callers (group commit). Requests that arrive while a write is in flight go into the
+ * next batch. Callers of one instance thus never conflict, and a thousand concurrent calls cost only a few requests.
+ */
 export class Together<Ask, Result> {
   readonly #options: TogetherOptions<Ask, Result>;
   #waiting: Waiting<Ask, Result>[] = [];
@@ -26,7 +28,10 @@ export class Together<Ask, Result> {
     this.#options = options;
   }
 
-  /** Whoever loses patience before the writing begins has written nothing; after that it goes on by itself. */
+  /**
+   * Queues a request. If the deadline passes before its batch starts, nothing is written. After that, the write
+   * continues.
+   */
   async add(ask: Ask, patience: Patience): Promise<Result> {
     patience.check();
     let own: Waiting<Ask, Result> | undefined;

@@ -1,24 +1,25 @@
-/**
- * One message for each turn in a line that was got, given up, given back or lost, on the diagnostics channel
- * `vivarium.recipes.turn`: who waits for what, and for how long. Nothing is computed while nobody listens.
- */
 import { channel } from "node:diagnostics_channel";
 import type { Line } from "./line.ts";
 
-/** Name of the node:diagnostics_channel that gets a TurnTrace. */
+/**
+ * The name of the `node:diagnostics_channel` that receives a {@link LockTrace} whenever this process acquires, fails to
+ * acquire, releases or loses a lock, lease or leadership. Nothing is computed unless the channel has subscribers.
+ */
 export const TURN_CHANNEL = "vivarium.recipes.turn";
 
+/** A message on the {@link LOCK_CHANNEL} diagnostics channel. */
 export interface TurnTrace {
-  /** `gaveUp`: whoever waited did not get it, for the reason in `error`. */
+  /** What happened. `gaveUp` means that the attempt ended without acquiring. */
   readonly event: "acquired" | "gaveUp" | "released" | "lost";
-  /** The lock, the election or the like. */
+  /** The path of the lock, semaphore or election. */
   readonly path: string;
-  /** "lock", "read", "write", "lease", "candidate" */
+  /** The kind of node, such as "lock", "read", "write", "lease" or "candidate". */
   readonly kind: string;
-  /** The node that stood for it; undefined when there was none. */
+  /** The path of the held node, or undefined if nothing was acquired. */
   readonly node: string | undefined;
-  /** From the call to the turn or to giving up, or from the turn to its end. Milliseconds. */
+  /** In milliseconds: the wait time for `acquired` and `gaveUp`, and the hold time for `released` and `lost`. */
   readonly tookMs: number;
+  /** The cause of a `gaveUp` or `lost` event, if there is one. */
   readonly error: unknown;
 }
 

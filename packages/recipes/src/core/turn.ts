@@ -1,12 +1,9 @@
 /**
- * Waiting for one's turn in a line: the part that all recipes share in which one goes after the other.
+ * The acquisition algorithm shared by locks, semaphores and elections: join the wait queue, watch the blocking node,
+ * and check again when that node is deleted or the session is replaced.
  *
- *   join ─► whom must we wait for? ─ nobody ─► a handle
- *              ▲          └ watch that one
- *              └─ it is gone, or the session was replaced
- *
- * Mostly that is the nearest one ahead who blocks us, so that one leaving wakes one waiting. A turn counts only on a node
- * of the session that the client has now; a node that went with an older session is replaced by one at the end of the line.
+ * A waiter usually watches only its nearest blocking predecessor, which avoids a herd effect. Only a node of the
+ * client's current session can acquire. After a session is replaced, the waiter rejoins at the end of the queue.
  */
 import type { Data, WaitOptions } from "@vivarium/client";
 import { type Patience, patiently, untilConnected } from "@vivarium/client/internal";
@@ -17,13 +14,16 @@ import { distance, type Member } from "./node-names.ts";
 import { traceTurn } from "./turn-trace.ts";
 import { type Look, until } from "./until.ts";
 
-/** Whom to wait for: one member, or whoever comes or goes next; null when it is our turn. */
+/**
+ * Determines what blocks `own`: a specific member, `"anyChange"` to wait for any change of the queue, or null if
+ * nothing does.
+ */
 export type Rule<Kind extends string> = (
   members: readonly Member<Kind>[],
   own: Member<Kind>,
 ) => Member<Kind> | "anybody" | null;
 
-/** The rule of waiting for the nearest one ahead who blocks us. */
+/** Returns a rule that waits for the nearest predecessor for which `blocks` is true. */
 export function behind<Kind extends string>(blocks: (ahead: Member<Kind>) => boolean): Rule<Kind> {
   return (members, own) => {
     let nearest: Member<Kind> | null = null;
@@ -37,14 +37,17 @@ export function behind<Kind extends string>(blocks: (ahead: Member<Kind>) => boo
 
 export interface TurnRequest<Kind extends string> extends WaitOptions, HandleOptions {
   kind: Kind;
-  /** Put into the node, for others to read. */
+  /** The data of the node, which other clients can read. */
   data: Data;
   rule: Rule<Kind>;
-  /** False: null when it is not our turn at once. Default true. */
+  /** If false, return null instead of waiting. Default true. */
   waits?: boolean;
 }
 
-/** @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError */
+/**
+ * Joins the queue and waits until `request.rule` reports no blocker.
+ * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError
+ */
 export async function takeTurn<Kind extends string>(
   line: Line<Kind>,
   request: TurnRequest<Kind>,
@@ -74,7 +77,7 @@ async function waitForTurn<Kind extends string>(
   }
 }
 
-/** Joins the line, and leaves it again if patience ends meanwhile. */
+/** Joins the queue. If the deadline passes first, the node is deleted in the background once it has been created. */
 export async function joinWith<Kind extends string>(
   patience: Patience,
   line: Line<Kind>,
@@ -103,7 +106,7 @@ async function stayInLine<Kind extends string>(
     first = null;
     for (let isWatched = false; ; ) {
       patience.check();
-      // The servers may still know the session that the client has given up, and its nodes with it.
+      // The node of an abandoned session may still exist on the servers, but it must not acquire.
       if (!isOurs()) return "joinAgain";
       if (!members.some(({ name }) => name === place.name)) throw new EvictedError(place.path);
       const awaited = request.rule(members, place);
@@ -121,7 +124,7 @@ async function stayInLine<Kind extends string>(
       members = await line.members();
     }
   };
-  // Nobody is told when this fails: the node then goes with its session.
+  // A failure is ignored, because the node is deleted at the latest when its session ends.
   const leaveBehind = (): void => void line.leave(place.path).catch(() => undefined);
   try {
     const outcome = await until(zk, patience, look);

@@ -1,11 +1,11 @@
 /**
- * Waiting for something to be so, wherever it has to be read: what is read is watched, and read again after each change.
- * The watches survive connections; a session that was replaced is a change too.
+ * Waits for a condition on nodes by reading them with watches and evaluating the condition again after each change. The
+ * watches survive reconnections, and a replaced session also counts as a change.
  */
 import type { GetDataResult, Stat, Timer, WatchListener, ZooKeeper } from "@vivarium/client";
 import { FOREVER, isReplaced, Patience, persist, persistIfThere, type Wanted } from "@vivarium/client/internal";
 
-/** Reads with a watch. */
+/** Reads nodes with watches, and calls `wake` when any of them changes. */
 export class Look {
   readonly #zk: ZooKeeper;
   readonly #watch: WatchListener;
@@ -19,17 +19,17 @@ export class Look {
     this.#watch = () => wake();
   }
 
-  /** Null when there is no such node; then nothing is watched. */
+  /** Reads a node's data. Returns null and sets no watch if the node does not exist. */
   data(path: string): Promise<GetDataResult | null> {
     return persistIfThere(() => this.#zk.getData(path, this.#watching(path)));
   }
 
-  /** Null when there is no such node; then it is watched until it is made. */
+  /** Reads a node's Stat. Returns null and watches for its creation if the node does not exist. */
   stat(path: string): Promise<Stat | null> {
     return persist(() => this.#zk.exists(path, this.#watching(path)));
   }
 
-  /** None when there is no such node; then it is watched until it is made. */
+  /** Lists a node's children. Returns an empty array and watches for its creation if the node does not exist. */
   async children(path: string): Promise<string[]> {
     for (;;) {
       const found = await persistIfThere(() => this.#zk.getChildren(path, this.#watching(path)));
@@ -38,7 +38,7 @@ export class Look {
     }
   }
 
-  /** Looks again after so many milliseconds, if nothing has changed before. */
+  /** Wakes the waiter after `afterMs` milliseconds, even if nothing changes. */
   again(afterMs: number): void {
     this.#timer?.cancel();
     this.#timer = this.#zk.ports.clock.setTimer(afterMs, this.#wake);
@@ -55,7 +55,10 @@ export class Look {
   }
 }
 
-/** Looks again at each change until there is an answer. @throws AbortError, RequestTimeoutError, and what `look` throws */
+/**
+ * Calls `evaluate` after each change until it returns a value other than undefined.
+ * @throws AbortError, RequestTimeoutError, or the error of `evaluate`
+ */
 export async function until<T>(
   zk: ZooKeeper,
   patience: Patience,
@@ -86,7 +89,10 @@ export async function until<T>(
   }
 }
 
-/** What `look` finds, again and again. Ends when `signal` fires or the loop is left. @throws what `look` throws */
+/**
+ * Yields successive results of `until`. Ends when `signal` is aborted or the loop exits.
+ * @throws The error of `evaluate`.
+ */
 export async function* following<T>(
   zk: ZooKeeper,
   signal: AbortSignal | undefined,

@@ -1,13 +1,3 @@
-/**
- * A value that many change at once: no change is lost, and none is made twice, though an answer may be (`Journal` tells).
- *
- *   update ─► one transaction: read, all changes that wait, write ─► each caller has its own result
- *                ▲                 │ somebody else wrote meanwhile: again
- *                └─────────────────┘
- *
- * Whoever writes one change after the other need not read: what it wrote a moment ago is still there, or else its version is another
- * one and nothing is written. So that is one round trip a change.
- */
 import {
   BadVersionError,
   type Data,
@@ -25,26 +15,40 @@ import { Together } from "../core/together.ts";
 import { following } from "../core/until.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
 
+/** Options for {@link AtomicValue}. */
 export interface AtomicValueOptions<T> {
-  /** How the value is written: `text`, `json()`, `schema(…)` of the client, or one's own. */
+  /** Encodes the value: the client's `text`, `json()` or `schema(…)`, or a custom codec. */
   codec: DataCodec<T>;
-  /** The value as long as there is no node, or one without data. */
+  /** The value to use while the node is missing or empty. */
   initial: T;
 }
 
 type Change<T> = (current: T) => T;
 
-/** The node as we read or wrote it, and when. */
+/** The node's state as last read or written, and the time of that access. */
 interface Known {
   readonly data: Data;
   readonly version: number;
   readonly atMs: number;
 }
 
-/** After so long the node may be another one with the same version, whose data we do not know. */
+/**
+ * How long a known state is trusted. Later, the node could have been re-created with the same version and other data.
+ */
 const KNOWN_FOR_MS = 10;
 
+/**
+ * A value that many processes can update concurrently. Each update is applied exactly once, even if a response is lost.
+ *
+ * Concurrent updates through one instance are batched into one transaction, which is retried after a conflict. Updates
+ * in quick succession reuse the last written value and version, and so take one round trip each.
+ *
+ * @example
+ * const tags = new AtomicValue(zk, "/tags", { codec: json<string[]>(), initial: [] });
+ * await tags.update((current) => [...current, "new"]);
+ */
 export class AtomicValue<T> {
+  /** The path of the node that stores the value. */
   readonly path: string;
   readonly #zk: ZooKeeper;
   readonly #codec: DataCodec<T>;
@@ -52,6 +56,7 @@ export class AtomicValue<T> {
   readonly #changes: Together<Change<T>, T>;
   #written: Known | undefined;
 
+  /** Sends no request. The node is created by the first update. */
   constructor(zk: ZooKeeper, path: string, { codec, initial }: AtomicValueOptions<T>) {
     this.#zk = zk;
     this.path = path;
@@ -60,7 +65,10 @@ export class AtomicValue<T> {
     this.#changes = new Together({ write: (changes) => this.#write(changes) });
   }
 
-  /** The value now: nothing that was acknowledged before, to whomever, is missing. @throws CodecError */
+  /**
+   * Returns the current value. It syncs first, so the result includes every write acknowledged to any client.
+   * @throws CodecError
+   */
   get(options: WaitOptions = {}): Promise<T> {
     const { path } = this;
     const reading = { op: "get", path };
@@ -77,10 +85,10 @@ export class AtomicValue<T> {
   }
 
   /**
-   * Replaces the value by what `change` makes of it, and gives the new one. `change` may be called more than once, and must
-   * have no other effects.
-   * @throws what `change` throws: then nothing was written; CodecError; after AbortError and RequestTimeoutError, and after the
-   *   session's end, it may have been written
+   * Replaces the value with the result of `change` and returns the new value.
+   * @param change May be called more than once, so it must have no side effects.
+   * @throws The error of `change`, or CodecError; nothing is written.
+   * @throws AbortError, RequestTimeoutError or SessionExpiredError; the update may have been applied
    */
   update(change: Change<T>, options: WaitOptions = {}): Promise<T> {
     const wanted = { op: "update", path: this.path };
@@ -102,7 +110,7 @@ export class AtomicValue<T> {
     return withParent(this.#zk, parent, () => transact(this.#zk, write));
   }
 
-  /** Once: whoever finds that somebody else has written reads. */
+  /** Returns the last written state if it is recent. It is consumed, so that a conflict leads to a fresh read. */
   #whatWasWritten(): Known | null {
     const written = this.#written;
     this.#written = undefined;
@@ -122,12 +130,15 @@ export class AtomicValue<T> {
     return { data, version, atMs: this.#zk.ports.clock.monotonicMs() };
   }
 
-  /** The short way, for a node that is still as it was; null, and nothing written, if that is not certain. */
+  /**
+   * The fast path: one write conditional on the known version. Returns null and writes nothing if that state may be
+   * stale.
+   */
   async #writeOver(known: Known, changes: readonly Change<T>[]): Promise<PromiseSettledResult<T>[] | null> {
     const { path } = this;
     const { version } = known;
     const { outcomes, data = known.data } = this.#changeAll(changes, await this.#decode(known.data));
-    // For a server -1 means any version, and it comes behind -2.
+    // The server treats version -1 as "any version", and a write at version -2 would produce -1.
     if (version === -1 || version === -2 || this.#isOld(known)) return null;
     try {
       if (isSame(data, known.data)) await journalOf(this.#zk).commit((tx) => tx.check(path, { version }));
@@ -142,7 +153,7 @@ export class AtomicValue<T> {
     }
   }
 
-  /** One after the other; one that throws changes nothing. No data: nothing is to be written. */
+  /** Applies the changes in order, skipping those that throw. `data` is undefined if none succeeded. */
   #changeAll(
     changes: readonly Change<T>[],
     before: T,
@@ -162,12 +173,19 @@ export class AtomicValue<T> {
     return { outcomes, data };
   }
 
-  /** @throws as `update` */
+  /**
+   * Sets the value.
+   * @throws The same errors as {@link AtomicValue.update}.
+   */
   async set(value: T, options?: WaitOptions): Promise<void> {
     await this.update(() => value, options);
   }
 
-  /** Sets `next` if the value is `expected`, by what would be written; false if it is another. @throws as `update` */
+  /**
+   * Sets the value to `next` if it currently equals `expected`, comparing their encoded bytes.
+   * @returns Whether the value matched.
+   * @throws The same errors as {@link AtomicValue.update}.
+   */
   async compareAndSet(expected: T, next: T, options?: WaitOptions): Promise<boolean> {
     const wanted = bytesOf(encodeFor(this.path, this.#codec, expected));
     let isSame = false;
@@ -179,8 +197,8 @@ export class AtomicValue<T> {
   }
 
   /**
-   * The value now, and again after each change; of changes in quick succession only the last. Ends when `signal` fires or the
-   * loop is left.
+   * Yields the current value and then each new value. Rapid changes are coalesced. Ends when `signal` is aborted or the
+   * loop exits.
    * @throws CodecError, SessionExpiredError
    */
   async *values({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<T, void, undefined> {
@@ -196,7 +214,7 @@ export class AtomicValue<T> {
   }
 }
 
-/** Then nothing is written: who follows the value is not woken for nothing. */
+/** Unchanged data is not written, so that watchers are not woken needlessly. */
 const isSame = (data: Data, before: Data | undefined): boolean => bytesOf(data).equals(bytesOf(before));
 
 const MISSING = { data: null, stat: { mzxid: 0 } };

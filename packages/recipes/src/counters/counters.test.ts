@@ -5,7 +5,7 @@ import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/counters/visits";
 
-recipeTest("of many that count at once, every count is made", async ({ server, connect }) => {
+recipeTest("concurrent increments are all applied", async ({ server, connect }) => {
   const clients = [await connect(), await connect(), await connect()];
   const counters = clients.map((zk) => new AtomicLong(zk, PATH));
   const all = Array.from({ length: 300 }, (_, at) => (counters[at % 3] as AtomicLong).increment());
@@ -17,7 +17,7 @@ recipeTest("of many that count at once, every count is made", async ({ server, c
   assert.equal(await new AtomicLong(clients[0] as ZooKeeper, PATH).get(), 300);
 });
 
-recipeTest("who counts in one process shares transactions", async ({ server, connect }) => {
+recipeTest("concurrent increments in one process are batched", async ({ server, connect }) => {
   const zk = await connect();
   const counter = new AtomicLong(zk, PATH);
   await server.advanceUntil(counter.increment());
@@ -26,7 +26,7 @@ recipeTest("who counts in one process shares transactions", async ({ server, con
   assert.ok(zk.counters.requests - before <= 4, `${zk.counters.requests - before} requests`);
 });
 
-recipeTest("one count after the other is one request each, and sees what others did", async (stage) => {
+recipeTest("consecutive increments take one request each and see writes by other clients", async (stage) => {
   const { server, zk, pass } = stage;
   const client = await stage.connect();
   const counter = new AtomicLong(client, PATH);
@@ -40,7 +40,7 @@ recipeTest("one count after the other is one request each, and sees what others 
   await zk.setData(PATH, Buffer.from("0000000000000010", "hex"));
   await requestsFor(17);
   await requestsFor(18);
-  // Another node, with the same version as the one before.
+  // Re-create the node with the same version.
   const { version } = await zk.setData(PATH, Buffer.alloc(8));
   await requestsFor(1);
   await zk.delete(PATH);
@@ -51,11 +51,11 @@ recipeTest("one count after the other is one request each, and sees what others 
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  // Curator's DistributedAtomicLong and kazoo's Counter take their own write for somebody else's, and count again.
-  recipeTest(`${fault}: a count without an answer is made once`, async ({ server, connect }) => {
+  // Curator's DistributedAtomicLong and kazoo's Counter mistake their own write for a conflict and increment twice.
+  recipeTest(`${fault}: an increment without a response is applied once`, async ({ server, connect }) => {
     const zk = await connect();
     const counter = new AtomicLong(zk, PATH);
-    // The third one knows what the second has written; the fifth must not believe that it knows.
+    // The third increment reuses the state written by the second. The fifth must not rely on a cached state.
     for (const [at, isFaulty] of [true, false, true, true, false].entries()) {
       if (isFaulty) server[fault]("multi");
       assert.equal(await server.advanceUntil(counter.increment()), at + 1);
@@ -63,7 +63,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
   });
 }
 
-recipeTest("it counts on with Curator's and kazoo's bytes", async ({ server, connect }) => {
+recipeTest("counters use the encodings of Curator and kazoo", async ({ server, connect }) => {
   const zk = await connect();
   const cases = [
     {
@@ -81,17 +81,17 @@ recipeTest("it counts on with Curator's and kazoo's bytes", async ({ server, con
   }
 });
 
-recipeTest("data that is no number, and numbers that do not fit, are refused by name", async ({ server, connect }) => {
+recipeTest("invalid data and out-of-range numbers are rejected with a CodecError", async ({ server, connect }) => {
   const zk = await connect();
   await zk.create("/text", "17");
   const refused = server.advanceUntil(new AtomicLong(zk, "/text").increment());
   await assert.rejects(
     refused,
-    (error) => error instanceof CodecError && /^\/text: 2 bytes are no number/.test(error.message),
+    (error) => error instanceof CodecError && /^\/text: 2 bytes of data are not a number/.test(error.message),
   );
   assert.equal(String(server.node("/text")?.data), "17");
   const count = new SharedCount(zk, "/int", { initial: 2 ** 31 - 1 });
-  // Of those that are written together only the one at fault fails.
+  // Only the invalid update of a batch fails.
   const outcomes = await server.advanceUntil(
     Promise.allSettled([count.update((value) => value + 1), count.update((value) => value - 1)]),
   );
@@ -101,7 +101,7 @@ recipeTest("data that is no number, and numbers that do not fit, are refused by 
   );
 });
 
-recipeTest("compareAndSet compares what is written", async ({ server, connect }) => {
+recipeTest("compareAndSet compares encoded values", async ({ server, connect }) => {
   const zk = await connect();
   const value = new AtomicValue(zk, PATH, { codec: json<{ on: boolean }>(), initial: { on: false } });
   assert.equal(await server.advanceUntil(value.compareAndSet({ on: true }, { on: false })), false);
@@ -109,7 +109,7 @@ recipeTest("compareAndSet compares what is written", async ({ server, connect })
   assert.deepEqual(await value.get(), { on: true });
 });
 
-recipeTest("who follows a value sees what it has become, and that it was deleted", async ({ server, zk, connect }) => {
+recipeTest("values() yields each new value, and the initial value after a deletion", async ({ server, zk, connect }) => {
   const client = await connect();
   const count = new SharedCount(client, PATH, { initial: 5 });
   const values = count.values();
@@ -122,7 +122,7 @@ recipeTest("who follows a value sees what it has become, and that it was deleted
   await values.return();
 });
 
-recipeTest("who gives up before the writing begins has changed nothing", async ({ server, zk, connect }) => {
+recipeTest("an update that times out before its batch starts is not applied", async ({ server, zk, connect }) => {
   const client = await connect();
   const counter = new AtomicLong(client, PATH);
   await server.advanceUntil(counter.increment());
@@ -133,14 +133,14 @@ recipeTest("who gives up before the writing begins has changed nothing", async (
   assert.equal(await new AtomicLong(zk, PATH).get(), 2);
 });
 
-recipeTest("an ACL that forbids to write is told at once", async ({ server, connect }) => {
+recipeTest("an ACL that denies writes fails the update immediately", async ({ server, connect }) => {
   const zk = await connect();
   await zk.create("/read", Buffer.alloc(8), { acl: [worldAcl(Perms.READ)] });
   const refused = server.advanceUntil(new AtomicLong(zk, "/read").increment());
   await assert.rejects(refused, (error) => error instanceof NoAuthError && error.path === "/read");
 });
 
-recipeTest("ids are given out once, and mostly without a request", async ({ server, connect }) => {
+recipeTest("ids are unique, and most need no request", async ({ server, connect }) => {
   const clients = [await connect(), await connect()];
   const blocks = clients.map((zk) => new IdBlocks(zk, "/ids", { size: 100 }));
   const before = clients.map(({ counters }) => counters.requests);

@@ -1,17 +1,24 @@
-/**
- * Numbers that nobody else gets, taken from a common counter a block at a time: most cost no request. Those of a block whose
- * owner ends are never given out. On one path with Curator's CachedAtomicLong.
- */
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { patiently } from "@vivarium/client/internal";
 import { Shared } from "../core/shared.ts";
 import { AtomicLong, type CounterOptions } from "./atomic-long.ts";
 
+/** Options for {@link IdBlocks}. */
 export interface IdBlocksOptions extends CounterOptions {
-  /** Numbers taken at a time. Default 1000. */
+  /** The number of ids to reserve at a time, at least 1. Default 1000. */
   size?: number | undefined;
 }
 
+/**
+ * Generates cluster-wide unique ids. It reserves a block at a time from a shared counter, so most ids need no request.
+ * The unused ids of a block are skipped when its process exits.
+ *
+ * Compatible with Curator's `CachedAtomicLong` on the same path.
+ *
+ * @example
+ * const ids = new IdBlocks(zk, "/ids/orders", { size: 100 });
+ * console.log(await ids.next());
+ */
 export class IdBlocks {
   readonly #zk: ZooKeeper;
   readonly #counter: AtomicLong;
@@ -20,6 +27,10 @@ export class IdBlocks {
   #end = 0;
   readonly #taking = new Shared(() => this.#take());
 
+  /**
+   * Sends no request.
+   * @throws TypeError if `size` is not a positive integer
+   */
   constructor(zk: ZooKeeper, path: string, { size = 1000, ...options }: IdBlocksOptions = {}) {
     if (!(Number.isSafeInteger(size) && size > 0)) throw new TypeError(`size is ${size}; it must be 1 or more`);
     this.#zk = zk;
@@ -27,7 +38,10 @@ export class IdBlocks {
     this.#size = size;
   }
 
-  /** @throws as `AtomicLong.add`; a block that was taken but not acknowledged is never given out */
+  /**
+   * Returns the next id. A block whose reservation was not acknowledged is never used.
+   * @throws The same errors as {@link AtomicLong.add}.
+   */
   async next(options: WaitOptions = {}): Promise<number> {
     if (this.#next < this.#end) return this.#next++;
     return patiently(this.#zk, options, { op: "next", path: this.#counter.path }, async (patience) => {

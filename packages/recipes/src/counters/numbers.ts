@@ -1,10 +1,10 @@
-/** Whole numbers as other people's counters write them, so that ours count on with theirs. */
+/** Integer codecs that are compatible with the counters of Curator and kazoo. */
 import { CodecError, type DataCodec } from "@vivarium/client";
 
-/** "curator": the bytes of a Java int or long, as Curator's counters have them; "kazoo": decimal digits. */
+/** The encoding of a counter: a big-endian Java `int` or `long` ("curator"), or decimal digits ("kazoo"). */
 export type NumberFormat = "curator" | "kazoo";
 
-/** A Java `int`, 4 bytes, or a `long`, 8 bytes, of which numbers up to 2^53 are exact. */
+/** Returns the codec for a Java `int` (4 bytes) or `long` (8 bytes). Only safe integers are supported. */
 export function bigEndian(sizeBytes: 4 | 8): DataCodec<number> {
   const limit = sizeBytes === 4 ? 2 ** 31 - 1 : Number.MAX_SAFE_INTEGER;
   return {
@@ -22,7 +22,7 @@ export function bigEndian(sizeBytes: 4 | 8): DataCodec<number> {
   };
 }
 
-/** As kazoo's Counter writes them: "-17". */
+/** The codec of kazoo's `Counter`: decimal text such as "-17". */
 export const decimal: DataCodec<number> = {
   encode: (value) => {
     checkRange(value, Number.MAX_SAFE_INTEGER);
@@ -39,17 +39,17 @@ function exact(value: number | bigint, path: string): number {
   if (Number.isSafeInteger(Number(value))) return Number(value);
   throw new CodecError(
     path,
-    `${value} is beyond 2^53, which a number cannot hold: set it back, or use AtomicValue<bigint>`,
+    `${value} exceeds 2^53 and cannot be represented as a number; reset the counter, or use AtomicValue<bigint>`,
   );
 }
 
 function checkRange(value: number, limit: number): void {
   if (!Number.isSafeInteger(value) || Math.abs(value) > limit) {
-    throw new RangeError(`${value} is no whole number from ${-limit} to ${limit}; nothing was written`);
+    throw new RangeError(`${value} is not an integer from ${-limit} to ${limit}; nothing was written`);
   }
 }
 
 function notANumber(path: string, data: Buffer | null, wanted: string): CodecError {
-  const remedy = "is another format in use there, or the wrong path?";
-  return new CodecError(path, `${data?.length ?? 0} bytes are no number of this format (${wanted}): ${remedy}`);
+  const remedy = "check the path and the format option";
+  return new CodecError(path, `${data?.length ?? 0} bytes of data are not a number in the expected format (${wanted}); ${remedy}`);
 }

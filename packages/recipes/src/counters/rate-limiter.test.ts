@@ -5,7 +5,7 @@ import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/limits/api";
 
-recipeTest("all processes together have so many permits in so much time", async ({ server, zk, connect }) => {
+recipeTest("the rate limit applies across all processes", async ({ server, zk, connect }) => {
   const limiters = [zk, await connect()].map((each) => new RateLimiter(each, PATH, { limit: 10 })) as [
     RateLimiter,
     RateLimiter,
@@ -25,7 +25,7 @@ recipeTest("all processes together have so many permits in so much time", async 
   assert.ok(at(29) > 1900 && at(29) < 2100, `the 30th after ${at(29)} ms`);
 });
 
-recipeTest("who cannot have one in time takes none", async ({ server, zk, pass }) => {
+recipeTest("a caller that cannot get permits in time consumes none", async ({ server, zk, pass }) => {
   const limiter = new RateLimiter(zk, PATH, { limit: 1, perMs: 1000 });
   const ask = (): Promise<boolean> => server.advanceUntil(limiter.tryAcquire());
   assert.deepEqual([await ask(), await ask(), await ask()], [true, false, false]);

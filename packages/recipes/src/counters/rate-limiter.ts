@@ -1,35 +1,46 @@
-/**
- * So many in so much time, of all processes together (GCRA, the leaky bucket as a meter). The node has one number: the moment at
- * which everything that was permitted so far has passed at the steady rate. Whoever wants a permit moves it on by one step, and
- * waits until the moment is no further ahead than the burst that is allowed.
- *
- * All by the servers' clock, so that one wrong clock does not hold up everybody.
- * @see https://en.wikipedia.org/wiki/Generic_cell_rate_algorithm
- */
 import { ErrorCode, RequestTimeoutError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { patiently } from "@vivarium/client/internal";
 import { serverClockOf } from "../core/server-clock.ts";
 import { AtomicValue } from "./atomic-value.ts";
 import { decimal } from "./numbers.ts";
 
+/** Options for {@link RateLimiter}. All processes must use the same values. */
 export interface RateLimiterOptions {
-  /** How many permits there are in `perMs` milliseconds, from 1; the same for all. */
+  /** The number of permits per `perMs` milliseconds. */
   limit: number;
-  /** Default 1000. */
+  /** The length of the period in milliseconds. Default 1000. */
   perMs?: number | undefined;
-  /** How many may come at once after a quiet time. Default: `limit`. */
+  /** The number of permits available at once after an idle period. Default: `limit`. */
   burst?: number | undefined;
 }
 
-/** The node has microseconds, so that steps may be less than a millisecond. */
+/**
+ * Microseconds per millisecond. The node stores microseconds, so that an interval can be shorter than a millisecond.
+ */
 const MICROS = 1000;
 
+/**
+ * A rate limiter shared by all processes, based on the generic cell rate algorithm (GCRA, a leaky bucket).
+ *
+ * The node stores the theoretical arrival time: when all permits granted so far will have drained at the steady rate.
+ * Each permit advances it by one interval, and the caller waits until it is within the burst allowance. Times come from
+ * the leader's clock, so clock skew between clients has no effect.
+ *
+ * @see https://en.wikipedia.org/wiki/Generic_cell_rate_algorithm
+ * @example
+ * const limiter = new RateLimiter(zk, "/limits/api", { limit: 100, perMs: 1000 });
+ * await limiter.acquire(1, { timeoutMs: 5000 });
+ */
 export class RateLimiter {
   readonly #zk: ZooKeeper;
   readonly #passedAt: AtomicValue<number>;
   readonly #stepMicros: number;
   readonly #burst: number;
 
+  /**
+   * Sends no request.
+   * @throws TypeError if an option is not a positive finite number
+   */
   constructor(zk: ZooKeeper, path: string, { limit, perMs = 1000, burst = limit }: RateLimiterOptions) {
     for (const [name, value] of Object.entries({ limit, perMs, burst })) {
       if (!(value > 0 && value < Number.POSITIVE_INFINITY))
@@ -41,28 +52,35 @@ export class RateLimiter {
     this.#burst = burst;
   }
 
-  /** True, and taken, if there are so many permits now. @throws as `AtomicValue.update` */
+  /**
+   * Takes the permits and returns true if they are available now. Otherwise returns false.
+   * @throws The same errors as {@link AtomicValue.update}.
+   */
   async tryAcquire(permits = 1, options: WaitOptions = {}): Promise<boolean> {
     return (await this.#take(permits, 0, options)) === 0;
   }
 
   /**
-   * Waits for so many permits, one after the other with all who ask. Who would have to wait for longer than `timeoutMs` is told
-   * at once, and takes none.
-   * @throws RequestTimeoutError; AbortError, after which the permits may be used up; as `AtomicValue.update`
+   * Waits for the permits. Callers are served in the order of their reservations.
+   * @throws RequestTimeoutError immediately, without taking permits, if the wait would exceed `timeoutMs`
+   * @throws AbortError, in which case the permits may have been consumed
+   * @throws The same errors as {@link AtomicValue.update}.
    */
   async acquire(permits = 1, options: WaitOptions = {}): Promise<void> {
     const { path } = this.#passedAt;
     const { timeoutMs = Number.POSITIVE_INFINITY, signal } = options;
     const waitMs = await this.#take(permits, timeoutMs, options);
     if (waitMs === null) {
-      const detail = `no ${permits} permits within ${timeoutMs} ms; none were taken`;
+      const detail = `${permits} permits are not available within ${timeoutMs} ms; none were taken`;
       throw new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op: "acquire", path, detail });
     }
     await patiently(this.#zk, { signal }, { op: "acquire", path }, (patience) => patience.sleep(waitMs));
   }
 
-  /** Milliseconds to wait; null, and nothing taken, if that is more than `mostMs`. */
+  /**
+   * Reserves permits and returns the wait in milliseconds. Reserves nothing and returns null if it would exceed
+   * `maxWaitMs`.
+   */
   async #take(permits: number, mostMs: number, options: WaitOptions): Promise<number | null> {
     if (!(Number.isSafeInteger(permits) && permits > 0))
       throw new TypeError(`permits is ${permits}; it must be 1 or more`);

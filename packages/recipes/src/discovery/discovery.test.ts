@@ -20,7 +20,7 @@ const PARTS =
   '{"parts":[{"value":"scheme","variable":true},{"value":"://","variable":false},{"value":"address","variable":true},' +
   '{"value":":","variable":false},{"value":"port","variable":true}]}';
 
-/** What Curator 5.9.0 writes, and what it is. */
+/** JSON written by Curator 5.9.0, with the expected decoded fields. */
 const WRITTEN: readonly (readonly [string, Partial<ServiceInstance>])[] = [
   [`${HEAD}"sslPort":null,"payload":null,${TAIL}null}`, { payload: null, sslPort: null, uriSpec: null, enabled: true }],
   [
@@ -36,7 +36,7 @@ const WRITTEN: readonly (readonly [string, Partial<ServiceInstance>])[] = [
   ['{"name":"api","id":"i","more":1}', { address: null, port: null, registrationTimeUTC: 0, serviceType: "DYNAMIC" }],
 ];
 
-test("what Curator writes is read, and written so that Curator reads it", async () => {
+test("instances round-trip through Curator's JSON format", async () => {
   const codec = instanceCodec({});
   for (const [written, expected] of WRITTEN) {
     const instance = await codec.decode(Buffer.from(written), "/s/api/i");
@@ -55,7 +55,7 @@ test("what Curator writes is read, and written so that Curator reads it", async 
   await assert.rejects(async () => codec.decode(Buffer.from("[]"), "/s/api/i"), CodecError);
 });
 
-test("addresses are made as Curator makes them", async () => {
+test("URLs are built as in Curator", async () => {
   const [, [written] = [""]] = WRITTEN;
   const instance = await instanceCodec({}).decode(Buffer.from(written), "/s/api/i");
   assert.equal(urlOf(instance), "https://10.0.0.1:8080");
@@ -66,7 +66,7 @@ test("addresses are made as Curator makes them", async () => {
   );
 });
 
-recipeTest("who registers is found, and who is gone is not", async ({ server, zk, connect, pass }) => {
+recipeTest("registered instances are discovered, and unregistered ones disappear", async ({ server, zk, connect, pass }) => {
   const discovery = new Discovery<{ zone: string }>(zk, "/services");
   assert.deepEqual([await discovery.names(), await discovery.instances("api")], [[], []]);
   const api = discovery.service("api");
@@ -90,11 +90,11 @@ recipeTest("who registers is found, and who is gone is not", async ({ server, zk
   await pass();
   assert.equal(urlOf(api.pick()), "http://10.0.0.7:80");
   await registration.update({ payload: { zone: "us" } });
-  // A new session has the new payload (CURATOR-181), and it is registered again at all.
+  // The instance is registered again in the new session, with the updated payload (CURATOR-181).
   await server.expireSession(other);
   await pass(5000);
   assert.deepEqual(api.pick().payload, { zone: "us" });
-  // A mere interruption writes nothing (CURATOR-320).
+  // A reconnection within the session writes nothing (CURATOR-320).
   const before = server.node("/services/api/one")?.stat;
   server.disconnect(other);
   await pass(5000);
@@ -103,7 +103,7 @@ recipeTest("who registers is found, and who is gone is not", async ({ server, zk
   await registration.update({ enabled: false });
   await pass();
   assert.deepEqual([api.instances, api.names], [[], ["one"]]);
-  // Nothing comes back (CURATOR-164).
+  // A closed registration is not re-created (CURATOR-164).
   server.dropNextReply("delete");
   await server.advanceUntil(registration.close());
   await pass(5000);
@@ -112,7 +112,7 @@ recipeTest("who registers is found, and who is gone is not", async ({ server, zk
   await api.close();
 });
 
-recipeTest("who fails is left out for a while, but the last one is not", async ({ zk, pass }) => {
+recipeTest("a failing instance is excluded temporarily, unless all instances are failing", async ({ zk, pass }) => {
   const discovery = new Discovery(zk, "/services");
   const registrations = await Promise.all(["a", "b"].map((id) => discovery.register({ name: "api", id })));
   await zk.create("/services/api/foreign", "?");
@@ -152,7 +152,7 @@ test("strategies", () => {
   assert.equal(ids(stays, all.slice(1)), "eu2 eu2 eu2 eu2");
 });
 
-recipeTest("a service that cannot register itself stays until it is taken out", async ({ server, connect, pass }) => {
+recipeTest("a STATIC instance stays registered until it is unregistered", async ({ server, connect, pass }) => {
   const client = await connect();
   const instance = { name: "db", id: "main", serviceType: "STATIC", port: 1 } as const;
   const registration = await new Discovery(client, "/services").register(instance);

@@ -1,14 +1,3 @@
-/**
- * Who offers which service, and where.
- *
- *   const discovery = new Discovery<{ zone: string }>(zk, "/services");
- *   const registration = await discovery.register({ name: "api", address: "10.0.0.7", port: 8080, payload: { zone: "eu" } });
- *
- *   const api = await discovery.service("api", { strategy: zoneFirst("eu") }).ready();
- *   await api.run(({ address, port }) => fetch(`http://${address}:${port}/`));
- *
- *   <path>/api/<id>      ephemeral, in Curator's JSON
- */
 import { childPath, type StandardSchema, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { persistIfThere } from "@vivarium/client/internal";
 import { PersistentNode } from "../groups/persistent-node.ts";
@@ -16,44 +5,57 @@ import { type KeptNode, LastingNode } from "./lasting-node.ts";
 import { Service, type ServiceOptions } from "./service.ts";
 import { type InstanceCodec, instanceCodec, type ServiceInstance } from "./service-instance.ts";
 
+/** Options for {@link ServiceDiscovery}. */
 export interface DiscoveryOptions<T> {
-  /** Checks the payload of every instance, written or read; those that it refuses are in `problems` of the service. */
+  /** Validates payloads on write and read. Instances with an invalid payload appear in the provider's `problems`. */
   payload?: StandardSchema<unknown, T> | undefined;
-  /** The Java class that Curator's clients take the payload for: "com.example.Meta". Default: a map. */
+  /** The Java class into which Curator clients deserialize the payload, such as "com.example.Meta". Default: a map. */
   payloadClass?: string | undefined;
 }
 
 /**
- * What one says of oneself; the rest has defaults. `serviceType`: "DYNAMIC" (default) goes with this process, "STATIC" and "PERMANENT" stay
- * until they are closed or deleted, as for a service that cannot register itself.
+ * The fields of an instance to register. Only `name` is required.
+ *
+ * A "DYNAMIC" instance (the default `serviceType`) is ephemeral. "STATIC" and "PERMANENT" instances remain until they
+ * are closed or deleted, which suits services that cannot register themselves.
  */
 export type NewInstance<T> = Pick<ServiceInstance<T>, "name"> &
   Partial<ServiceInstance<T>> & { serviceType?: Exclude<ServiceInstance["serviceType"], "DYNAMIC_SEQUENTIAL"> };
 
-/** An instance that is registered as long as this process wants it to be. */
+/**
+ * A registered service instance, as returned by {@link ServiceDiscovery.register}.
+ *
+ * @example
+ * const registration = await new ServiceDiscovery(zk, "/services").register({ name: "api", port: 8080 });
+ * await registration.update({ enabled: false });
+ * await registration.close();
+ */
 export class Registration<T> implements AsyncDisposable {
   readonly #node: KeptNode;
   readonly #codec: InstanceCodec<T>;
   #instance: ServiceInstance<T>;
 
-  /** @internal See Discovery.register. */
+  /** @internal */
   constructor(node: KeptNode, codec: InstanceCodec<T>, instance: ServiceInstance<T>) {
     this.#node = node;
     this.#codec = codec;
     this.#instance = instance;
   }
 
-  /** What is registered. */
+  /** The registered instance. */
   get instance(): ServiceInstance<T> {
     return this.#instance;
   }
 
-  /** Settles when it cannot be registered any more, see PersistentNode. */
+  /** Settles when the registration is no longer maintained; see {@link PersistentNode.ended}. */
   get ended(): Promise<void> {
     return this.#node.ended;
   }
 
-  /** Says something new of itself, in this session and in all that follow. @throws as PersistentNode.ready */
+  /**
+   * Updates fields of the instance. The changes also apply when it is registered again in a later session.
+   * @throws The same errors as {@link PersistentNode.ready}.
+   */
   async update(changes: Partial<Omit<ServiceInstance<T>, "name" | "id">>, options?: WaitOptions): Promise<void> {
     const next = { ...this.#instance, ...changes };
     const data = this.#codec.encode(next);
@@ -61,7 +63,7 @@ export class Registration<T> implements AsyncDisposable {
     await this.#node.set(data, options);
   }
 
-  /** Takes it out, and resolves when it is gone for certain. */
+  /** Unregisters the instance and resolves once its node is gone. */
   close(): Promise<void> {
     return this.#node.close();
   }
@@ -71,12 +73,25 @@ export class Registration<T> implements AsyncDisposable {
   }
 }
 
+/**
+ * Registers and discovers service instances. Each instance is a node at `<path>/<service name>/<instance id>`.
+ *
+ * Compatible with Curator's `ServiceDiscovery` (curator-x-discovery) on the same base path.
+ *
+ * @example
+ * const discovery = new ServiceDiscovery<{ zone: string }>(zk, "/services");
+ * await discovery.register({ name: "api", address: "10.0.0.7", port: 8080, payload: { zone: "eu" } });
+ *
+ * const api = await discovery.service("api", { strategy: zoneFirst("eu") }).ready();
+ * await api.run(({ address, port }) => fetch(`http://${address}:${port}/`));
+ */
 export class Discovery<T = unknown> {
+  /** The base path under which services are registered. */
   readonly path: string;
   readonly #zk: ZooKeeper;
   readonly #codec: InstanceCodec<T>;
 
-  /** Does nothing yet. `path` is Curator's base path. */
+  /** Sends no request. `path` corresponds to Curator's base path. */
   constructor(zk: ZooKeeper, path: string, options: DiscoveryOptions<T> = {}) {
     this.#zk = zk;
     this.path = path;
@@ -84,8 +99,10 @@ export class Discovery<T = unknown> {
   }
 
   /**
-   * Offers an instance until the registration is closed, in all sessions of the client (`renewSession: true`).
-   * @throws TypeError for a name or id that can be no node; as PersistentNode.ready
+   * Registers an instance until the registration is closed. With `renewSession: true`, it is registered again in each
+   * new session.
+   * @throws TypeError if the name or id is not a valid node name
+   * @throws The same errors as {@link PersistentNode.ready}.
    */
   async register(instance: NewInstance<T>, options?: WaitOptions): Promise<Registration<T>> {
     const { clock, random } = this.#zk.ports;
@@ -112,12 +129,12 @@ export class Discovery<T = unknown> {
     return new Registration(node, this.#codec, full);
   }
 
-  /** Names of all services that somebody has ever offered, in the order of the alphabet. */
+  /** Returns the sorted names of the services under the base path. */
   async names(): Promise<string[]> {
     return (await persistIfThere(() => this.#zk.getChildren(this.path)))?.children.sort() ?? [];
   }
 
-  /** The instances of a service now; to ask often, keep a `service`. */
+  /** Returns the enabled instances of a service. For repeated lookups, use {@link ServiceDiscovery.service}. */
   async instances(name: string, options?: WaitOptions): Promise<readonly ServiceInstance<T>[]> {
     const service = this.service(name);
     try {
@@ -127,7 +144,7 @@ export class Discovery<T = unknown> {
     }
   }
 
-  /** Follows a service, once it is started or `ready` is called. */
+  /** Returns a provider that caches the instances of a service. Call its `start` or `ready` method before use. */
   service(name: string, options: ServiceOptions<T> = {}): Service<T> {
     return new Service(this.#zk, childPath(this.path, name), this.#codec, options);
   }

@@ -1,16 +1,16 @@
-/** The node of a service that is no process of ours, or not always there: it stays until somebody takes it out. */
 import type { Data, WaitOptions, ZooKeeper } from "@vivarium/client";
 import { FOREVER, patiently, persist, persistIfThere } from "@vivarium/client/internal";
 import { withParent } from "../core/container.ts";
 import type { PersistentNode } from "../groups/persistent-node.ts";
 
-/** What a registration needs of its node. */
+/** The node operations that a registration needs. */
 export type KeptNode = Pick<PersistentNode, "close" | "ended"> & {
   set(data: Data, options?: WaitOptions): Promise<void>;
 };
 
+/** The node of a STATIC or PERMANENT service instance. It outlives the session and remains until it is deleted. */
 export class LastingNode implements KeptNode {
-  /** Nothing ends it but `close`. */
+  /** Never settles, because the node needs no maintenance. */
   readonly ended = new Promise<void>(() => undefined);
   readonly #zk: ZooKeeper;
   readonly #path: string;
@@ -20,7 +20,10 @@ export class LastingNode implements KeptNode {
     this.#path = path;
   }
 
-  /** Makes it, or changes what it says. @throws AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError */
+  /**
+   * Creates the node or updates its data.
+   * @throws AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError
+   */
   async set(data: Data, options: WaitOptions = {}): Promise<void> {
     const [zk, path] = [this.#zk, this.#path];
     const write = () => persist(() => zk.create(path, data, { orSet: true, ...FOREVER }));

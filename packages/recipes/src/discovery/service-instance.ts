@@ -1,31 +1,26 @@
-/**
- * An instance of a service, and the JSON that Curator's x-discovery reads and writes:
- *
- *   {"name":"api","id":"…","address":"10.0.0.7","port":8080,"sslPort":null,"payload":{"@class":"…","zone":"eu"},
- *    "registrationTimeUTC":1700000000000,"serviceType":"DYNAMIC","uriSpec":{"parts":[{"value":"scheme","variable":true},…]}}
- *
- * Java's Jackson marks payloads with their class: objects by "@class", which may be missing, lists and some numbers by a pair,
- * ["java.lang.Long",5], which may not. Who reads them here need not know. Fields that we do not know are kept.
- * @see ServiceInstance, JsonInstanceSerializer and UriSpec of Curator
- */
 import { CodecError, type DataCodec, json, type StandardSchema, schema } from "@vivarium/client";
 
+/** An instance of a service, with the fields of Curator's `ServiceInstance`. */
 export interface ServiceInstance<T = unknown> {
-  /** Of the service. */
+  /** The name of the service. */
   readonly name: string;
-  /** Of this instance, unique in its service. */
+  /** The id of the instance, unique within its service. */
   readonly id: string;
+  /** The host name or IP address. */
   readonly address: string | null;
+  /** The plaintext port. */
   readonly port: number | null;
+  /** The TLS port. */
   readonly sslPort: number | null;
-  /** Whatever one says of oneself. */
+  /** Application-defined metadata. */
   readonly payload: T | null;
-  /** Milliseconds since 1970, by the clock of who registered. */
+  /** The registration time in milliseconds since the Unix epoch, according to the registering process. */
   readonly registrationTimeUTC: number;
+  /** "DYNAMIC" and "DYNAMIC_SEQUENTIAL" instances are ephemeral. The others outlive their session. */
   readonly serviceType: "DYNAMIC" | "STATIC" | "PERMANENT" | "DYNAMIC_SEQUENTIAL";
-  /** "{scheme}://{address}:{port}/v1", see `urlOf`. */
+  /** A URL template such as "{scheme}://{address}:{port}/v1"; see {@link serviceUrl}. */
   readonly uriSpec: string | null;
-  /** False: registered, but not to be used now. */
+  /** If false, the instance is registered but providers do not select it. */
   readonly enabled: boolean;
 }
 
@@ -36,13 +31,26 @@ interface UriPart {
   readonly variable: boolean;
 }
 
-/** As it stands in the node. */
+/** An instance as it is serialized in its node. */
 interface Written extends Omit<ServiceInstance, "uriSpec"> {
   readonly uriSpec: { readonly parts: readonly UriPart[] } | null;
 }
 
 const text = json<Partial<Written>>();
 
+/**
+ * Returns the codec for the JSON format of curator-x-discovery:
+ *
+ * ```text
+ * {"name":"api","id":"…","address":"10.0.0.7","port":8080,"sslPort":null,"payload":{"@class":"…","zone":"eu"},
+ *  "registrationTimeUTC":1700000000000,"serviceType":"DYNAMIC","uriSpec":{"parts":[…]}}
+ * ```
+ *
+ * Jackson tags payloads with their Java class. Objects have an optional "@class" field, while lists and some numbers
+ * require a pair such as `["java.lang.Long",5]`. The codec hides these tags and preserves unknown fields.
+ *
+ * @see Curator's ServiceInstance, JsonInstanceSerializer and UriSpec
+ */
 export function instanceCodec<T>(options: {
   payload?: StandardSchema<unknown, T> | undefined;
   payloadClass?: string | undefined;
@@ -54,13 +62,13 @@ export function instanceCodec<T>(options: {
       if (payload !== null) payloads?.encode(payload);
       const spec = uriSpec === null ? null : { parts: partsOf(uriSpec) };
       const written = { ...others, payload: withClass(payload, options.payloadClass), uriSpec: spec };
-      // Only if it says something: Curator before 2.12 refuses instances with that field.
+      // Write `enabled` only when false, because Curator before 2.12 rejects instances with that field.
       return JSON.stringify(enabled ? written : { ...written, enabled });
     },
     decode: async (data, path) => {
       const found = await text.decode(data, path);
       if (typeof found?.name !== "string" || typeof found.id !== "string") {
-        throw new CodecError(path, "no service instance: it has no name or no id; is another format in use there?");
+        throw new CodecError(path, "not a service instance: the name or id is missing; check that the node uses Curator's JSON format");
       }
       const payload = withoutClass(found.payload) as T | null;
       return {
@@ -107,8 +115,15 @@ function withClass(payload: unknown, name: string | undefined): unknown {
 }
 
 /**
- * The address of an instance, by its `uriSpec` or else "{scheme}://{address}:{port}". Curator's variables are known: scheme ("https" if
- * there is an sslPort), name, id, address, port, ssl-port, registration-time-utc, service-type; and those in `variables`.
+ * Builds the URL of an instance from its `uriSpec`, or from its address and port if it has none.
+ *
+ * Curator's variables are supported: scheme ("https" if `sslPort` is set), name, id, address, port, ssl-port,
+ * registration-time-utc and service-type.
+ *
+ * @param variables Additional template variables, which override the built-in ones.
+ * @example
+ * const api = await new ServiceDiscovery(zk, "/services").service("api").ready();
+ * await fetch(serviceUrl(api.pick()));
  */
 export function urlOf(instance: ServiceInstance, variables: Readonly<Record<string, string | number>> = {}): string {
   const { name, id, address, port, sslPort, registrationTimeUTC, serviceType, uriSpec } = instance;

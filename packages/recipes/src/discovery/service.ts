@@ -1,9 +1,3 @@
-/**
- * The instances of one service, in memory, and the choice among them.
- *
- *   instances ─► enabled ─► not failed lately ─► strategy ─► one
- *                                 └ all have failed: any may be better than none
- */
 
 import type { ZooKeeper } from "@vivarium/client";
 import { ChildrenCache, type Selection } from "../caches/index.ts";
@@ -11,16 +5,20 @@ import { RecipeError } from "../core/errors.ts";
 import type { InstanceCodec, ServiceInstance } from "./service-instance.ts";
 import { roundRobin, type Strategy } from "./strategies.ts";
 
+/** Options for {@link ServiceDiscovery.service}. */
 export interface ServiceOptions<T> {
-  /** Who is next: `roundRobin()` (default), `random()`, `sticky()`, `zoneFirst(zone)`, or one's own. */
+  /**
+   * Selects an instance: `roundRobin()` (the default), `randomInstance()`, `sticky()`, `zoneFirst(zone)`, or a custom
+   * function.
+   */
   strategy?: Strategy<T> | undefined;
-  /** After so many errors an instance is left out. Default 2, as Curator. */
+  /** The number of errors after which an instance is excluded. Default 2, as in Curator. */
   maxErrors?: number | undefined;
-  /** For so long, counted from the first of these errors. Milliseconds, default 30 000. */
+  /** How long an instance is excluded, in milliseconds from the first of those errors. Default 30,000. */
   leaveOutMs?: number | undefined;
 }
 
-/** There is nobody to ask. */
+/** The service has no enabled instance, or its instances have not been loaded yet. */
 export class NoInstanceError extends RecipeError {
   constructor(path: string, isReady: boolean) {
     const why = isReady
@@ -35,19 +33,30 @@ interface Failures {
   readonly sinceMs: number;
 }
 
+/**
+ * Caches the instances of one service and load-balances among them, like Curator's `ServiceProvider`.
+ *
+ * The strategy selects among the enabled instances that have not failed recently. If all have failed, it selects among
+ * all enabled instances.
+ *
+ * @example
+ * const api = await new ServiceDiscovery(zk, "/services").service("api").ready();
+ * const response = await api.run((instance) => fetch(serviceUrl(instance)));
+ * console.log(response.status);
+ */
 export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
   readonly #zk: ZooKeeper;
   readonly #strategy: Strategy<T>;
   readonly #maxErrors: number;
   readonly #leaveOutMs: number;
-  /** By the object: one that registers anew, or says something new of itself, begins afresh. */
+  /** Keyed by object identity, so an instance that is updated or registered again starts without failures. */
   readonly #failures = new WeakMap<ServiceInstance<T>, Failures>();
-  /** Made once for each change, not for each `pick`. */
+  /** Computed once per change rather than on every `pick`. */
   readonly #enabled: Selection<readonly ServiceInstance<T>[]> = this.select(({ entries }) =>
     [...entries.values()].filter(({ enabled }) => enabled),
   );
 
-  /** @internal See Discovery.service. */
+  /** @internal */
   constructor(
     zk: ZooKeeper,
     path: string,
@@ -61,12 +70,15 @@ export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
     this.#leaveOutMs = leaveOutMs;
   }
 
-  /** All that are registered and enabled, in the order of their ids. */
+  /** The enabled instances, sorted by id. */
   get instances(): readonly ServiceInstance<T>[] {
     return this.#enabled.getSnapshot();
   }
 
-  /** The next instance. @throws NoInstanceError */
+  /**
+   * Selects an instance with the configured strategy.
+   * @throws NoInstanceError
+   */
   pick(): ServiceInstance<T> {
     const { instances } = this;
     if (instances.length === 0) throw new NoInstanceError(this.path, this.zxid > 0);
@@ -74,7 +86,10 @@ export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
     return this.#strategy(healthy.length === 0 ? instances : healthy, (below) => this.#zk.ports.random.int(below));
   }
 
-  /** Calls `work` with the next instance, and counts an error that it throws. @throws NoInstanceError, and what `work` throws */
+  /**
+   * Calls `work` with a selected instance and returns its result. If it throws, an error is recorded for that instance.
+   * @throws NoInstanceError, or the error of `work`
+   */
   async run<Result>(work: (instance: ServiceInstance<T>) => Result | Promise<Result>): Promise<Result> {
     const instance = this.pick();
     try {
@@ -85,7 +100,7 @@ export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
     }
   }
 
-  /** Counts an error of an instance that `pick` gave. */
+  /** Records an error for an instance that `pick` returned. */
   failed(instance: ServiceInstance<T>): void {
     const failures = this.#failures.get(instance);
     if (failures !== undefined && !this.#isPast(failures)) failures.count++;

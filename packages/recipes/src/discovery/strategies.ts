@@ -1,9 +1,8 @@
-/** Which instance of a service is next. Each call makes a strategy with a memory of its own. */
+/** Load-balancing strategies for service providers. Each factory call returns a strategy with separate state. */
 import type { ServiceInstance } from "./service-instance.ts";
 
 /**
- * Chooses one of the instances, of which there is at least one, in the order of their ids. `random` gives a whole number from 0
- * to below its argument.
+ * Selects one of `instances`, which is non-empty and sorted by id. `randomInt(n)` returns an integer from 0 to n - 1.
  */
 export type Strategy<T = unknown> = (
   instances: readonly ServiceInstance<T>[],
@@ -12,7 +11,12 @@ export type Strategy<T = unknown> = (
 
 const at = <T>(instances: readonly T[], index: number): T => instances[index % instances.length] as T;
 
-/** One after the other. */
+/**
+ * Returns a strategy that cycles through the instances in id order.
+ *
+ * @example
+ * new ServiceDiscovery(zk, "/services").service("api", { strategy: roundRobin() });
+ */
 export function roundRobin<T>(): Strategy<T> {
   let last = "";
   return (instances) => {
@@ -28,12 +32,23 @@ export function roundRobin<T>(): Strategy<T> {
   };
 }
 
-/** Any. */
+/**
+ * Returns a strategy that selects an instance at random.
+ *
+ * @example
+ * new ServiceDiscovery(zk, "/services").service("api", { strategy: randomInstance() });
+ */
 export function random<T>(): Strategy<T> {
   return (instances, draw) => at(instances, draw(instances.length));
 }
 
-/** The same one as long as it is there, then another one. */
+/**
+ * Returns a strategy that keeps selecting the same instance while it is available.
+ *
+ * @param next Selects the first instance and each replacement. Default: at random.
+ * @example
+ * new ServiceDiscovery(zk, "/services").service("api", { strategy: sticky() });
+ */
 export function sticky<T>(next: Strategy<T> = random()): Strategy<T> {
   let chosen: string | undefined;
   return (instances, draw) => {
@@ -43,7 +58,15 @@ export function sticky<T>(next: Strategy<T> = random()): Strategy<T> {
   };
 }
 
-/** Those of our zone while there are any, otherwise all. `zoneOf` tells the zone of an instance; default `payload.zone`. */
+/**
+ * Returns a strategy that prefers the instances in `zone`, and falls back to all instances if the zone has none.
+ *
+ * `next` selects among the candidates (default: round robin). `zoneOf` returns an instance's zone (default:
+ * `payload.zone`).
+ *
+ * @example
+ * new ServiceDiscovery(zk, "/services").service("api", { strategy: zoneFirst("eu") });
+ */
 export function zoneFirst<T>(
   zone: string,
   {

@@ -1,31 +1,33 @@
-/**
- * Who is there: processes that join under a name, with something to say of themselves, and are gone when they are.
- *
- *   const workers = new Group(zk, "/workers");
- *   const me = await workers.join("w1", "10.0.0.7:8080");
- *   await workers.ready();
- *   workers.members         Map { "w1" => "10.0.0.7:8080" }
- *   await me.close();
- *
- * On one path with Curator's GroupMember, or with `format: "kazoo"` kazoo's Party, where a member is its name and no more.
- */
 
 import { childPath, type DataCodec, text, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { ChildrenCache } from "../caches/index.ts";
 import { PersistentNode, type PersistentNodeOptions } from "./persistent-node.ts";
 
+/** Options for {@link Group}. */
 export interface GroupOptions extends PersistentNodeOptions {
-  /** Whose nodes they are. Default "curator". */
+  /** The node layout: that of Curator's `GroupMember` or kazoo's `Party`. Default "curator". */
   format?: "curator" | "kazoo" | undefined;
 }
 
 const PARTY = "__party__";
 
+/**
+ * Group membership. A process joins under a name with optional data, and is removed when its session ends.
+ *
+ * Compatible with Curator's `GroupMember` on the same path. With `format: "kazoo"` it is compatible with kazoo's
+ * `Party`, whose members have no data.
+ *
+ * @example
+ * const workers = await new Group(zk, "/workers").ready();
+ * const membership = await workers.join("w1", "10.0.0.7:8080");
+ * workers.onChange(() => console.log(workers.members));
+ * await membership.close();
+ */
 export class Group extends ChildrenCache<string> {
   readonly #zk: ZooKeeper;
   readonly #options: GroupOptions;
 
-  /** Does nothing yet: `join` makes us a member, `ready` and the others of a cache follow who else is. */
+  /** Sends no request. Call `join` to become a member, and `ready` to track the members. */
   constructor(zk: ZooKeeper, path: string, options: GroupOptions = {}) {
     super(zk, path, { codec: text satisfies DataCodec<string> });
     this.#zk = zk;
@@ -33,9 +35,9 @@ export class Group extends ChildrenCache<string> {
   }
 
   /**
-   * Makes this process a member until the node is closed, in all sessions of the client. While another session has a member of
-   * that name this waits.
-   * @throws as PersistentNode.ready
+   * Joins the group until the returned node is closed, rejoining in each renewed session. Waits while another session
+   * has a member with the same name.
+   * @throws The same errors as {@link PersistentNode.ready}.
    */
   async join(name: string, data = "", options?: WaitOptions): Promise<PersistentNode> {
     const isParty = this.#options.format === "kazoo";
@@ -44,7 +46,7 @@ export class Group extends ChildrenCache<string> {
     return new PersistentNode(this.#zk, path, isParty ? name : data, this.#options).readyOrClosed(options);
   }
 
-  /** What each member says of itself, by name. */
+  /** The data of each member, by name. */
   get members(): ReadonlyMap<string, string> {
     if (this.#options.format !== "kazoo") return this.entries;
     const parties = [...this.entries].filter(([name]) => name.includes(PARTY));

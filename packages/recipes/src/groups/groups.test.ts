@@ -6,7 +6,7 @@ import { recipeTest } from "../testing/recipe-test.ts";
 import { shareOf } from "./shares.ts";
 
 recipeTest(
-  "a persistent node outlives its sessions, with the data it was last given",
+  "a persistent node is re-created in a new session with its latest data",
   async ({ server, connect, pass }) => {
     const zk = await connect({ renewSession: true });
     const node = new PersistentNode(zk, "/workers/a", "1");
@@ -23,7 +23,7 @@ recipeTest(
   },
 );
 
-recipeTest("deleted by others it comes back, but not in a hot loop", async ({ zk, connect, pass }) => {
+recipeTest("a persistent node is re-created after deletion, at a limited rate", async ({ zk, connect, pass }) => {
   const node = new PersistentNode(await connect(), "/n", "1");
   await node.ready();
   const before = (await zk.exists("/"))?.cversion ?? 0;
@@ -34,11 +34,11 @@ recipeTest("deleted by others it comes back, but not in a hot loop", async ({ zk
   await pass(1000);
   assert.ok(node.isThere);
   const changes = ((await zk.exists("/"))?.cversion ?? 0) - before;
-  assert.ok(changes >= 2 && changes <= 8, `deleted and made ${changes} times in 3 seconds`);
+  assert.ok(changes >= 2 && changes <= 8, `deleted and created ${changes} times in 3 seconds`);
   await node.close();
 });
 
-recipeTest("it comes back below a parent that is gone, too", async ({ server, zk, connect, pass }) => {
+recipeTest("a persistent node is re-created after its parent is deleted", async ({ server, zk, connect, pass }) => {
   const node = await new PersistentNode(await connect(), "/some/group/n", "1").ready();
   await zk.deleteSubtree("/some");
   await pass(2000);
@@ -47,7 +47,7 @@ recipeTest("it comes back below a parent that is gone, too", async ({ server, zk
 });
 
 recipeTest(
-  "a node of another session is not touched, and followed by ours",
+  "a persistent node waits until another session's node at its path is gone",
   async ({ server, zk, connect, pass, waits }) => {
     const old = new PersistentNode(zk, "/n", "old");
     await old.ready();
@@ -65,7 +65,7 @@ recipeTest(
 
 for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
   recipeTest(
-    `whatever is lost by ${drop}, there is one node, and after close none`,
+    `${drop}: a persistent node is created, updated and deleted despite the connection loss`,
     async ({ server, connect, pass }) => {
       const zk = await connect();
       const node = new PersistentNode(zk, "/n", "1");
@@ -83,7 +83,7 @@ for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
       await pass(3000);
       await closed;
       assert.equal(server.node("/n"), undefined);
-      // Closed before it was made: nothing may come later.
+      // A node that is closed before it is created must not appear later.
       const other = new PersistentNode(zk, "/other", "1");
       server[drop]("create");
       other.start();
@@ -95,7 +95,7 @@ for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
   );
 }
 
-recipeTest("what cannot be kept says why", async ({ server, zk, connect }) => {
+recipeTest("a persistent node reports why it cannot be maintained", async ({ server, zk, connect }) => {
   await zk.create("/closed", null, { acl: READ_ACL_UNSAFE });
   await assert.rejects(new PersistentNode(zk, "/closed/n").ready(), NoAuthError);
   const node = new PersistentNode(await connect(), "/n");
@@ -106,7 +106,7 @@ recipeTest("what cannot be kept says why", async ({ server, zk, connect }) => {
   await node.close();
 });
 
-recipeTest("a group knows its members, and who leaves or dies is gone", async ({ server, zk, connect, pass }) => {
+recipeTest("a group tracks its members and drops those that leave or expire", async ({ server, zk, connect, pass }) => {
   const workers = new Group(zk, "/workers");
   await workers.ready();
   assert.deepEqual(workers.members, new Map());
@@ -130,7 +130,7 @@ recipeTest("a group knows its members, and who leaves or dies is gone", async ({
   await workers.close();
 });
 
-recipeTest("kazoo's parties have their names in their data", async ({ server, zk, pass }) => {
+recipeTest("members of a kazoo party store their names as node data", async ({ server, zk, pass }) => {
   await server.seed({ party: { "0123456789abcdef0123456789abcdef__party__": "kazoo", other: "x" } });
   const party = await new Group(zk, "/party", { format: "kazoo" }).ready();
   const me = await party.join("we");
@@ -141,7 +141,7 @@ recipeTest("kazoo's parties have their names in their data", async ({ server, zk
   await party.close();
 });
 
-test("shares are even, add up, and few items move", () => {
+test("assignments are balanced and complete, and a new member moves few items", () => {
   const items = Array.from({ length: 100 }, (_, at) => `item-${at}`);
   const sharesOf = (members: string[]) => members.map((member) => shareOf(member, members, items));
   for (const members of [["a"], ["a", "b"], ["a", "b", "c"], ["c", "a", "b", "d", "e", "f", "g"]]) {
@@ -152,13 +152,13 @@ test("shares are even, add up, and few items move", () => {
   const before = sharesOf(["a", "b", "c", "d"]);
   const after = sharesOf(["a", "b", "c", "d", "e"]);
   const moved = before.flatMap((share, at) => [...share].filter((item) => !after[at]?.has(item)));
-  assert.ok(moved.length <= 40, `${moved.length} of 100 items moved, 20 had to`);
+  assert.ok(moved.length <= 40, `${moved.length} of 100 items moved; the minimum is 20`);
 });
 
-recipeTest("each item has one worker, who keeps it when others come and go", async ({ server, connect, pass }) => {
+recipeTest("each item has one worker, and a membership change interrupts only the items that move", async ({ server, connect, pass }) => {
   const items = Array.from({ length: 12 }, (_, at) => `shard/${at}`);
   const owners = new Map<string, string>();
-  // When the server ends a session early, its owner cannot know at once.
+  // When the server expires a session early, its client does not learn of it immediately.
   let isCertain = true;
   const begun: string[] = [];
   const begin = async (name: string) => {
@@ -166,7 +166,7 @@ recipeTest("each item has one worker, who keeps it when others come and go", asy
     const partitioner = new SetPartitioner(zk, "/shards", items, { name });
     const controller = new AbortController();
     const running = partitioner.run(async (item, lock, stop) => {
-      if (isCertain) assert.equal(owners.get(item), undefined, `${item} is worked on by two`);
+      if (isCertain) assert.equal(owners.get(item), undefined, `${item} has two workers`);
       owners.set(item, name);
       begun.push(item);
       assert.ok(lock.isHeld);
@@ -198,7 +198,7 @@ recipeTest("each item has one worker, who keeps it when others come and go", asy
   assert.equal(owners.size, 0);
 });
 
-recipeTest("an item that somebody else holds keeps nobody from the others", async ({ server, zk, connect, pass }) => {
+recipeTest("an item locked by another client does not block the other items", async ({ server, zk, connect, pass }) => {
   const held = await new Mutex(await connect(), "/shards/locks/b").acquire();
   const partitioner = new SetPartitioner(zk, "/shards", ["a", "b", "c"]);
   const controller = new AbortController();
@@ -212,7 +212,7 @@ recipeTest("an item that somebody else holds keeps nobody from the others", asyn
   await server.advanceUntil(running);
 });
 
-recipeTest("what work throws ends the partitioner, with nothing left behind", async ({ server, zk }) => {
+recipeTest("a task error stops the partitioner without leaking nodes", async ({ server, zk }) => {
   const partitioner = new SetPartitioner(zk, "/shards", ["a", "b"]);
   const run = partitioner.run((item) => {
     if (item === "b") throw new RangeError("no b");
@@ -221,7 +221,7 @@ recipeTest("what work throws ends the partitioner, with nothing left behind", as
 });
 
 recipeTest(
-  "a TTL node is there while it is kept, and for a while longer",
+  "a TTL node exists while it is refreshed and expires afterwards",
   async ({ server, connect, pass }) => {
     const zk = await connect();
     const node = await new TtlNode(zk, "/jobs/last", "17", { ttlMs: 10_000 }).keep();
@@ -241,7 +241,7 @@ recipeTest(
 );
 
 recipeTest(
-  "a TTL node is kept on when its session is replaced while it is made",
+  "a TTL node is refreshed even if its session is replaced during creation",
   async ({ server, connect, pass }) => {
     const zk = await connect({ renewSession: true });
     server.dropNextRequest("create");
@@ -256,7 +256,7 @@ recipeTest(
   { settings: { extendedTypesEnabled: true } },
 );
 
-recipeTest("without TTL nodes on the servers it says what to set", async ({ zk }) => {
+recipeTest("the error names the required setting if the servers do not support TTL nodes", async ({ zk }) => {
   const keep = new TtlNode(zk, "/n", null, { ttlMs: 1000 }).keep();
   await assert.rejects(keep, (error) => error instanceof NoTtlError && /extendedTypesEnabled/.test(error.message));
 });

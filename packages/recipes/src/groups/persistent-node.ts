@@ -1,15 +1,3 @@
-/**
- * An ephemeral node that is there as long as this process wants it to be: made again in the next session, and when somebody
- * deletes it.
- *
- *   look ─ ours, as wanted ─► wait for news ─► look …
- *     ├── missing ──────────► make it
- *     ├── of our last session ► delete it, so that it does not vanish later
- *     └── somebody else's ──► wait until it is gone
- *
- * One loop does all this, one step after the other. So nothing that is old can overwrite what is new (CURATOR-181), and when it
- * is over nothing is on its way that could bring the node back (CURATOR-164).
- */
 import {
   type ACL,
   BadVersionError,
@@ -26,24 +14,41 @@ import { makeContainer } from "../core/container.ts";
 import { isStuck } from "../core/errors.ts";
 import { Look } from "../core/until.ts";
 
+/** Options for {@link PersistentNode}. */
 export interface PersistentNodeOptions {
-  /** Of the node. Default: the client's. */
+  /** The ACL of the node. Default: the client's ACL. */
   acl?: ACL[] | undefined;
 }
 
-/** Somebody deletes it again and again: it is made once in so many milliseconds. */
+/** The minimum interval between creations, in case another client keeps deleting the node. */
 const REST_MS = 1000;
 const OVERTAKEN = [NoNodeError, BadVersionError];
 
+/**
+ * An ephemeral node that is re-created after session renewal or deletion, until it is closed. Corresponds to Curator's
+ * `PersistentNode`.
+ *
+ * A node left by this client's previous session is replaced. If another session owns the path, this waits until that
+ * node is gone.
+ *
+ * One sequential loop performs all writes. Old data therefore cannot overwrite new data (CURATOR-181), and no request
+ * in flight can re-create the node after `close` (CURATOR-164).
+ *
+ * @example
+ * const node = await new PersistentNode(zk, "/workers/w1", "starting").ready();
+ * await node.set("running");
+ * await node.close();
+ */
 export class PersistentNode implements AsyncDisposable {
+  /** The path of the node. */
   readonly path: string;
   readonly #zk: ZooKeeper;
   readonly #acl: { acl?: ACL[] };
   #data: Data;
-  /** Counts the calls of `set`; #written is the last one that is in the node. */
+  /** Incremented by each `set`. #writtenRevision is the revision that the node contains. */
   #wanted = 1;
   #written = 0;
-  /** Zxid of the node while it is there and ours. */
+  /** The czxid of the node while this session owns it, otherwise 0. */
   #token = 0;
   #madeAtMs = Number.NEGATIVE_INFINITY;
   readonly #sessions = new Set<bigint>();
@@ -53,7 +58,7 @@ export class PersistentNode implements AsyncDisposable {
   #wake: () => void = () => undefined;
   #settled: (() => void)[] = [];
 
-  /** Does nothing yet: `start` or `ready` makes the node, and what is missing above it. */
+  /** Sends no request. `start` or `ready` creates the node and its missing ancestors. */
   constructor(zk: ZooKeeper, path: string, data: Data = null, { acl }: PersistentNodeOptions = {}) {
     this.#zk = zk;
     this.path = path;
@@ -61,34 +66,34 @@ export class PersistentNode implements AsyncDisposable {
     this.#acl = acl === undefined ? {} : { acl };
   }
 
-  /** True while the node is there, as far as is known. */
+  /** True while the client is connected and the node is known to exist in its session. */
   get isThere(): boolean {
     return this.#token > 0 && this.#zk.state === "connected" && !this.#isClosing;
   }
 
-  /** Makes the node, and keeps it from now on. */
+  /** Starts creating and maintaining the node in the background. Does nothing if it has already started. */
   start(): void {
     if (this.#running !== undefined) return;
     this.#running = this.#run().finally(() => this.#tellSettled());
     this.#running.catch(() => undefined);
   }
 
-  /** Settles when nobody keeps the node any more: after `close`, or rejected with what makes it impossible. */
+  /** Settles when the node is no longer maintained. Resolves after `close`, and rejects on an unrecoverable error. */
   get ended(): Promise<void> {
     return this.#running ?? Promise.resolve();
   }
 
   /**
-   * Starts, and resolves when the node is there with the data that was last given to it. If another session has a node there, a
-   * process before this one perhaps, that is when it is gone.
-   * @throws AbortError, RequestTimeoutError; the error of `ended`: NoAuthError, SessionExpiredError
+   * Starts, and waits until the node exists with the latest data. If another session owns the path, such as that of a
+   * previous process, this includes waiting for its node to disappear.
+   * @throws AbortError, RequestTimeoutError, or the error that `ended` rejects with (NoAuthError, SessionExpiredError)
    */
   async ready(options: WaitOptions = {}): Promise<this> {
     this.start();
     const patience = new Patience(this.#zk, options, { op: "ready", path: this.path });
     const wanted = this.#wanted;
     const over = this.ended.then(() => {
-      throw new Error(`nobody keeps ${this.path} any more: it was closed`);
+      throw new Error(`${this.path} is no longer maintained: the PersistentNode was closed`);
     });
     over.catch(() => undefined);
     try {
@@ -102,7 +107,7 @@ export class PersistentNode implements AsyncDisposable {
     }
   }
 
-  /** As `ready`; but who loses patience does not want the node any more. */
+  /** Like `ready`, but closes the node if the wait fails. */
   async readyOrClosed(options?: WaitOptions): Promise<this> {
     try {
       return await this.ready(options);
@@ -112,7 +117,7 @@ export class PersistentNode implements AsyncDisposable {
     }
   }
 
-  /** Gives the node other data, now and in all sessions to come. Resolves and rejects as `ready`. */
+  /** Sets the node's data, also for later sessions. Resolves and rejects like `ready`. */
   async set(data: Data, options?: WaitOptions): Promise<void> {
     this.#data = data;
     this.#wanted++;
@@ -120,7 +125,10 @@ export class PersistentNode implements AsyncDisposable {
     await this.ready(options);
   }
 
-  /** Deletes the node, and resolves when it is gone for certain. @throws NoAuthError when its parent's ACL forbids that */
+  /**
+   * Stops maintaining the node, deletes it, and resolves once it is gone.
+   * @throws NoAuthError if the parent's ACL denies the delete
+   */
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#wakeUp();
@@ -177,7 +185,7 @@ export class PersistentNode implements AsyncDisposable {
     });
   }
 
-  /** One step towards the node as it should be; true when there is nothing to do before there is news. */
+  /** Takes one step towards the desired state. Returns true if there is nothing to do until the next event. */
   async #step(look: Look): Promise<boolean> {
     const found = await look.data(this.path);
     if (found === null) {
@@ -216,7 +224,7 @@ export class PersistentNode implements AsyncDisposable {
     const wanted = this.#wanted;
     const options = { mode: CreateMode.EPHEMERAL, ...this.#acl, ...FOREVER };
     if (zk.session.id !== 0n) this.#sessions.add(zk.session.id);
-    // Also if the answer is lost and the node is found later, it has this data or older.
+    // If the response is lost, the node found later may have older data, so it must be written again.
     this.#written = 0;
     try {
       const { stat } = await persist(() => zk.create(this.path, this.#data, options));
@@ -229,12 +237,12 @@ export class PersistentNode implements AsyncDisposable {
     }
   }
 
-  /** Refused when somebody has changed or deleted it: the next step sees that. */
+  /** A conflicting change or deletion is ignored, because the next step detects it. */
   async #deleteOld({ version }: Stat): Promise<void> {
     await persistUnless(OVERTAKEN, () => this.#zk.delete(this.path, { version, ...FOREVER }));
   }
 
-  /** Only what is ours, of whatever session. */
+  /** Deletes the node if one of this client's sessions owns it. */
   async #remove(): Promise<void> {
     for (;;) {
       try {

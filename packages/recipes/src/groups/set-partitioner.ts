@@ -1,15 +1,3 @@
-/**
- * Divides a set of items (shards, topics, customers) among the processes that are there: each item is worked on by one at a time.
- *
- *   members change ─► who has what (`shares.ts`) ─┬─ an item that is ours now ─► wait for its lock ─► work
- *                                                 └─ one that is not any more ─► work is told to stop ─► its lock is free
- *
- * Members may disagree for a moment about who is there; the lock of each item makes sure that this does no harm. An item that cannot
- * be had yet keeps nobody from the others, and only items that move are interrupted.
- *
- *   <path>/members/<name>     who is there
- *   <path>/locks/<item>       a Mutex
- */
 import { AbortError, type ZooKeeper } from "@vivarium/client";
 import { EvictedError } from "../core/errors.ts";
 import type { Handle } from "../core/handle.ts";
@@ -18,14 +6,15 @@ import { Mutex } from "../locks/mutex.ts";
 import { Group } from "./group.ts";
 import { shareOf } from "./shares.ts";
 
+/** Options for {@link SetPartitioner}. */
 export interface SetPartitionerOptions {
-  /** Ours, unique among the members. Default: made up. */
+  /** The name of this member, which must be unique. Default: a random name. */
   name?: string | undefined;
 }
 
 /**
- * What is done with an item. `stop` fires when it has to end: the item moves to somebody else, `lock` was lost, or `run` is told to
- * end. Work that ends earlier keeps the item.
+ * Processes one item. `stop` is aborted when the item is reassigned, `lock` is lost, or `run` is aborted. A task that
+ * returns earlier keeps the item until then.
  */
 export type ItemWork = (item: string, lock: Handle, stop: AbortSignal) => void | Promise<void>;
 
@@ -34,14 +23,35 @@ interface Task {
   readonly done: Promise<void>;
 }
 
+/**
+ * Distributes a set of items (such as shards or topics) among the live processes, so that each item has one worker at a
+ * time. Similar to kazoo's `SetPartitioner`.
+ *
+ * Members may briefly disagree about the membership, so each item is also protected by a lock. A locked item does not
+ * block the others, and a membership change interrupts only the items that move.
+ *
+ * ```text
+ * <path>/members/<name>    one node per member
+ * <path>/locks/<item>      one Mutex per item
+ * ```
+ *
+ * @example
+ * const partitioner = new SetPartitioner(zk, "/shards", ["a", "b", "c"]);
+ * await partitioner.run((item, lock, stop) => {
+ *   console.log("assigned", item, "with fencing token", lock.token);
+ *   stop.addEventListener("abort", () => console.log("revoked", item));
+ * });
+ */
 export class SetPartitioner {
+  /** The path under which members and locks are stored. */
   readonly path: string;
+  /** The name of this member. */
   readonly name: string;
   readonly #zk: ZooKeeper;
   readonly #items: readonly string[];
   readonly #held = new Set<string>();
 
-  /** Does nothing yet. All members should be given the same items. */
+  /** Sends no request. All members should pass the same items. */
   constructor(zk: ZooKeeper, path: string, items: Iterable<string>, { name }: SetPartitionerOptions = {}) {
     this.#zk = zk;
     this.path = path;
@@ -49,14 +59,16 @@ export class SetPartitioner {
     this.name = name ?? Buffer.from(zk.ports.random.bytes(8)).toString("hex");
   }
 
-  /** The items that are being worked on here. */
+  /** The items that this member currently holds. */
   get held(): ReadonlySet<string> {
     return this.#held;
   }
 
   /**
-   * Works on our share of the items until `signal` fires, and resolves when all work has ended and the items are free.
-   * @throws what `work` throws, except for being told to stop; SessionExpiredError when the client has no session any more
+   * Runs `work` for each item assigned to this member until `signal` is aborted. Resolves when all tasks have finished
+   * and their locks are released.
+   * @throws The error of `work`, unless it was caused by `stop`.
+   * @throws SessionExpiredError if the session ends and is not renewed
    */
   async run(work: ItemWork, { signal }: { signal?: AbortSignal | undefined } = {}): Promise<void> {
     const over = stopWith([signal]);
@@ -99,7 +111,7 @@ export class SetPartitioner {
       try {
         await mutex.run((lock) => this.#workWith(item, lock, work, moved), { signal: moved });
       } catch (error) {
-        // Somebody deleted our node in the line: the item is still ours, so we join it again.
+        // If the waiting node was deleted, the item is still assigned to this member, so try again.
         if (!(error instanceof EvictedError || (moved.aborted && error instanceof AbortError))) throw error;
       }
     }

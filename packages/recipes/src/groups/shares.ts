@@ -1,6 +1,7 @@
 /**
- * Who has which items: rendezvous hashing, so that everybody finds the same answer without asking anybody, and few items move when
- * somebody comes or goes; with a limit for each, so that nobody has more than one above the average.
+ * Returns the items assigned to `own`, using rendezvous hashing with bounded loads. All members compute the same
+ * assignment independently, and few items move when the membership changes. No member gets more than the average,
+ * rounded up.
  * @see https://en.wikipedia.org/wiki/Rendezvous_hashing
  */
 import { hash } from "../core/hash.ts";

@@ -1,22 +1,15 @@
-/**
- * A node that outlives its process by a while, and then goes: for what must not vanish with a short interruption.
- *
- *   <path>          a container, with the data
- *   <path>/touch    a TTL node that is written again and again, so that watches on <path> are left in peace
- *
- * As Curator's PersistentTtlNode. Servers need `extendedTypesEnabled`, and look for nodes to delete once a minute.
- */
 import { CreateMode, type Data, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, isReplaced, persist, persistIfThere } from "@vivarium/client/internal";
 import { makeContainer } from "../core/container.ts";
 import { RecipeError } from "../core/errors.ts";
 
+/** Options for {@link TtlNode}. */
 export interface TtlNodeOptions {
-  /** For how long the node stays when nobody keeps it any more. Milliseconds. */
+  /** How long the node remains after the last refresh, in milliseconds. At least 1. */
   ttlMs: number;
 }
 
-/** The servers make no TTL nodes. */
+/** TTL nodes are not enabled on the servers. */
 export class NoTtlError extends RecipeError {
   constructor(path: string, options: ErrorOptions) {
     super(path, `${path} cannot have a time to live: set extendedTypesEnabled=true on all servers`, options);
@@ -25,7 +18,23 @@ export class NoTtlError extends RecipeError {
 
 const TOUCHES_PER_TTL = 3;
 
+/**
+ * A node that is deleted a set time after its process stops refreshing it, so that it survives short outages.
+ * Corresponds to Curator's `PersistentTtlNode`.
+ *
+ * ```text
+ * <path>          a container node with the data
+ * <path>/touch    a TTL node that is rewritten periodically, so that data watches on <path> do not fire
+ * ```
+ *
+ * The servers need `extendedTypesEnabled=true`. By default they check for expired nodes once a minute.
+ *
+ * @example
+ * const node = await new TtlNode(zk, "/jobs/last", "17", { ttlMs: 60_000 }).start();
+ * node.stopRefreshing();
+ */
 export class TtlNode implements AsyncDisposable {
+  /** The path of the node. */
   readonly path: string;
   readonly #zk: ZooKeeper;
   readonly #data: Data;
@@ -34,7 +43,10 @@ export class TtlNode implements AsyncDisposable {
   #touching: Promise<void> | undefined;
   #isClosed = false;
 
-  /** Does nothing yet: `keep` makes the node, and what is missing above it. */
+  /**
+   * Sends no request. `start` creates the node and its missing ancestors.
+   * @throws RangeError if `ttlMs` is less than 1
+   */
   constructor(zk: ZooKeeper, path: string, data: Data, { ttlMs }: TtlNodeOptions) {
     if (!(ttlMs >= 1)) throw new RangeError(`ttlMs is ${ttlMs}; it must be 1 or more`);
     this.#zk = zk;
@@ -43,7 +55,10 @@ export class TtlNode implements AsyncDisposable {
     this.#ttlMs = ttlMs;
   }
 
-  /** Makes the node if it is missing, and keeps it until `leave` or `close`. @throws NoTtlError, NoAuthError */
+  /**
+   * Creates the node if it is missing, and refreshes it until `stopRefreshing` or `close` is called.
+   * @throws TtlDisabledError, NoAuthError
+   */
   async keep(): Promise<this> {
     if (this.#touching !== undefined || this.#timer !== undefined || this.#isClosed) return this;
     await this.#touchAndGoOn();
@@ -61,7 +76,7 @@ export class TtlNode implements AsyncDisposable {
     if (this.#isClosed) return;
     this.#timer = this.#zk.ports.clock.setTimer(
       this.#ttlMs / TOUCHES_PER_TTL,
-      // What cannot be written any more goes in its time, which is what it is for.
+      // If a refresh fails, the node expires after its TTL, as intended.
       () => void this.#touchAndGoOn().catch(() => undefined),
       { background: true },
     );
@@ -91,13 +106,13 @@ export class TtlNode implements AsyncDisposable {
     }
   }
 
-  /** Keeps it no longer: it goes when its time is over. */
+  /** Stops refreshing the node, so that it expires after its TTL. */
   leave(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
   }
 
-  /** Deletes it now. */
+  /** Stops refreshing the node and deletes it immediately. */
   async close(): Promise<void> {
     this.leave();
     await this.#touching?.catch(() => undefined);

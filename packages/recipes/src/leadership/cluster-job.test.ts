@@ -4,7 +4,7 @@ import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/jobs/report";
 
-recipeTest("a job runs once per tick, whoever is there", async ({ server, connect, pass }) => {
+recipeTest("a job runs once per tick while processes come and go", async ({ server, connect, pass }) => {
   const clients = [await connect(), await connect(), await connect()];
   const ticks: number[] = [];
   const controllers = clients.map(() => new AbortController());
@@ -24,7 +24,7 @@ recipeTest("a job runs once per tick, whoever is there", async ({ server, connec
   assert.equal((ticks[0] ?? 1) % 60_000, 0);
 });
 
-recipeTest("a long job skips the ticks meanwhile; one that fails is told", async ({ server, zk, pass }) => {
+recipeTest("a long job skips the ticks that it overlaps, and job errors are reported", async ({ server, zk, pass }) => {
   const controller = new AbortController();
   const ticks: number[] = [];
   const errors: unknown[] = [];
@@ -48,5 +48,5 @@ recipeTest("a long job skips the ticks meanwhile; one that fails is told", async
   assert.equal(errors.length, ticks.length);
   await assert.rejects(server.advanceUntil(new ClusterJob(zk, PATH, { next }).run(job)), /^Error: no$/);
   const stuck = new ClusterJob(zk, PATH, { next: () => new Date(0) }).run(job);
-  await assert.rejects(server.advanceUntil(stuck), /the schedule gives/);
+  await assert.rejects(server.advanceUntil(stuck), /the schedule returned/);
 });

@@ -1,31 +1,38 @@
-/**
- * A job that runs once per tick in the whole cluster, whichever process has time. The node has the last tick that somebody has
- * taken; who moves it on runs the job.
- *
- * All by the servers' clock. A tick is taken before its job runs: if that process crashes, the job runs again at the next tick, not
- * twice at this one. Ticks while nobody was there are not made up for.
- */
 import { AbortError, type ZooKeeper } from "@vivarium/client";
 import { isReplaced, type Patience, patiently } from "@vivarium/client/internal";
 import { serverClockOf } from "../core/server-clock.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
 
-/** When: every so many milliseconds, or whatever a library for cron expressions says comes after a given moment. */
+/** When a job runs: at a fixed interval, or at times computed by a function, for example from a cron expression. */
 export type Schedule = { readonly everyMs: number } | { readonly next: (after: Date) => Date };
 
+/** Options for {@link ClusterJob.run}. */
 export interface ClusterJobOptions {
-  /** Ends it; a job that is running is finished first. */
+  /** Stops the schedule. A job in progress finishes first. */
   signal?: AbortSignal | undefined;
-  /** Told of what the job throws; then it goes on. Default: `run` rejects. */
+  /** Receives the job's errors, after which the schedule continues. By default, `run` rejects. */
   onError?: ((error: unknown, tick: Date) => void) | undefined;
 }
 
+/**
+ * A scheduled job (a distributed cron) that runs on at most one process per tick.
+ *
+ * The node stores the last claimed tick, and the process that advances it runs the job. A tick is claimed before the
+ * job starts, so it is not repeated after a crash. Missed ticks are skipped. Times come from the leader's clock.
+ *
+ * @example
+ * const job = new ClusterJob(zk, "/jobs/report", { everyMs: 60_000 });
+ * await job.run((tick) => console.log("running for", tick), { onError: console.error });
+ */
 export class ClusterJob {
   readonly #zk: ZooKeeper;
   readonly #taken: AtomicLong;
   readonly #next: (afterMs: number) => number;
 
-  /** The schedule must be the same for all. */
+  /**
+   * Sends no request. All processes must use the same schedule.
+   * @throws TypeError if `everyMs` is not a positive integer
+   */
   constructor(zk: ZooKeeper, path: string, schedule: Schedule) {
     this.#zk = zk;
     this.#taken = new AtomicLong(zk, path, { format: "kazoo" });
@@ -39,8 +46,9 @@ export class ClusterJob {
   }
 
   /**
-   * Runs `job` at each tick that no other process has taken, until `signal` fires.
-   * @throws what `job` throws, unless there is an `onError`; SessionExpiredError when the client has no session any more
+   * Runs `job` at each tick that this process claims, until `signal` is aborted.
+   * @throws The error of `job`, unless `onError` is set.
+   * @throws SessionExpiredError if the session ends and is not renewed
    */
   async run(job: (tick: Date) => unknown, { signal, onError }: ClusterJobOptions = {}): Promise<void> {
     const wanted = { op: "run", path: this.#taken.path };
@@ -62,11 +70,11 @@ export class ClusterJob {
     });
   }
 
-  /** Resolves when it has come. */
+  /** Waits for the next tick and returns its time. */
   async #nextTick(lastMs: number, patience: Patience): Promise<number> {
     const tickMs = this.#next(Math.max(await patience.wait(this.#now()), lastMs));
     if (!(tickMs > lastMs))
-      throw new TypeError(`the schedule gives ${new Date(tickMs)} as next after ${new Date(lastMs)}`);
+      throw new TypeError(`the schedule returned ${new Date(tickMs)}; expected a time after ${new Date(lastMs)}`);
     for (;;) {
       const leftMs = tickMs - (await patience.wait(this.#now()));
       if (leftMs <= 0) return tickMs;
@@ -78,7 +86,9 @@ export class ClusterJob {
     return serverClockOf(this.#zk).nowMs();
   }
 
-  /** If nobody can say whether we have taken it, nobody runs it. */
+  /**
+   * Tries to claim a tick. If the outcome is unknown, returns false, so the tick may be skipped but never runs twice.
+   */
   async #take(tickMs: number, patience: Patience): Promise<boolean> {
     let isOurs = false;
     try {

@@ -1,10 +1,3 @@
-/**
- * Who leads: candidates stand in a line, and the first one leads. This is what latch and selector share, and what those use
- * who only want to know.
- *
- * A leader is a holder like any other: it has a handle whose `signal` fires before others can lead, and whose `token` rises
- * from leader to leader.
- */
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { Contest, type ContestOptions } from "../core/contest.ts";
 import type { Handle } from "../core/handle.ts";
@@ -15,35 +8,50 @@ import { following, type Look } from "../core/until.ts";
 
 export type CandidateNames = RecipeNames<"candidate">;
 
+/**
+ * Leader election: candidates form a queue, and the first one is the leader. This base class of {@link LeaderSelector}
+ * also lets clients observe an election without taking part.
+ *
+ * The leader holds a {@link LockHandle}, whose fencing token increases from one leader to the next.
+ *
+ * @example
+ * const election: Election = new LeaderSelector(zk, "/leader/report");
+ * for await (const leader of election.leaders()) console.log(leader?.holder);
+ */
 export class Election {
   readonly #contest: Contest<"candidate">;
 
+  /** Use {@link LeaderSelector} or {@link LeaderLatch.election} to obtain an election. */
   constructor(zk: ZooKeeper, path: string, names: CandidateNames, options: ContestOptions) {
     this.#contest = new Contest(zk, path, names, options);
   }
 
+  /** The path of the election. */
   get path(): string {
     return this.#contest.line.path;
   }
 
-  /** Stands as a candidate until it leads; `release` resigns. @throws as `Lock.acquire` */
+  /**
+   * Becomes a candidate and waits until it is the leader. Release the returned handle to resign.
+   * @throws The same errors as {@link Lock.acquire}.
+   */
   campaign(options: WaitOptions = {}): Promise<Handle> {
     return this.#contest.enter({ kind: "candidate", rule: behind(() => true) }, options) as Promise<Handle>;
   }
 
-  /** Everybody who wants to lead, in order: the first one leads. */
+  /** Returns all candidates in order. The first one is the leader. */
   candidates(): Promise<Contender[]> {
     return this.#contest.contenders();
   }
 
-  /** Asks the leader to hand over: its `wanted` signal fires. False when nobody leads. */
+  /** Asks the leader to resign by aborting its `revocationSignal`. Returns false if there is no leader. */
   requestHandOver(): Promise<boolean> {
     return this.#contest.askFirst();
   }
 
   /**
-   * Who leads now, and each one after that; null while nobody does. One who leads for a moment only may be left out.
-   * Ends when `signal` fires or the loop is left.
+   * Yields the current leader and each later one, or null while there is none. A very brief leadership may be skipped.
+   * Ends when `signal` is aborted or the loop exits.
    */
   async *leaders({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<Contender | null, void, undefined> {
     const { zk } = this.#contest.line;
@@ -55,7 +63,7 @@ export class Election {
     }
   }
 
-  /** Undefined while it is still the one that was told. */
+  /** Returns the current leader, or undefined if it is still the one reported last. */
   async #leaderAfter(told: string | null | undefined, now: Look): Promise<{ leader: Contender | null } | undefined> {
     const { line } = this.#contest;
     for (;;) {
@@ -63,7 +71,7 @@ export class Election {
       if (members.length === 0) members = line.membersOf(await now.children(line.path));
       const [first] = members.sort(distance);
       const node = first === undefined ? null : await now.data(line.pathOf(first));
-      // Gone between two reads: look again.
+      // The node was deleted between the two reads, so retry.
       if (first !== undefined && node === null) continue;
       const leader = first === undefined || node === null ? null : contenderAt(line, first, node);
       return (leader?.path ?? null) === told ? undefined : { leader };

@@ -1,14 +1,17 @@
-/** Only who is healthy stands as a candidate, and who is not any more resigns. */
 import type { Clock, Timer } from "@vivarium/client";
 import { pause } from "../core/stop.ts";
 
+/** Health check options for leader election. */
 export interface Health {
-  /** Whether this process is fit to lead; asked before each candidacy and, while leading, every `healthCheckMs`. */
+  /**
+   * Returns whether this process is fit to lead. Called before each candidacy, and every `healthCheckMs` while leading.
+   */
   healthy?: (() => boolean | Promise<boolean>) | undefined;
-  /** Milliseconds between two questions. Default 5 000. */
+  /** The interval between health checks in milliseconds. Default 5,000. */
   healthCheckMs?: number | undefined;
 }
 
+/** Runs the health check that keeps an unhealthy process from becoming or remaining the leader. */
 export class HealthGate {
   readonly #clock: Clock;
   readonly #healthy: Health["healthy"];
@@ -21,7 +24,7 @@ export class HealthGate {
     this.#everyMs = healthCheckMs;
   }
 
-  /** A question that fails is answered with no. */
+  /** A check that throws counts as unhealthy. */
   async #ask(): Promise<boolean> {
     try {
       return this.#healthy === undefined || (await this.#healthy());
@@ -30,12 +33,12 @@ export class HealthGate {
     }
   }
 
-  /** Resolves when the process is healthy, or the signal fires. */
+  /** Resolves when the process is healthy or the signal is aborted. */
   async open(signal: AbortSignal | undefined): Promise<void> {
     while (signal?.aborted !== true && !(await this.#ask())) await pause(this.#clock, this.#everyMs, signal);
   }
 
-  /** Calls once when the process is not healthy any more. Returns the way to stop asking. */
+  /** Calls `listener` once when the process becomes unhealthy. Returns a function that stops the checks. */
   whenClosed(tell: (reason: Error) => void): () => void {
     if (this.#healthy === undefined) return () => undefined;
     let timer: Timer | undefined;
@@ -44,7 +47,7 @@ export class HealthGate {
       const isHealthy = await this.#ask();
       if (isOver) return;
       if (isHealthy) timer = this.#clock.setTimer(this.#everyMs, check, { background: true });
-      else tell(new Error("this process is not healthy any more"));
+      else tell(new Error("the health check of this process failed"));
     };
     timer = this.#clock.setTimer(this.#everyMs, check, { background: true });
     return () => {

@@ -1,12 +1,3 @@
-/**
- * Stands as a candidate in the background, and tells at any time whether this process leads.
- *
- *   const latch = new LeaderLatch(zk, "/leader/report");
- *   latch.start();
- *   if (latch.isLeader) …
- *
- * On one path with Curator's LeaderLatch.
- */
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { Patience } from "@vivarium/client/internal";
 import { isStuck } from "../core/errors.ts";
@@ -17,8 +8,19 @@ import { type LeaderOptions, LeaderSelector } from "./leader-selector.ts";
 
 const NAMES: CandidateNames = { curator: { candidate: "latch-" } };
 
+/**
+ * Takes part in a leader election in the background and reports whether this process is the leader.
+ *
+ * Compatible with Curator's `LeaderLatch` on the same path.
+ *
+ * @example
+ * const latch = new LeaderLatch(zk, "/leader/report");
+ * const leadership = await latch.waitForLeadership();
+ * await leadership.guard((tx) => tx.setData("/report", "done"));
+ * await latch.close();
+ */
 export class LeaderLatch implements AsyncDisposable {
-  /** To ask who leads and who wants to, to hear of changes, and to ask for a hand-over. */
+  /** The underlying election. Use it to list candidates, watch the leader, or request a handover. */
   readonly election: LeaderSelector;
   readonly #zk: ZooKeeper;
   readonly #stop = new AbortController();
@@ -26,21 +28,25 @@ export class LeaderLatch implements AsyncDisposable {
   #leadership: Handle | null = null;
   #ended: Promise<void> | undefined;
 
+  /** Sends no request. Call `start` or `waitForLeadership` to join the election. */
   constructor(zk: ZooKeeper, path: string, options: LeaderOptions = {}) {
     this.#zk = zk;
     this.election = new LeaderSelector(zk, path, options, NAMES);
   }
 
-  /** Stands as a candidate from now on; when leadership is lost, again. */
+  /** Joins the election, and rejoins whenever leadership is lost. Does nothing if it has already started. */
   start(): void {
     if (this.#ended !== undefined) return;
     const { signal } = this.#stop;
     this.#ended = this.election.run((leadership, stop) => this.#lead(leadership, stop), { signal });
-    // Who does not look at it sees that this process does not lead any more.
+    // Avoid an unhandled rejection. Callers that ignore `ended` still see the failure through `isLeader`.
     this.#ended.catch(() => undefined);
   }
 
-  /** Settles when the candidacy is over: after `close`, or rejected when the client has no session any more. */
+  /**
+   * Settles when the latch leaves the election. Resolves after `close`, and rejects if the session ends and is not
+   * renewed.
+   */
   get ended(): Promise<void> {
     return this.#ended ?? Promise.resolve();
   }
@@ -56,23 +62,29 @@ export class LeaderLatch implements AsyncDisposable {
     for (const listener of [...this.#listeners]) listener(leadership);
   }
 
-  /** Always current, also right after the process stood still. */
+  /** Whether this process is the leader. Accurate even right after a process pause. */
   get isLeader(): boolean {
     return this.#leadership?.isHeld === true;
   }
 
-  /** The handle to guard writes with; null while others lead. */
+  /** The handle for guarded writes and the fencing token, or null if this process is not the leader. */
   get leadership(): Handle | null {
     return this.isLeader ? this.#leadership : null;
   }
 
-  /** Calls when this process begins to lead, with the handle, and when it does not any more, with null. Returns the way to stop. */
+  /**
+   * Registers a listener that receives the handle when this process gains leadership, and null when it loses it.
+   * Returns a function that removes the listener.
+   */
   onChange(listener: (leadership: Handle | null) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Waits until this process leads. @throws AbortError, RequestTimeoutError; the error of `ended` */
+  /**
+   * Starts the latch and waits until this process is the leader.
+   * @throws AbortError, RequestTimeoutError, or the error that `ended` rejects with
+   */
   async leads(options: WaitOptions = {}): Promise<Handle> {
     const { leadership } = this;
     if (leadership !== null) return leadership;
@@ -92,7 +104,10 @@ export class LeaderLatch implements AsyncDisposable {
     }
   }
 
-  /** Resigns, and resolves when others can lead. @throws NoAuthError when the ACL forbids to delete our node */
+  /**
+   * Leaves the election, and resolves once another candidate can take over.
+   * @throws NoAuthError if the ACL denies deleting this candidate's node
+   */
   async close(): Promise<void> {
     this.#stop.abort();
     await this.#ended?.catch((error) => {

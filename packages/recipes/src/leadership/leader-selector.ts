@@ -1,15 +1,3 @@
-/**
- * Runs a function while this process leads, term after term.
- *
- *   healthy? ─► campaign ─► work ─► resign ─┐
- *      ▲                     ▲ `stop` fires: lost, asked to hand over, unhealthy, or told to end
- *      └─────────────────────────────────────┘
- *
- * Others lead only after `work` has come to its end, unless the session is over before: then it must not go on, which `stop`
- * tells it and `leadership.guard` makes sure of.
- *
- * On one path with Curator's LeaderSelector, or with `format: "kazoo"` kazoo's Election.
- */
 import type { ZooKeeper } from "@vivarium/client";
 import type { ContestOptions } from "../core/contest.ts";
 import { EvictedError, isStuck } from "../core/errors.ts";
@@ -23,23 +11,47 @@ const NAMES: CandidateNames = {
   kazoo: { candidate: "__lock__" },
 };
 
+/** Options for {@link LeaderSelector} and {@link LeaderLatch}. */
 export interface LeaderOptions extends ContestOptions, Health {}
 
-/** What is done while leading. `stop` fires when it has to end; its reason says why. */
+/**
+ * The task that a leader runs. `stop` is aborted when leadership is lost, a handover is requested, the health check
+ * fails, or `run` is aborted.
+ */
 export type Work = (leadership: Handle, stop: AbortSignal) => void | Promise<void>;
 
+/**
+ * Runs a task whenever this process is the leader. When the task returns, the process resigns and rejoins the election.
+ *
+ * Another process takes over only after the task has finished, unless the session ends first. The task should therefore
+ * honor its `stop` signal and protect its writes with `leadership.guard` or the fencing token.
+ *
+ * Compatible with Curator's `LeaderSelector` and, with `format: "kazoo"`, kazoo's `Election` on the same path.
+ *
+ * @example
+ * await new LeaderSelector(zk, "/leader/report").run(async (leadership, stop) => {
+ *   await leadership.guard((tx) => tx.setData("/report", "leading"));
+ *   if (!stop.aborted) await new Promise((resolve) => stop.addEventListener("abort", resolve));
+ * });
+ */
 export class LeaderSelector extends Election {
   readonly #gate: HealthGate;
 
+  /**
+   * Sends no request. `names` is for internal use.
+   * @throws TypeError if the format is not supported or `healthCheckMs` is not positive
+   */
   constructor(zk: ZooKeeper, path: string, options: LeaderOptions = {}, names = NAMES) {
     super(zk, path, names, options);
     this.#gate = new HealthGate(zk.ports.clock, options);
   }
 
   /**
-   * Leads whenever it can, until `signal` fires: then `work` is told to stop, and this resolves when it has.
-   * @throws what `work` throws, except for being told to stop; SessionExpiredError when the client has no session any more;
-   *   NoAuthError when an ACL forbids to stand, or to resign
+   * Takes part in the election and runs `work` in each term. When `signal` is aborted, it stops `work` and resolves
+   * after `work` has finished.
+   * @throws The error of `work`, unless it was caused by `stop`.
+   * @throws SessionExpiredError if the session ends and is not renewed
+   * @throws NoAuthError if an ACL denies creating or deleting the candidate's node
    */
   async run(work: Work, { signal }: { signal?: AbortSignal } = {}): Promise<void> {
     const isOver = (): boolean => signal?.aborted === true;
@@ -49,7 +61,7 @@ export class LeaderSelector extends Election {
         const leadership = await this.campaign({ signal });
         await this.#lead(leadership, work, signal);
       } catch (error) {
-        // Somebody deleted our node: that ends a term, not the candidacy.
+        // If the candidate's node was deleted, rejoin the election.
         if (isStuck(error) || !(isOver() || error instanceof EvictedError)) throw error;
       }
     }
@@ -64,7 +76,7 @@ export class LeaderSelector extends Election {
       if (!isStopped(error, stop.signal)) throw error;
     } finally {
       stopChecking();
-      // Lets go of the signals that outlive this term.
+      // Remove the listeners from signals that outlive this term.
       stop.abort();
       await leadership.release();
     }

@@ -5,11 +5,11 @@ import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/leader/report";
 
-/** What ends when it is told to. */
+/** A leader task that runs until it is stopped. */
 const untilStopped = (_: Handle, stop: AbortSignal): Promise<void> =>
   new Promise((resolve) => stop.addEventListener("abort", () => resolve(), { once: true }));
 
-recipeTest("a latch leads, and when it closes the next one does", async ({ zk, connect, pass }) => {
+recipeTest("closing the leading latch passes leadership to the next one", async ({ zk, connect, pass }) => {
   const first = new LeaderLatch(zk, PATH);
   const second = new LeaderLatch(await connect(), PATH);
   const changes: string[] = [];
@@ -30,7 +30,7 @@ recipeTest("a latch leads, and when it closes the next one does", async ({ zk, c
 });
 
 recipeTest(
-  "whose session expires leads no more, and stands again in the next session",
+  "a latch loses leadership when its session expires, and rejoins in the renewed session",
   async ({ server, connect, pass }) => {
     const renewing = new LeaderLatch(await connect({ renewSession: true }), PATH);
     const lasting = await connect();
@@ -54,7 +54,7 @@ recipeTest(
   },
 );
 
-recipeTest("the leader hands over when it is asked to", async ({ zk, connect, pass }) => {
+recipeTest("the leader resigns when a handover is requested", async ({ zk, connect, pass }) => {
   const first = new LeaderLatch(zk, PATH, { holder: "first" });
   const second = new LeaderLatch(await connect(), PATH, { holder: "second" });
   await first.leads();
@@ -71,7 +71,7 @@ recipeTest("the leader hands over when it is asked to", async ({ zk, connect, pa
   await second.close();
 });
 
-recipeTest("observers hear who leads", async ({ zk, connect, pass }) => {
+recipeTest("leaders() yields each leader", async ({ zk, connect, pass }) => {
   const observer = new LeaderSelector(await connect(), PATH);
   const controller = new AbortController();
   const heard: (string | undefined)[] = [];
@@ -91,7 +91,7 @@ recipeTest("observers hear who leads", async ({ zk, connect, pass }) => {
   assert.deepEqual(heard, [undefined, "first", "second", undefined]);
 });
 
-recipeTest("only the healthy lead", async ({ server, zk, connect, pass }) => {
+recipeTest("only a healthy process is the leader", async ({ server, zk, connect, pass }) => {
   let isHealthy = false;
   const sick = new LeaderLatch(zk, PATH, { healthy: () => isHealthy, healthCheckMs: 100 });
   sick.start();
@@ -110,7 +110,7 @@ recipeTest("only the healthy lead", async ({ server, zk, connect, pass }) => {
   await other.close();
 });
 
-recipeTest("a selector works term after term, and gives back what its work throws", async ({ server, zk, pass }) => {
+recipeTest("a selector runs its task in each term and propagates its errors", async ({ server, zk, pass }) => {
   const selector = new LeaderSelector(zk, PATH);
   const controller = new AbortController();
   const terms: number[] = [];

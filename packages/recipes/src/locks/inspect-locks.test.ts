@@ -3,7 +3,7 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { inspectLocks, Mutex, ReadWriteLock, TURN_CHANNEL, type TurnTrace } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
-recipeTest("who holds and who waits is told, whatever the format", async ({ zk, connect, pass }) => {
+recipeTest("holders and waiters are reported for every format", async ({ zk, connect, pass }) => {
   const other = await connect();
   const table = new ReadWriteLock(zk, "/l/table", { holder: "reader" });
   const readers = [await table.read.acquire(), await table.read.acquire()];
@@ -24,7 +24,7 @@ recipeTest("who holds and who waits is told, whatever the format", async ({ zk, 
   await (await writing).release();
 });
 
-recipeTest("those who wait for each other are found", async ({ server, zk, connect, pass }) => {
+recipeTest("a deadlock is detected", async ({ server, zk, connect, pass }) => {
   const clients = [zk, await connect(), await connect()];
   const paths = ["/l/a", "/l/b", "/l/c"];
   const mutexOf = (at: number, path: number): Mutex =>
@@ -41,7 +41,7 @@ recipeTest("those who wait for each other are found", async ({ server, zk, conne
   for (const handle of held) await handle.release();
 });
 
-recipeTest("turns are told on the diagnostics channel", async ({ server, zk, connect, pass }) => {
+recipeTest("lock events are published on the diagnostics channel", async ({ server, zk, connect, pass }) => {
   const heard: string[] = [];
   const listener = (message: unknown): void => {
     const { event, path, kind, tookMs } = message as TurnTrace;

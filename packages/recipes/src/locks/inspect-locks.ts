@@ -1,44 +1,52 @@
-/**
- * Who holds and who waits, for any locks of any format, and who waits for each other in a circle:
- *
- *   holds /locks/a, waits for /locks/b ─► holds /locks/b, waits for /locks/a ─► …
- *
- * An owner is a session and what it calls itself. So two tasks of one process count as one, and a circle that goes through
- * both may be none: it is where to look, no proof.
- */
 import type { ZooKeeper } from "@vivarium/client";
 import { type Contender, contendersOf } from "../core/holder.ts";
 import { Line } from "../core/line.ts";
 import { NodeNames } from "../core/node-names.ts";
 
-/** Those of every format; the names are patterns, of which the first that fits counts. */
+/** Regular expressions for the node names of all formats. The first match wins. */
 const NAMES = new NodeNames({
   curator: { shared: "(?:__READ__|__rlock__)", exclusive: "(?:lock-|__WRIT__|__lock__|latch-|-)" },
 });
 
+/** The holders and waiters of one lock. */
 export interface InspectedLock {
+  /** The path of the lock. */
   readonly path: string;
-  /** One, or several readers. */
+  /** The exclusive holder, or all readers that hold the lock. */
   readonly holders: readonly Contender[];
-  /** In order. */
+  /** The waiters in queue order. */
   readonly waiting: readonly Contender[];
 }
 
-/** One in a circle, who waits for the next one there. */
+/** A participant in a deadlock. It waits for a lock that the next participant in the cycle holds. */
 export interface Owner {
+  /** The participant's session. */
   readonly sessionId: bigint;
+  /** The participant's holder id; see {@link LockOptions.holder}. */
   readonly holder: string;
-  /** The lock that it waits for. */
+  /** The path of the lock that the participant waits for. */
   readonly waitsFor: string;
 }
 
+/** The result of {@link inspectLocks}. */
 export interface LockReport {
+  /** One entry for each inspected path. */
   readonly locks: readonly InspectedLock[];
-  /** Each circle once. */
+  /** The cycles in the wait-for graph, each listed once. */
   readonly deadlocks: readonly (readonly Owner[])[];
 }
 
-/** Reads the locks one after the other, so a circle that has just been broken may still be told. @throws NoAuthError */
+/**
+ * Returns the holders and waiters of each lock, in any format, and the deadlocks among them.
+ *
+ * A reported deadlock is a hint. The locks are not read atomically, so it may already be resolved. Participants are
+ * identified by session and holder id, so independent tasks in one process count as one participant.
+ *
+ * @throws NoAuthError
+ * @example
+ * const { locks, deadlocks } = await inspectLocks(zk, ["/locks/a", "/locks/b"]);
+ * console.log(locks[0]?.holders, deadlocks);
+ */
 export async function inspectLocks(zk: ZooKeeper, paths: readonly string[]): Promise<LockReport> {
   const locks: InspectedLock[] = [];
   for (const path of paths) locks.push(inspect(path, await contendersOf(new Line(zk, path, { names: NAMES }))));
@@ -55,7 +63,7 @@ const ownerOf = ({ sessionId, holder }: Pick<Contender, "sessionId" | "holder">)
 
 interface Wait {
   readonly owner: Owner;
-  /** Who holds what it waits for. */
+  /** The holders of the awaited lock. */
   readonly on: readonly string[];
 }
 

@@ -1,25 +1,35 @@
-/** A lock that is one's turn in a waiting line: the mutex, and both halves of a read/write lock. */
 import type { WaitOptions } from "@vivarium/client";
 import type { Contest, Entry } from "../core/contest.ts";
 import type { Handle } from "../core/handle.ts";
 import type { Contender } from "../core/holder.ts";
 import { Lock } from "./lock.ts";
 
+/** Options for acquiring a {@link FairLock}. */
 export interface AcquireOptions extends WaitOptions {
-  /** A handle of this very lock that is held: the new one shares its node, and there is no waiting. */
+  /** A held handle of the same lock, for reentrant acquisition. The new handle shares its node without waiting. */
   within?: Handle | undefined;
 }
 
+/**
+ * A lock that is granted in FIFO order. It is the base class of {@link Mutex} and both halves of a
+ * {@link ReadWriteLock}.
+ *
+ * @example
+ * const lock: FairLock = new ReadWriteLock(zk, "/locks/table").write;
+ * console.log(await lock.contenders());
+ */
 export class LineLock<Kind extends string = string> extends Lock<Handle, AcquireOptions> {
   readonly #contest: Contest<Kind>;
   readonly #entry: Entry<Kind>;
 
+  /** Use {@link Mutex} or {@link ReadWriteLock} to create a lock. */
   constructor(contest: Contest<Kind>, entry: Entry<Kind>) {
     super();
     this.#contest = contest;
     this.#entry = entry;
   }
 
+  /** The path of the lock. */
   get path(): string {
     return this.#contest.line.path;
   }
@@ -33,12 +43,12 @@ export class LineLock<Kind extends string = string> extends Lock<Handle, Acquire
     return within.share();
   }
 
-  /** Everybody who wants the lock, in order: the first one holds it. */
+  /** Returns the holders and waiters in queue order. The first one holds the lock. */
   contenders(): Promise<Contender<Kind>[]> {
     return this.#contest.contenders();
   }
 
-  /** Asks the holder to give it back: its `wanted` signal fires. False when nobody holds it. */
+  /** Asks the holder to release the lock by aborting its `revocationSignal`. Returns false if the lock is free. */
   revoke(): Promise<boolean> {
     return this.#contest.askFirst();
   }

@@ -1,4 +1,10 @@
-/** What every lock can do, whatever it is made of. */
+/**
+ * The base class of {@link Mutex}, {@link Semaphore}, {@link MultiLock} and the halves of a {@link ReadWriteLock}.
+ *
+ * @example
+ * const lock: Lock = new Mutex(zk, "/locks/report");
+ * await lock.run((held) => console.log("fencing token", held.token));
+ */
 import type { WaitOptions } from "@vivarium/client";
 import type { Handle } from "../core/handle.ts";
 
@@ -6,23 +12,26 @@ export abstract class Lock<
   Held extends { release(): Promise<void> } = Handle,
   Options extends WaitOptions = WaitOptions,
 > {
-  /** Null only if `waits` is false and it is not free. */
+  /** Acquires the lock. Returns null only if `waits` is false and the lock is not free. */
   protected abstract take(options: Options | undefined, waits: boolean): Promise<Held | null>;
 
   /**
-   * Waits for the lock; whoever gives up waiting leaves nothing behind.
+   * Waits for the lock and returns its handle. A caller that times out or aborts leaves no node behind.
    * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError
    */
   acquire(options?: Options): Promise<Held> {
     return this.take(options, true) as Promise<Held>;
   }
 
-  /** The lock if it is free now, otherwise null. @throws as `acquire` */
+  /**
+   * Acquires the lock if it is free, and otherwise returns null.
+   * @throws The same errors as {@link Lock.acquire}.
+   */
   tryAcquire(options?: Options): Promise<Held | null> {
     return this.take(options, false);
   }
 
-  /** Runs `work` while holding the lock, and gives what it gives. `work` should stop when `lock.signal` fires. */
+  /** Runs `work` while holding the lock and returns its result. `work` should stop when `lock.signal` is aborted. */
   async run<T>(work: (lock: Held) => T | Promise<T>, options?: Options): Promise<T> {
     const lock = await this.acquire(options);
     try {

@@ -4,7 +4,7 @@ import { MultiLock, Mutex, NotHeldError } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 recipeTest(
-  "two who name the same locks in another order do not wait for each other for ever",
+  "callers that list the same locks in different orders do not deadlock",
   async ({ zk, connect }) => {
     const one = new MultiLock(zk, ["/l/a", "/l/b", "/l/a"]);
     const two = new MultiLock(await connect(), ["/l/b", "/l/a"]);
@@ -18,7 +18,7 @@ recipeTest(
   },
 );
 
-recipeTest("one deadline is for all, and who does not get all keeps none", async ({ server, zk, pass }) => {
+recipeTest("one timeout covers all locks, and a failed attempt holds none", async ({ server, zk, pass }) => {
   const held = await new Mutex(zk, "/l/b").acquire();
   const lock = new MultiLock(zk, ["/l/c", "/l/b", "/l/a"]);
   assert.equal(await lock.tryAcquire(), null);
@@ -30,7 +30,7 @@ recipeTest("one deadline is for all, and who does not get all keeps none", async
   await held.release();
 });
 
-recipeTest("when one is lost, all writes that they guard fail", async ({ zk, connect, pass }) => {
+recipeTest("guarded writes fail when any of the locks is lost", async ({ zk, connect, pass }) => {
   const all = await new MultiLock(zk, ["/l/a", "/l/b"]).acquire();
   assert.equal((await all.guard((tx) => tx.create("/x"))).length, 1);
   const [, second] = all.handles;

@@ -1,7 +1,3 @@
-/**
- * Several mutexes as one. They are taken in the order of their paths, whoever asks, so that no two callers wait for each
- * other; one deadline is for all of them, and who does not get all keeps none.
- */
 import type { CallOptions, Transaction, WaitOptions, ZooKeeper } from "@vivarium/client";
 import type { ContestOptions } from "../core/contest.ts";
 import { guarded } from "../core/guarded.ts";
@@ -9,11 +5,18 @@ import type { Handle } from "../core/handle.ts";
 import { Lock } from "./lock.ts";
 import { Mutex } from "./mutex.ts";
 
-/** All of them held. */
+/**
+ * The held locks of a {@link MultiLock}.
+ *
+ * @example
+ * const locks = await new MultiLock(zk, ["/locks/a", "/locks/b"]).acquire();
+ * console.log(locks.handles.map(({ token }) => token));
+ * await locks.release();
+ */
 export class MultiHandle implements AsyncDisposable {
-  /** One for each path, in the order of the paths. */
+  /** One handle for each distinct path, sorted by path. */
   readonly handles: readonly Handle[];
-  /** Fires when one of them is lost. */
+  /** Aborted when any of the locks is lost. */
   readonly signal: AbortSignal;
   readonly #zk: ZooKeeper;
 
@@ -24,11 +27,12 @@ export class MultiHandle implements AsyncDisposable {
     this.signal = firstOf(handles.map(({ signal }) => signal));
   }
 
+  /** Whether all locks are still held. */
   get isHeld(): boolean {
     return this.handles.every(({ isHeld }) => isHeld);
   }
 
-  /** Writes that are made only while all are held; see `Handle.guard`. */
+  /** Commits writes only if all locks are still held; see {@link LockHandle.guard}. */
   async guard<Results extends readonly unknown[]>(
     build: (tx: Transaction) => Transaction<Results>,
     options?: CallOptions,
@@ -38,6 +42,7 @@ export class MultiHandle implements AsyncDisposable {
     return guarded(this.#zk, paths, build, options);
   }
 
+  /** Releases all locks; see {@link LockHandle.release}. */
   async release(): Promise<void> {
     await Promise.all(this.handles.map((handle) => handle.release()));
   }
@@ -47,11 +52,19 @@ export class MultiHandle implements AsyncDisposable {
   }
 }
 
+/**
+ * Acquires several mutexes as one, like Curator's `InterProcessMultiLock`. They are acquired in path order, which
+ * prevents deadlocks between callers. One timeout covers all of them, and a failed attempt releases those it acquired.
+ *
+ * @example
+ * const accounts = new MultiLock(zk, ["/locks/alice", "/locks/bob"]);
+ * await accounts.run((locks) => locks.guard((tx) => tx.setData("/alice", "0").setData("/bob", "10")));
+ */
 export class MultiLock extends Lock<MultiHandle> {
   readonly #zk: ZooKeeper;
   readonly #mutexes: readonly Mutex[];
 
-  /** The same options for all; see Mutex. */
+  /** Sends no request. `options` apply to each {@link Mutex}. */
   constructor(zk: ZooKeeper, paths: readonly string[], options: ContestOptions = {}) {
     super();
     this.#zk = zk;
@@ -70,7 +83,7 @@ export class MultiLock extends Lock<MultiHandle> {
         if (handle === null) return null;
         handles.push(handle);
       }
-      // The first may be lost while the last is waited for.
+      // An earlier lock may have been lost while waiting for a later one.
       for (const handle of handles) handle.assertHeld();
       all = new MultiHandle(this.#zk, handles);
       return all;
@@ -80,7 +93,7 @@ export class MultiLock extends Lock<MultiHandle> {
   }
 }
 
-/** AbortSignal.any keeps its sources alive on Node.js 20, so this is done by hand. */
+/** Replaces AbortSignal.any, which keeps its source signals alive on Node.js 20. */
 function firstOf(signals: readonly AbortSignal[]): AbortSignal {
   const controller = new AbortController();
   for (const signal of signals) {

@@ -12,7 +12,7 @@ import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/locks/report";
 
-recipeTest("one holds at a time, in the order of asking", async ({ connect, pass }) => {
+recipeTest("a mutex has one holder at a time, in FIFO order", async ({ connect, pass }) => {
   const order: number[] = [];
   const clients = [await connect(), await connect()];
   let inside = 0;
@@ -34,7 +34,7 @@ recipeTest("one holds at a time, in the order of asking", async ({ connect, pass
   assert.equal(new Set(order).size, 10);
 });
 
-recipeTest("one that leaves wakes one that waits", async ({ server, zk, pass }) => {
+recipeTest("a release wakes only one waiter", async ({ server, zk, pass }) => {
   const mutex = new Mutex(zk, PATH);
   const lock = await mutex.acquire();
   const waiting = Array.from({ length: 20 }, () => mutex.acquire());
@@ -43,14 +43,14 @@ recipeTest("one that leaves wakes one that waits", async ({ server, zk, pass }) 
   await lock.release();
   const next = (await waiting[0]) as Handle;
   await pass();
-  // The delete; the next one's list, and the look at its own node.
+  // The requests are the delete, the next waiter's listing, and the read of its node.
   assert.ok(zk.counters.requests - before <= 4, `${zk.counters.requests - before} requests`);
   assert.equal(server.leaks().ephemerals.length, 20);
   await next.release();
   for (const each of waiting.slice(1)) await (await each).release();
 });
 
-recipeTest("tryAcquire gives null when somebody holds it, and leaves nothing", async ({ server, zk }) => {
+recipeTest("tryAcquire returns null if the lock is held, and leaves no node", async ({ server, zk }) => {
   const mutex = new Mutex(zk, PATH);
   const lock = await mutex.tryAcquire();
   assert.ok(lock?.isHeld);
@@ -60,7 +60,7 @@ recipeTest("tryAcquire gives null when somebody holds it, and leaves nothing", a
   assert.equal(lock.isHeld, false);
 });
 
-recipeTest("a deadline ends the waiting", async ({ server, zk, pass }) => {
+recipeTest("acquire times out", async ({ server, zk, pass }) => {
   const mutex = new Mutex(zk, PATH);
   const lock = await mutex.acquire();
   await assert.rejects(server.advanceUntil(mutex.acquire({ timeoutMs: 3000 })), (error) => {
@@ -74,7 +74,7 @@ recipeTest("a deadline ends the waiting", async ({ server, zk, pass }) => {
   await lock.release();
 });
 
-recipeTest("whoever is cancelled leaves nothing, at whatever moment", async ({ server, zk, pass }) => {
+recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async ({ server, zk, pass }) => {
   const mutex = new Mutex(zk, PATH);
   const { clock } = server.clientOptions;
   const outcomes = new Set<string>();
@@ -98,7 +98,7 @@ recipeTest("whoever is cancelled leaves nothing, at whatever moment", async ({ s
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  recipeTest(`${fault}: a create without an answer makes one node`, async ({ server, zk }) => {
+  recipeTest(`${fault}: a create without a response results in one node`, async ({ server, zk }) => {
     const mutex = new Mutex(zk, PATH);
     await mutex.run(async () => undefined);
     server[fault]("create");
@@ -109,7 +109,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
     await server.advanceUntil(lock.release());
   });
 
-  recipeTest(`${fault}: cancelled before the create is answered, it leaves nothing`, async ({ server, zk, pass }) => {
+  recipeTest(`${fault}: an acquire cancelled before the create's response leaves no node`, async ({ server, zk, pass }) => {
     const mutex = new Mutex(zk, PATH);
     await mutex.run(async () => undefined);
     server[fault]("create");
@@ -119,7 +119,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
   });
 }
 
-recipeTest("with its session a lock is lost, and the next one has a higher token", async ({ server, zk, connect }) => {
+recipeTest("a lock is lost when its session expires, and the next holder has a higher fencing token", async ({ server, zk, connect }) => {
   const lock = await new Mutex(zk, PATH).acquire();
   const next = new Mutex(await connect(), PATH).acquire();
   await server.expireSession(zk);
@@ -136,7 +136,7 @@ recipeTest("with its session a lock is lost, and the next one has a higher token
   await taken.release();
 });
 
-recipeTest("without a connection it is given up before the session can be over", async ({ server, zk, pass }) => {
+recipeTest("a disconnected holder loses the lock before its session can expire", async ({ server, zk, pass }) => {
   const lock = await new Mutex(zk, PATH).acquire();
   const careful = await new Mutex(zk, "/locks/careful", { stopAt: "suspicion" }).acquire();
   await zk.sync();
@@ -151,14 +151,14 @@ recipeTest("without a connection it is given up before the session can be over",
   await server.advanceUntil(Promise.all([lock.release(), careful.release()]));
 });
 
-recipeTest("a lost lock fails the write that it guards", async ({ server, zk, connect }) => {
+recipeTest("a guarded write fails after the lock is lost", async ({ server, zk, connect }) => {
   const lock = await new Mutex(zk, PATH).acquire();
   assert.deepEqual((await lock.guard((tx) => tx.create("/a", "1").setData("/a", "2"))).length, 2);
   await assert.rejects(
     lock.guard((tx) => tx.setData("/a", "3").create("/a")),
     (error) => error instanceof NodeExistsError && error.index === 1 && error.path === "/a",
   );
-  // Sent before anybody can tell this client that its node is gone.
+  // The write is sent before this client can learn that its node is gone.
   const intruder = await connect();
   const deleted = intruder.delete(lock.path);
   server.delay(10);
@@ -175,14 +175,14 @@ recipeTest("a lost lock fails the write that it guards", async ({ server, zk, co
   );
 });
 
-recipeTest("the holder is told when its node is deleted", async ({ zk, connect, pass }) => {
+recipeTest("the holder is notified when its node is deleted", async ({ zk, connect, pass }) => {
   const lock = await new Mutex(zk, PATH).acquire();
   const { signal } = lock;
   await (await connect()).delete(lock.path);
   await pass();
   assert.equal((signal.reason as NotHeldError).reason, "deleted");
   await lock.release();
-  // Also whoever asks only after that.
+  // This also works if the holder first checks after the deletion.
   const late = await new Mutex(zk, PATH).acquire();
   await zk.delete(late.path);
   assert.equal(late.isHeld, true);
@@ -190,7 +190,7 @@ recipeTest("the holder is told when its node is deleted", async ({ zk, connect, 
   assert.equal(late.isHeld, false);
 });
 
-recipeTest("a lock that is only taken and given back costs three requests", async ({ zk }) => {
+recipeTest("an uncontended acquire and release take three requests", async ({ zk }) => {
   const mutex = new Mutex(zk, PATH);
   await mutex.run(() => undefined);
   const before = zk.counters.requests;
@@ -216,7 +216,7 @@ recipeTest("handles share a node until the last one is released", async ({ serve
   assert.deepEqual(server.leaks().ephemerals, []);
 });
 
-recipeTest("who waits in a session that expires waits on in the next one", async ({ server, zk, connect, pass }) => {
+recipeTest("a waiter whose session expires keeps waiting in the renewed session", async ({ server, zk, connect, pass }) => {
   const holder = await new Mutex(zk, PATH).acquire();
   const renewing = await connect({ renewSession: true });
   const lasting = await connect();
@@ -236,7 +236,7 @@ recipeTest("who waits in a session that expires waits on in the next one", async
   await lock.release();
 });
 
-recipeTest("who waits is told when the line is deleted under it", async ({ zk, connect, pass }) => {
+recipeTest("a waiter fails with EvictedError when the lock's path is deleted", async ({ zk, connect, pass }) => {
   const mutex = new Mutex(zk, PATH);
   const lock = await mutex.acquire();
   const waiting = assert.rejects(mutex.acquire(), EvictedError);
@@ -248,7 +248,7 @@ recipeTest("who waits is told when the line is deleted under it", async ({ zk, c
 });
 
 recipeTest(
-  "names of another format are refused, other nodes are none of our business",
+  "nodes of another format are rejected, and non-sequential nodes are ignored",
   async ({ server, zk, pass }) => {
     const ours = new Mutex(zk, PATH);
     const theirs = new Mutex(zk, PATH, { format: "kazoo" });
@@ -262,7 +262,7 @@ recipeTest(
   },
 );
 
-recipeTest("the order is the server's, whatever the names begin with", async ({ server, zk, waits }) => {
+recipeTest("nodes are ordered by sequence number, regardless of their prefix", async ({ server, zk, waits }) => {
   await zk.ensurePath(PATH);
   const first = await zk.create(`${PATH}/zzz-lock-`, null, { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
   const next = new Mutex(zk, PATH).acquire();
@@ -271,7 +271,7 @@ recipeTest("the order is the server's, whatever the names begin with", async ({ 
   await (await server.advanceUntil(next)).release();
 });
 
-recipeTest("contenders are told in order, with what they call themselves", async ({ zk, connect, pass }) => {
+recipeTest("contenders() lists the contenders in order with their holder ids", async ({ zk, connect, pass }) => {
   const other = await connect();
   const lock = await new Mutex(zk, PATH, { holder: "a" }).acquire();
   const next = new Mutex(other, PATH, { holder: "b" }).acquire();
@@ -290,7 +290,7 @@ recipeTest("contenders are told in order, with what they call themselves", async
   assert.deepEqual(await new Mutex(zk, PATH).contenders(), []);
 });
 
-recipeTest("a holder is asked to give it back, and need not", async ({ zk, connect, pass }) => {
+recipeTest("revoke() signals the holder but does not release the lock", async ({ zk, connect, pass }) => {
   const lock = await new Mutex(zk, PATH).acquire();
   const mutex = new Mutex(await connect(), PATH);
   assert.equal(lock.wanted.aborted, false);
@@ -302,13 +302,13 @@ recipeTest("a holder is asked to give it back, and need not", async ({ zk, conne
 });
 
 recipeTest(
-  "a node of the session before is not waited with, though the server still knows it",
+  "a waiter does not reuse the node of an abandoned session that is still alive on the server",
   async ({ server, connect, pass }) => {
     const holder = await new Mutex(await connect({ sessionTimeoutMs: 40_000 }), PATH).acquire();
     const renewing = await connect({ renewSession: true });
     const waiting = new Mutex(renewing, PATH).acquire();
     await pass();
-    // The client gives its session up; the server begins to count anew when it comes back.
+    // The client abandons its session, but the restarted server resets the session's timeout.
     await server.kill();
     await pass(14_000);
     await server.restart();
@@ -320,7 +320,7 @@ recipeTest(
   },
 );
 
-recipeTest("whoever waits on a client that closes is told so", async ({ server, zk, connect, pass }) => {
+recipeTest("waiters fail with ClosedError when their client closes", async ({ server, zk, connect, pass }) => {
   const lock = await new Mutex(zk, PATH).acquire();
   const closing = await connect();
   const waiting = new Mutex(closing, PATH).acquire();
@@ -333,7 +333,7 @@ recipeTest("whoever waits on a client that closes is told so", async ({ server, 
   await lock.release();
 });
 
-recipeTest("a holder hears what it is asked, also if the connection broke when it began to listen", async (stage) => {
+recipeTest("a holder receives a revocation even if the connection was lost while it set its watch", async (stage) => {
   const { server, zk, pass } = stage;
   const lock = await new Mutex(await stage.connect({ readRetries: 0 }), "/lock").acquire();
   server.dropNextReply("getData");

@@ -1,20 +1,3 @@
-/**
- * A lock that one holds at a time, in the order of asking.
- *
- *   const mutex = new Mutex(zk, "/locks/report");
- *   const lock = await mutex.acquire({ timeoutMs: 5000 });
- *   try {
- *     await lock.guard((tx) => tx.setData("/report", text));
- *   } finally {
- *     await lock.release();
- *   }
- *
- * One object serves any number of callers; what is held is the handle. So a function that may be called with the lock held
- * passes the handle on: `acquire({ within: lock })` gives another one at once.
- *
- * Excludes Curator's InterProcessMutex, kazoo's Lock, ZooKeeper's WriteLock or go-zookeeper's Lock on the same path, with
- * the `format` of each.
- */
 import type { ZooKeeper } from "@vivarium/client";
 import { Contest, type ContestOptions } from "../core/contest.ts";
 import type { RecipeNames } from "../core/node-names.ts";
@@ -28,8 +11,27 @@ const NAMES: RecipeNames<"lock"> = {
   go: { lock: "lock-" },
 };
 
+/**
+ * A fair distributed lock. Waiters acquire it in FIFO order, and it is released if the holder's session expires.
+ *
+ * A holder can lose the lock during a long pause or a network partition. Protect writes to ZooKeeper with
+ * `lock.guard()`, and pass `lock.token` to other systems as a fencing token.
+ *
+ * One instance serves any number of callers, and each acquisition returns a separate handle. For reentrancy, pass the
+ * held handle: `acquire({ within: lock })`.
+ *
+ * Compatible with Curator's `InterProcessMutex`, kazoo's `Lock`, ZooKeeper's `WriteLock` and go-zookeeper's `Lock` on
+ * the same path; see {@link LockOptions.format}.
+ *
+ * @example
+ * const mutex = new Mutex(zk, "/locks/report");
+ * await mutex.run((lock) => lock.guard((tx) => tx.setData("/report", "done")), { timeoutMs: 5000 });
+ */
 export class Mutex extends LineLock<"lock"> {
-  /** Does nothing yet. The node at `path` is made when it is needed, and goes when nobody needs it. */
+  /**
+   * Sends no request. The node at `path` is created on demand as a container, which the server deletes when it is
+   * unused.
+   */
   constructor(zk: ZooKeeper, path: string, options: ContestOptions = {}) {
     super(new Contest(zk, path, NAMES, options), { kind: "lock", rule: behind(() => true) });
   }

@@ -5,13 +5,13 @@ import { recipeTest } from "../testing/recipe-test.ts";
 const PATH = "/locks/table";
 
 for (const format of ["curator", "kazoo"] as const) {
-  recipeTest(`${format}: many read or one writes, in the order of asking`, async ({ zk, connect, waits }) => {
+  recipeTest(`${format}: many readers or one writer hold the lock, in FIFO order`, async ({ zk, connect, waits }) => {
     const lock = new ReadWriteLock(zk, PATH, { format });
     const other = new ReadWriteLock(await connect(), PATH, { format });
     const readers = [await lock.read.acquire(), await other.read.acquire()];
     const writing = other.write.acquire();
     await waits(writing);
-    // It came after the writer, so it does not overtake it.
+    // This reader arrives after the writer and must not overtake it.
     const late = lock.read.acquire();
     await waits(late);
     assert.equal(await lock.read.tryAcquire(), null);
@@ -25,7 +25,7 @@ for (const format of ["curator", "kazoo"] as const) {
   });
 }
 
-recipeTest("a writer becomes a reader, and no writer comes in between", async ({ zk, connect, waits }) => {
+recipeTest("a downgrade lets no other writer in between", async ({ zk, connect, waits }) => {
   const lock = new ReadWriteLock(zk, PATH);
   const other = new ReadWriteLock(await connect(), PATH);
   const writer = await lock.write.acquire();
@@ -43,7 +43,7 @@ recipeTest("a writer becomes a reader, and no writer comes in between", async ({
   await next.release();
 });
 
-recipeTest("a downgrade whose answer is lost is made once", async ({ server, zk }) => {
+recipeTest("a downgrade whose response is lost is applied once", async ({ server, zk }) => {
   const lock = new ReadWriteLock(zk, PATH);
   const writer = await lock.write.acquire();
   server.dropNextReply("multi");
@@ -53,7 +53,7 @@ recipeTest("a downgrade whose answer is lost is made once", async ({ server, zk 
   await reader.release();
 });
 
-recipeTest("a downgrade that cannot be leaves things as they are", async ({ zk, connect, pass }) => {
+recipeTest("a failed downgrade changes nothing", async ({ zk, connect, pass }) => {
   const lock = new ReadWriteLock(zk, PATH);
   const writer = await lock.write.acquire();
   const shared = await lock.write.acquire({ within: writer });
@@ -61,7 +61,7 @@ recipeTest("a downgrade that cannot be leaves things as they are", async ({ zk, 
   await shared.release();
   await assert.rejects(lock.read.acquire({ within: writer }), /not this lock/);
   const foreign = await new Mutex(zk, "/locks/mutex").acquire();
-  await assert.rejects(lock.downgrade(foreign), /is no writer of/);
+  await assert.rejects(lock.downgrade(foreign), /is not a write lock of/);
   assert.deepEqual([writer.isHeld, foreign.isHeld], [true, true]);
   await foreign.release();
   await (await connect()).delete(writer.path);
@@ -70,7 +70,7 @@ recipeTest("a downgrade that cannot be leaves things as they are", async ({ zk, 
   await writer.release();
 });
 
-recipeTest("readers that come and go while a writer waits wake it once", async ({ zk, pass }) => {
+recipeTest("a waiting writer is woken only by the last reader ahead of it", async ({ zk, pass }) => {
   const lock = new ReadWriteLock(zk, PATH);
   const readers: Handle[] = [];
   for (let left = 10; left > 0; left--) readers.push(await lock.read.acquire());

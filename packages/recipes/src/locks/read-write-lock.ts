@@ -1,13 +1,3 @@
-/**
- * A lock that many may hold to read, or one to write, in one line: a reader waits for the nearest writer ahead of it, a
- * writer for whoever is ahead.
- *
- * A writer becomes a reader without letting another writer in between: in one transaction its node is replaced by a reader's
- * with the same sequence number. The other way round there is nothing: two readers who both want to write would wait for each
- * other for ever. Who may have to write asks for `write` at once.
- *
- * Excludes Curator's InterProcessReadWriteLock, and with `format: "kazoo"` kazoo's ReadLock and WriteLock.
- */
 import { CreateMode, NodeExistsError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, persist } from "@vivarium/client/internal";
 import { Contest, type ContestOptions } from "../core/contest.ts";
@@ -25,11 +15,32 @@ const NAMES: RecipeNames<Kind> = {
   kazoo: { read: "__rlock__", write: "__lock__" },
 };
 
+/**
+ * A fair lock that is held by many readers or one writer. A reader waits for the writers ahead of it, and a writer
+ * waits for all contenders ahead of it.
+ *
+ * A write lock can be downgraded atomically. Upgrading is not supported, because two upgrading readers would deadlock;
+ * acquire `write` from the start if a write may be needed.
+ *
+ * Compatible with Curator's `InterProcessReadWriteLock` and, with `format: "kazoo"`, kazoo's `ReadLock` and
+ * `WriteLock`.
+ *
+ * @example
+ * const table = new ReadWriteLock(zk, "/locks/table");
+ * await table.write.run((lock) => lock.guard((tx) => tx.setData("/table", "rows")));
+ * await table.read.run(() => zk.getData("/table"));
+ */
 export class ReadWriteLock {
+  /** The shared lock. */
   readonly read: LineLock<Kind>;
+  /** The exclusive lock. */
   readonly write: LineLock<Kind>;
   readonly #contest: Contest<Kind>;
 
+  /**
+   * Sends no request.
+   * @throws TypeError if the format is neither "curator" nor "kazoo"
+   */
   constructor(zk: ZooKeeper, path: string, options: ContestOptions = {}) {
     this.#contest = new Contest(zk, path, NAMES, options);
     this.read = new LineLock(this.#contest, { kind: "read", rule: behind(({ kind }) => kind === "write") });
@@ -37,19 +48,25 @@ export class ReadWriteLock {
   }
 
   /**
-   * Makes the holder of `write` one of `read`, at once; the handle given is released by it.
-   * @throws NotHeldError when it was lost; TypeError when other handles share it
+   * Atomically converts a write lock into a read lock, so that no other writer can acquire in between.
+   * @param writer A handle of `write`, which this call releases.
+   * @returns The handle of the read lock.
+   * @throws NotHeldError if the write lock was lost
+   * @throws TypeError if `writer` is not a handle of `write`, or other handles share its node
    */
   downgrade(writer: Handle): Promise<Handle> {
     return writer.exchange((place) => this.#replace(place));
   }
 
-  /** The token stays the writer's: writers that wait already have lower ones than a new node would get. */
+  /**
+   * Replaces the writer's node with a reader's node that has the same sequence number. The fencing token stays the
+   * writer's, because a new token would exceed those of the writers already waiting.
+   */
   async #replace(writer: Place): Promise<Place> {
     const { line, holder } = this.#contest;
     const { zk, names } = line;
     const own = names.parse(writer.name);
-    if (own?.kind !== "write") throw new TypeError(`${writer.path} is no writer of ${line.path}`);
+    if (own?.kind !== "write") throw new TypeError(`${writer.path} is not a write lock of ${line.path}`);
     const name = names.marker(zk.ports.random, writer.sessionId) + names.textOf("read") + digitsOf(own);
     const path = `${line.path}/${name}`;
     const options = { mode: CreateMode.EPHEMERAL, ...line.acl };
@@ -57,7 +74,7 @@ export class ReadWriteLock {
       await persist(() => zk.multi().create(path, holder, options).delete(writer.path).commit(FOREVER));
     } catch (error) {
       if (error instanceof NoNodeError) throw new NotHeldError(writer.path, "deleted");
-      // The attempt before was made, but its answer was lost.
+      // NodeExists means that the previous attempt succeeded but its response was lost.
       if (!(error instanceof NodeExistsError)) throw error;
     }
     return { ...writer, path, name, kind: "read" };

@@ -6,7 +6,7 @@ import { recipeTest } from "../testing/recipe-test.ts";
 const PATH = "/pool";
 
 recipeTest(
-  "no more than the limit have a lease, and each that is given back goes to the next",
+  "leases never exceed the limit, and a released lease goes to the next waiter",
   async ({ server, zk, connect }) => {
     const pools = [new Semaphore(zk, PATH, { limit: 3 }), new Semaphore(await connect(), PATH, { limit: 3 })];
     let inside = 0;
@@ -22,7 +22,7 @@ recipeTest(
   },
 );
 
-recipeTest("a lease whose holder's session ends is free again", async ({ server, zk, connect, waits }) => {
+recipeTest("a lease is freed when its holder's session expires", async ({ server, zk, connect, waits }) => {
   const other = await connect();
   const leases = [
     await new Semaphore(zk, PATH, { limit: 2 }).acquire(),
@@ -42,7 +42,7 @@ recipeTest("a lease whose holder's session ends is free again", async ({ server,
   await leases[0]?.release();
 });
 
-recipeTest("whoever is cancelled leaves nothing, at whatever moment", async ({ server, zk, pass }) => {
+recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async ({ server, zk, pass }) => {
   const pool = new Semaphore(zk, PATH, { limit: 1 });
   const { clock } = server.clientOptions;
   const outcomes = new Set<string>();
@@ -61,7 +61,7 @@ recipeTest("whoever is cancelled leaves nothing, at whatever moment", async ({ s
   assert.deepEqual([...outcomes].sort(), ["acquired", "cancelled"]);
 });
 
-recipeTest("who counts by another limit is refused", async ({ zk }) => {
+recipeTest("a client with a different limit is rejected", async ({ zk }) => {
   const lease = await new Semaphore(zk, PATH, { limit: 2 }).acquire();
   await assert.rejects(
     new Semaphore(zk, PATH, { limit: 3 }).acquire(),

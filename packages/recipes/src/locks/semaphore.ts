@@ -1,14 +1,3 @@
-/**
- * So many may hold a lease at a time.
- *
- *   /pool/locks/_c_…-lock-N      whose turn it is to wait for a lease
- *   /pool/leases/_c_…-lease-N    who has one: the first `limit` of them; the next one waits
- *
- * Only the one whose turn it is looks at the leases, so that a lease that is given back wakes one who waits.
- *
- * The limit is written into /pool/leases when that is made. Who comes with another one is refused: otherwise each would count
- * by its own. Excludes Curator's InterProcessSemaphoreV2.
- */
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { FOREVER, persistIfThere } from "@vivarium/client/internal";
 import { Contest, type ContestOptions } from "../core/contest.ts";
@@ -21,19 +10,42 @@ import { Mutex } from "./mutex.ts";
 
 const NAMES: RecipeNames<"lease"> = { curator: { lease: "lease-" } };
 
+/** Options for {@link Semaphore}. */
 export interface SemaphoreOptions extends ContestOptions {
-  /** Leases that there are, from 1. */
+  /** The maximum number of leases, at least 1. All processes must use the same value. */
   limit: number;
 }
 
-/** Somebody else counts the leases by another limit. */
+/** The semaphore's limit differs from the limit stored in ZooKeeper. */
 export class LimitMismatchError extends RecipeError {}
 
+/**
+ * A distributed counting semaphore that grants up to `limit` leases at a time.
+ *
+ * ```text
+ * /pool/locks/_c_…-lock-N      a mutex that orders the waiters
+ * /pool/leases/_c_…-lease-N    the first `limit` nodes hold a lease, and the next one waits
+ * ```
+ *
+ * Only the mutex holder watches the leases, so a release wakes one waiter. The limit is stored in the `leases` node
+ * when that is created, and a client with a different limit fails with {@link LimitMismatchError}.
+ *
+ * Compatible with Curator's `InterProcessSemaphoreV2` on the same path.
+ *
+ * @example
+ * const pool = new Semaphore(zk, "/pool", { limit: 3 });
+ * await pool.run(() => console.log("holding one of three leases"));
+ */
 export class Semaphore extends Lock {
+  /** The maximum number of leases. */
   readonly limit: number;
   readonly #turns: Mutex;
   readonly #leases: Contest<"lease">;
 
+  /**
+   * Sends no request.
+   * @throws TypeError if `limit` is not a positive integer
+   */
   constructor(zk: ZooKeeper, path: string, { limit, ...options }: SemaphoreOptions) {
     super();
     if (!(Number.isSafeInteger(limit) && limit > 0)) throw new TypeError(`limit is ${limit}; it must be 1 or more`);
@@ -42,7 +54,7 @@ export class Semaphore extends Lock {
     this.#leases = new Contest(zk, `${path}/leases`, NAMES, { ...options, note: String(limit) });
   }
 
-  /** `tryAcquire` also gives null while somebody else is just taking a lease. */
+  /** Acquires a lease. `tryAcquire` also returns null while another client is in the middle of acquiring one. */
   protected async take(options: WaitOptions = {}, waits: boolean): Promise<Handle | null> {
     const { clock } = this.#leases.line.zk.ports;
     const endMs = clock.monotonicMs() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
@@ -59,19 +71,19 @@ export class Semaphore extends Lock {
     }
   }
 
-  /** Curator leaves the node empty, which says nothing. */
+  /** Checks the stored limit. Curator stores none, so an empty node is accepted. */
   async #checkLimit(): Promise<void> {
     const { zk, path } = this.#leases.line;
     const data = (await persistIfThere(() => zk.getData(path, FOREVER)))?.data?.toString() ?? "";
     if (!/^\d+$/.test(data) || Number(data) === this.limit) return;
-    const remedy = `use the same limit everywhere, or write "${this.limit}" into ${path} to change it for all who come`;
+    const remedy = `use the same limit everywhere, or write "${this.limit}" into ${path} to change it for all clients`;
     throw new LimitMismatchError(
       path,
-      `${path} has ${data} leases, and this semaphore was made for ${this.limit}: ${remedy}`,
+      `${path} has a limit of ${data} leases, but this semaphore was created with ${this.limit}: ${remedy}`,
     );
   }
 
-  /** Who has a lease, longest first; whoever waits for one may stand at the end. */
+  /** Returns the lease holders, oldest first. The last entry may be a client that is still acquiring its lease. */
   async holders(): Promise<Contender[]> {
     return (await this.#leases.contenders()).slice(0, this.limit);
   }

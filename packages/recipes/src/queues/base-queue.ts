@@ -1,4 +1,3 @@
-/** What all queues share: taking, processing, and the limit of what is in them. */
 import { CodecError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, Patience, patiently, persist } from "@vivarium/client/internal";
 import { Shared } from "../core/shared.ts";
@@ -9,32 +8,35 @@ import { EntryStore, type NewEntry, type StoreOptions } from "./entry-store.ts";
 import type { Item } from "./item.ts";
 import { type ProcessOptions, processItems } from "./process-items.ts";
 
+/** Options common to all queues. */
 export interface QueueOptions<T> extends StoreOptions<T> {
   /**
-   * How many entries there may be: `put` waits for room. Several processes that put at the same moment may exceed it by
-   * what each of them is just writing. Default 10,000: a server cannot list many more than 30,000 (jute.maxbuffer).
+   * The capacity of the queue. `put` waits while it is full (backpressure). Concurrent producers can exceed it by one
+   * batch each. Default 10,000, because `jute.maxbuffer` limits a listing to about 30,000 entries.
    */
   maxItems?: number | undefined;
 }
 
-/** One transaction, so that it stays far below jute.maxbuffer. */
+/** The size limit of one batch, chosen to stay well below jute.maxbuffer. */
 const MOST_BYTES_AT_ONCE = 256 * 1024;
 const MOST_AT_ONCE = 500;
-/** So many are taken by one list of the entries: what was given back meanwhile waits for no more than these. */
+/** The number of entries taken from one listing. It bounds how long a released entry can be overlooked. */
 const MOST_FROM_ONE_LIST = 100;
-/** Consumers that meet at one entry go on with one of so many. */
+/** After a collision, a consumer picks at random among up to this many entries, which reduces contention. */
 const SPREAD = 8;
 
+/** The base class of the queues. It implements taking, processing and the capacity limit. */
 export abstract class BaseQueue<T> {
+  /** The path of the queue. */
   readonly path: string;
   protected readonly store: EntryStore<T>;
   readonly #maxItems: number;
   readonly #puts: Together<NewEntry, undefined>;
-  /** Free when we looked, in order. */
+  /** The entries that were unlocked in the last listing, in order. */
   #candidates: Entry[] = [];
-  /** All who wait for an entry look together: each for itself would list all of them at every change. */
+  /** Waiting consumers share one listing. Otherwise each of them would list all entries after every change. */
   readonly #look: Shared<true>;
-  /** Entries whose values could not be read: told once, and then left to others. */
+  /** Entries that could not be decoded. Each is reported once and then skipped by this instance. */
   readonly #unreadable = new Set<string>();
 
   constructor(zk: ZooKeeper, path: string, names: EntryNames, options: QueueOptions<T>) {
@@ -63,7 +65,7 @@ export abstract class BaseQueue<T> {
     return patiently(this.store.zk, options, wanted, (patience) => this.#puts.add({ ...entry, body }, patience));
   }
 
-  /** As many as there is room for, and as fit into one transaction. */
+  /** Waits for free capacity, and returns how many entries fit into both the queue and one transaction. */
   async #choose(asks: () => readonly NewEntry[]): Promise<number> {
     const { zk, path } = this.store;
     const room = await until(zk, new Patience(zk, {}, { op: "put", path }), async (now) => {
@@ -79,16 +81,16 @@ export abstract class BaseQueue<T> {
     return Math.min(room, MOST_AT_ONCE, fitting === -1 ? Number.POSITIVE_INFINITY : fitting);
   }
 
-  /** How many entries there are, taken ones among them. */
+  /** Returns the number of entries, including those that are taken but not done. */
   async size(): Promise<number> {
     const { zk, path } = this.store;
     return (await persist(() => zk.exists(path, FOREVER)))?.numChildren ?? 0;
   }
 
   /**
-   * The next item, as soon as there is one. It stays in the queue, locked, until `done`.
-   * @throws CodecError naming an entry that cannot be read: once for each, the next call goes on behind it; ForeignNodeError;
-   *   AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError
+   * Waits for the next item and locks it. The item stays in the queue until {@link QueueItem.done} is called.
+   * @throws CodecError once for each entry that cannot be decoded; later calls skip that entry
+   * @throws ForeignNodeError, AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError
    */
   take(options: WaitOptions = {}): Promise<Item<T>> {
     return patiently(this.store.zk, options, { op: "take", path: this.path }, async (patience) => {
@@ -100,7 +102,10 @@ export abstract class BaseQueue<T> {
     });
   }
 
-  /** The next item if there is one now, otherwise null. @throws as `take` */
+  /**
+   * Takes the next item if one is available, and otherwise returns null.
+   * @throws The same errors as `take`.
+   */
   tryTake(options: WaitOptions = {}): Promise<Item<T> | null> {
     const { zk } = this.store;
     return patiently(zk, options, { op: "take", path: this.path }, async (patience) => {
@@ -111,19 +116,19 @@ export abstract class BaseQueue<T> {
     });
   }
 
-  /** Sees what may be taken now; false when there is nothing. @internal */
+  /** Lists the available entries. Returns false if there are none. @internal */
   async look(now: Look): Promise<boolean> {
     this.#candidates = (await this.#free(now)).slice(0, MOST_FROM_ONE_LIST);
     return this.#candidates.length > 0;
   }
 
-  /** One of those that were free at the last look; null when none of them is any more. @internal */
+  /** Takes an entry from the last listing. Returns null if none of them is still available. @internal */
   async takeSeen(patience: Patience): Promise<Item<T> | null> {
     for (let misses = 0; this.#candidates.length > 0; misses++) {
       const spread = this.isStrict ? 1 : Math.min(misses + 1, SPREAD, this.#candidates.length);
       const [entry] = this.#candidates.splice(this.store.zk.ports.random.int(spread), 1);
       const item = entry === undefined ? null : await this.#takeOne(entry, patience);
-      // Something of a higher rank may have come since.
+      // An entry with a higher priority may have arrived since the listing.
       if (item !== null && this.isStrict) this.#candidates = [];
       if (item !== null) return item;
     }
@@ -145,7 +150,7 @@ export abstract class BaseQueue<T> {
     }
   }
 
-  /** What may be taken now, in order; what is watched tells when there may be more. */
+  /** Returns the available entries in order, and sets watches that fire when there may be more. */
   async #free(now: Look): Promise<Entry[]> {
     const entries = this.store.entriesOf(await now.children(this.store.path));
     if (entries.length === 0) return [];
@@ -154,7 +159,7 @@ export abstract class BaseQueue<T> {
     return this.ready(free.sort(inOrder), now);
   }
 
-  /** Takes out all of these that nobody has taken; gives how many that were. */
+  /** Removes the matching entries that are not taken, and returns their number. */
   protected async removeAll(isMeant: (entry: Entry) => boolean): Promise<number> {
     const { zk } = this.store;
     const free = await until(zk, new Patience(zk, {}, { op: "remove", path: this.path }), (now) => this.#free(now));
@@ -168,20 +173,21 @@ export abstract class BaseQueue<T> {
     return removed;
   }
 
-  /** Whether ranks are kept to strictly, which costs a list for each item. */
+  /** Whether to enforce strict rank order, which costs one listing per item. */
   protected get isStrict(): boolean {
     return false;
   }
 
-  /** Those that may be taken now. */
+  /** Filters the entries down to those that may be taken now. */
   protected ready(entries: Entry[], _now: Look): Entry[] | Promise<Entry[]> {
     return entries;
   }
 
   /**
-   * Takes item after item, and lets `work` do each, until `signal` fires. An item is done when `work` has ended well; if it
-   * throws, the item goes back to the end of the queue.
-   * @throws what `work` throws, unless there is an `onError`; what `take` throws
+   * Takes items and runs `work` on each until `signal` is aborted. An item is marked done when `work` succeeds, and is
+   * moved to the end of the queue when `work` throws.
+   * @throws The error of `work`, unless `onError` is set.
+   * @throws The same errors as `take`.
    */
   process(work: (value: T, item: Item<T>) => unknown, options: ProcessOptions<T> = {}): Promise<void> {
     return processItems(this.store.zk, (waiting) => this.take(waiting), work, options);

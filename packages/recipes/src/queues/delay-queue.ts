@@ -1,27 +1,39 @@
-/**
- * What is put becomes available later, by the servers' clock. On one path with Curator's DistributedDelayQueue (built with
- * `lockPath`), which goes by the clock of each process.
- */
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { type ServerClock, serverClockOf } from "../core/server-clock.ts";
 import type { Look } from "../core/until.ts";
 import { BaseQueue, type QueueOptions } from "./base-queue.ts";
 import { DELAY, type Entry } from "./entry-names.ts";
 
+/** Options for {@link DelayQueue.put}. */
 export interface PutLaterOptions extends WaitOptions {
-  /** Milliseconds from now, or the moment itself. */
+  /** When the item becomes available: a delay in milliseconds, or a date. */
   delay: number | Date;
 }
 
+/**
+ * A queue whose items become available after a delay, measured on the leader's clock.
+ *
+ * Compatible with Curator's `DistributedDelayQueue` (built with `lockPath`), which uses each process's local clock.
+ *
+ * @example
+ * const reminders = new DelayQueue(zk, "/queues/reminders", { codec: text });
+ * await reminders.put("renew the certificate", { delay: 60_000 });
+ * await reminders.process((value) => console.log(value));
+ */
 export class DelayQueue<T> extends BaseQueue<T> {
   readonly #clock: ServerClock;
 
+  /** Sends no request. */
   constructor(zk: ZooKeeper, path: string, options: Omit<QueueOptions<T>, "format">) {
     super(zk, path, DELAY, options);
     this.#clock = serverClockOf(zk);
   }
 
-  /** @throws as `Queue.put` */
+  /**
+   * Adds a value that becomes available after `delay`.
+   * @throws TypeError if `delay` is invalid
+   * @throws The same errors as {@link Queue.put}.
+   */
   async put(value: T, { delay, ...options }: PutLaterOptions): Promise<void> {
     const dueMs = delay instanceof Date ? delay.getTime() : (await this.#clock.nowMs()) + delay;
     if (!(dueMs >= 0 && dueMs <= Number.MAX_SAFE_INTEGER)) {

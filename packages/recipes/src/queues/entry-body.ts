@@ -1,10 +1,12 @@
 /**
- * What Curator's queues write around a value: a version, then items, each with its length, then an end.
+ * Curator's framing of queue entries: a version, length-prefixed items, and an end marker.
  *
- *   00 01 00 01   01 00 00 00 02 68 69   02
- *   version       item, 2 bytes: "hi"    end
+ * ```text
+ * 00 01 00 01   01 00 00 00 02 68 69   02
+ * version       item of 2 bytes: "hi"  end
+ * ```
  *
- * @see ItemSerializer (Curator)
+ * @see Curator's ItemSerializer
  */
 import { CodecError, type Data } from "@vivarium/client";
 import { bytesOf } from "../core/codec.ts";
@@ -24,17 +26,20 @@ export function wrap(value: Data): Buffer {
   return body;
 }
 
-/** @throws CodecError for what Curator's putMulti writes, too: several values in one entry */
+/**
+ * Extracts the value of an entry.
+ * @throws CodecError if the entry is malformed or holds several values, as written by Curator's `putMulti`
+ */
 export function unwrap(body: Buffer | null, path: string): Buffer {
   if (body === null || body.length < 10 || body.readInt32BE(0) !== VERSION || body.readUInt8(4) !== ITEM) {
     throw new CodecError(
       path,
-      "no entry as Curator writes them: is another `format` in use there? Delete it if nobody needs it",
+      "not a queue entry in Curator's format; check the `format` option, or delete the node if it is unused",
     );
   }
   const end = 9 + body.readInt32BE(5);
   if (end + 1 !== body.length || body.readUInt8(end) !== END) {
-    throw new CodecError(path, "not exactly one value, as `put` writes it: take it with Curator, or delete it");
+    throw new CodecError(path, "the entry does not contain exactly one value; consume it with Curator, or delete it");
   }
   return body.subarray(9, end);
 }

@@ -1,32 +1,35 @@
 /**
- * How the entries of a queue are called, in our own and in other people's formats, and in which order they go:
+ * The names and the order of queue entries in each supported format:
  *
- *   queue-0000000007                    first in, first out
- *   queue-|order-17|0000000008          with an id
- *   queue-1000000050000000009           with a priority: 1 or 0 for its sign, then 8 hexadecimal digits
- *   queue-|18F2C5A0B00|0000000010       with the time from which it may be taken: milliseconds since 1970, hexadecimal
- *   entry-100-0000000011                kazoo's, with its priority
- *   qn-0000000012                       of ZooKeeper's own recipes
+ * ```text
+ * queue-0000000007                 Curator, FIFO
+ * queue-|order-17|0000000008       Curator, with an id
+ * queue-1000000050000000009        Curator, with a priority: a sign digit (0 if negative), then 8 hex digits
+ * queue-|18F2C5A0B00|0000000010    Curator, with a due time: hex milliseconds since the Unix epoch
+ * entry-100-0000000011             kazoo, with a priority
+ * qn-0000000012                    ZooKeeper's bundled recipes
+ * ```
  *
- * @see DistributedQueue, DistributedIdQueue, DistributedPriorityQueue and DistributedDelayQueue (Curator),
- *   kazoo/recipe/queue.py, and ZooKeeper's recipes
+ * @see Curator's DistributedQueue, DistributedIdQueue, DistributedPriorityQueue and DistributedDelayQueue, and
+ *   kazoo/recipe/queue.py
  */
 import { distance, type Member } from "../core/node-names.ts";
 
+/** The node layout of a queue: that of Curator, kazoo's `LockingQueue`, or Apache ZooKeeper's bundled recipes. */
 export type QueueFormat = "curator" | "kazoo" | "zookeeper";
 
 export interface Entry extends Member {
-  /** Lower ones go first: a priority, or a time; 0 for all in a plain queue. */
+  /** The priority or due time; lower ranks are taken first. All entries of a FIFO queue have the same rank. */
   readonly rank: number;
   readonly id?: string | undefined;
 }
 
 export interface EntryNames {
-  /** What stands before the sequence number. */
+  /** Returns the part of the name before the sequence number. */
   readonly prefix: (entry: { rank: number; id?: string | undefined }) => string;
-  /** Its groups are called `rank`, `id` and `sequence`. */
+  /** Matches a name, with the named groups `rank`, `id` and `sequence`. */
   readonly pattern: RegExp;
-  /** The rank as the name has it. */
+  /** Parses the `rank` group. */
   readonly rankOf?: (text: string) => number;
 }
 
@@ -45,7 +48,7 @@ const kazoo: EntryNames = {
   rankOf: Number,
 };
 
-/** Kazoo's priority of those who name none. */
+/** kazoo's default priority. */
 const KAZOO_RANK = 100;
 
 export const PLAIN: Readonly<Record<QueueFormat, EntryNames>> = {
@@ -65,7 +68,7 @@ export const DELAY: EntryNames = {
   rankOf: (text) => Number.parseInt(text, 16),
 };
 
-/** Undefined for what is no entry of this queue. */
+/** Parses an entry name. Returns undefined if it does not match the format. */
 export function parseEntry({ pattern, rankOf }: EntryNames, name: string): Entry | undefined {
   const groups = pattern.exec(name)?.groups;
   if (groups === undefined) return undefined;
@@ -74,7 +77,7 @@ export function parseEntry({ pattern, rankOf }: EntryNames, name: string): Entry
   return { name, kind: "entry", sequence: Number(sequence), rank: isRanked ? rankOf(rank) : 0, id };
 }
 
-/** By rank, then as they came, also where sequence numbers begin again at -2147483648. */
+/** Orders entries by rank and then by sequence number, allowing for overflow. */
 export function inOrder(a: Entry, b: Entry): number {
   return a.rank - b.rank || distance(a, b);
 }

@@ -1,13 +1,3 @@
-/**
- * The nodes of a queue: entries, and a lock for each one that somebody has taken.
- *
- *   /queues/mail                      /queues/mail-locks
- *     queue-0000000007                  queue-0000000007    ephemeral: whoever has it
- *     queue-0000000008
- *
- * What must hold: an entry is put once, also when the answer is lost; an entry goes only with its lock, in one transaction
- * (see Item). A lock goes with its owner's session: then the entry is there for the next one.
- */
 import { type ACL, CreateMode, type Data, type DataCodec, NodeExistsError, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, isReplaced, persistIfThere } from "@vivarium/client/internal";
 import { encodeFor } from "../core/codec.ts";
@@ -23,15 +13,15 @@ import { type Entry, type EntryNames, parseEntry, type QueueFormat } from "./ent
 import { Item } from "./item.ts";
 
 export interface StoreOptions<T> extends HandleOptions {
-  /** How values are written: `text`, `json()`, `schema(…)` of the client, or one's own. */
+  /** Encodes the values: the client's `text`, `json()` or `schema(…)`, or a custom codec. */
   codec: DataCodec<T>;
-  /** Whose queue it is: Curator's, kazoo's LockingQueue, or that of ZooKeeper's own recipes. Default "curator". */
+  /** The node layout, which determines the library that the queue interoperates with. Default "curator". */
   format?: QueueFormat | undefined;
-  /** Where the locks are: Curator's `lockPath`. Default: beside the queue, with "-locks" at the end of its name. */
+  /** The parent of the lock nodes, as Curator's `lockPath`. Default: the queue's path followed by "-locks". */
   lockPath?: string | undefined;
-  /** Put into the locks for others to read. Default: host name and process id. */
+  /** An identifier stored in this client's locks for other clients to read. Default: the host name and process id. */
   holder?: string | undefined;
-  /** Of our nodes. Default: the client's. */
+  /** The ACL of the entries and locks that this client creates. Default: the client's ACL. */
   acl?: ACL[] | undefined;
 }
 
@@ -43,6 +33,18 @@ export interface NewEntry {
 
 const LOCKS = new NodeNames({ curator: { entry: "" } });
 
+/**
+ * Manages the nodes of a queue: the entries, and an ephemeral lock for each taken entry.
+ *
+ * ```text
+ * /queues/mail            /queues/mail-locks
+ *   queue-0000000007        queue-0000000007    owned by the consumer
+ *   queue-0000000008
+ * ```
+ *
+ * Invariants: an entry is added exactly once, even if the response is lost. An entry and its lock are deleted in one
+ * transaction (see QueueItem). When a consumer's session ends, its lock disappears and the entry is available again.
+ */
 export class EntryStore<T> {
   readonly zk: ZooKeeper;
   readonly path: string;
@@ -74,7 +76,7 @@ export class EntryStore<T> {
     return this.#isWrapped ? wrap(data) : data;
   }
 
-  /** All of them or none, one after the other, and once. */
+  /** Adds the entries atomically, in order, and exactly once. */
   async put(entries: readonly NewEntry[]): Promise<void> {
     const options = { mode: CreateMode.PERSISTENT_SEQUENTIAL, ...this.#acl };
     await withParent(this.zk, this.path, () =>
@@ -85,12 +87,15 @@ export class EntryStore<T> {
     );
   }
 
-  /** The path of a new entry without its number. */
+  /** Returns the path of a new entry without its sequence number. */
   #pathBefore(entry: { rank: number; id?: string | undefined }): string {
     return `${this.path}/${this.#names.prefix(entry)}`;
   }
 
-  /** @throws ForeignNodeError for entries by other names */
+  /**
+   * Parses the names of the queue's children.
+   * @throws ForeignNodeError for an entry in another format
+   */
   entriesOf(children: readonly string[]): Entry[] {
     return children.flatMap((name) => {
       const entry = parseEntry(this.#names, name);
@@ -102,8 +107,9 @@ export class EntryStore<T> {
   }
 
   /**
-   * Null when somebody else has it, or it is gone. Cannot be cancelled: release what it gives.
-   * @throws CodecError when the value cannot be read: it stays in the queue
+   * Locks and reads an entry. Returns null if it is locked or gone. It cannot be cancelled, so the caller must release
+   * the result.
+   * @throws CodecError if the value cannot be decoded; the entry stays in the queue
    */
   async take(entry: Entry): Promise<Item<T> | null> {
     try {
@@ -126,7 +132,7 @@ export class EntryStore<T> {
   async #lock({ name }: Entry): Promise<Handle | null> {
     const { zk } = this;
     const path = `${this.locksPath}/${name}`;
-    // By this the node is known for our own if its creation is not answered.
+    // The random marker identifies the lock as this client's if the response to the create is lost.
     const mark = Buffer.from(zk.ports.random.bytes(8)).toString("hex");
     const data = `${this.#options.holder ?? DEFAULT_HOLDER} ${mark}`;
     const options = { mode: CreateMode.EPHEMERAL, idempotent: true, ...this.#acl, ...FOREVER };

@@ -1,7 +1,3 @@
-/**
- * What a consumer has of a queue: a value, and the lock on it. The entry stays in the queue until `done`; so whatever becomes
- * of the consumer, nothing is lost.
- */
 import {
   CreateMode,
   type Data,
@@ -20,15 +16,24 @@ export interface ItemSource {
   readonly zk: ZooKeeper;
   readonly path: string;
   readonly entry: Entry;
-  /** As it is in the node. */
+  /** The raw data of the entry's node. */
   readonly body: Data;
-  /** The path of a new entry with the same rank and id, without its number. */
+  /** The path prefix for a new entry with the same rank and id. */
   readonly again: string;
 }
 
+/**
+ * A value taken from a queue, together with its lock. The entry stays in the queue until `done` is called, so it is
+ * delivered again if the consumer crashes (at-least-once delivery).
+ *
+ * @example
+ * const item = await new Queue(zk, "/queues/mail", { codec: text }).take();
+ * await item.done((tx) => tx.setData("/last-mail", item.value));
+ */
 export class Item<T> implements AsyncDisposable {
+  /** The decoded value. */
   readonly value: T;
-  /** If it was put with one. */
+  /** The id given to {@link Queue.put}, if any. */
   readonly id: string | undefined;
   readonly #source: ItemSource;
   readonly #lock: Handle;
@@ -41,12 +46,12 @@ export class Item<T> implements AsyncDisposable {
     this.#lock = lock;
   }
 
-  /** The entry's node. */
+  /** The path of the entry's node. */
   get path(): string {
     return this.#source.path;
   }
 
-  /** Fires, with a `NotHeldError`, when the lock is lost: then somebody else will get the item. */
+  /** Aborted with a `NotHeldError` when the lock is lost, after which another consumer can take the item. */
   get signal(): AbortSignal {
     return this.#lock.signal;
   }
@@ -57,24 +62,25 @@ export class Item<T> implements AsyncDisposable {
   }
 
   /**
-   * Takes it out of the queue. What `build` adds is written in the same transaction: results in ZooKeeper are then made exactly
-   * once for each item.
-   *
-   *   await item.done((tx) => tx.create(`/reports/${item.id}`, report));
-   *
-   * @throws NotHeldError when somebody else has it by now: then nothing was written; the error of the operation at fault
+   * Removes the item from the queue.
+   * @param build Adds writes to the same transaction, so that they are applied exactly once per item.
+   * @throws NotHeldError if the lock was lost; nothing is written
+   * @throws The error of the failing operation otherwise.
    */
   done(build: (tx: Transaction) => unknown = () => undefined): Promise<void> {
     return this.#end(build);
   }
 
-  /** Puts it back at the end of the queue, for another attempt. @throws NotHeldError */
+  /**
+   * Moves the item to the end of the queue for another attempt.
+   * @throws NotHeldError
+   */
   requeue(): Promise<void> {
     const { again, body } = this.#source;
     return this.#end((tx) => tx.create(again, body, { mode: CreateMode.PERSISTENT_SEQUENTIAL }));
   }
 
-  /** Gives it back where it was; after `done` it does nothing. */
+  /** Unlocks the item and leaves it at its position in the queue. Does nothing after `done`. */
   release(): Promise<void> {
     return this.#lock.release();
   }
@@ -94,7 +100,7 @@ export class Item<T> implements AsyncDisposable {
           return tx;
         });
       } catch (error) {
-        // With its session the lock is gone, and nothing was written.
+        // The lock ended with the session and nothing was written, so report NotHeldError.
         if (error instanceof SessionExpiredError && !error.mayHaveHappened) this.#lock.assertHeld();
         if (!(error instanceof NoNodeError) || error.index === undefined) throw error;
         const lost = ours[error.index];

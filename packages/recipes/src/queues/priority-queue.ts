@@ -1,6 +1,13 @@
 /**
- * The lowest number first. On one path with Curator's DistributedPriorityQueue (built with `lockPath`), or with
- * `format: "kazoo"` kazoo's LockingQueue.
+ * A queue that delivers the item with the lowest priority number first.
+ *
+ * Compatible with Curator's `DistributedPriorityQueue` (built with `lockPath`) and, with `format: "kazoo"`, kazoo's
+ * `LockingQueue`.
+ *
+ * @example
+ * const jobs = new PriorityQueue(zk, "/queues/jobs", { codec: text });
+ * await jobs.put("urgent", { priority: 1 });
+ * await jobs.process((value) => console.log(value));
  */
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { BaseQueue, type QueueOptions } from "./base-queue.ts";
@@ -10,7 +17,10 @@ export class PriorityQueue<T> extends BaseQueue<T> {
   readonly #lowest: number;
   readonly #highest: number;
 
-  /** @throws TypeError for ZooKeeper's own format, which has no priorities */
+  /**
+   * Sends no request.
+   * @throws TypeError for the "zookeeper" format, which has no priorities
+   */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>) {
     const { format = "curator" } = options;
     const names = PRIORITY[format];
@@ -22,13 +32,14 @@ export class PriorityQueue<T> extends BaseQueue<T> {
   }
 
   /**
-   * @param options `priority`: a whole number of 32 bits, or with kazoo's format from 0 to 999; lower ones go first
-   * @throws as `Queue.put`
+   * Adds a value. `priority` is a 32-bit integer, or 0 to 999 in kazoo's format. Lower numbers are taken first.
+   * @throws TypeError if `priority` is out of range
+   * @throws The same errors as {@link Queue.put}.
    */
   async put(value: T, { priority, ...options }: WaitOptions & { priority: number }): Promise<void> {
     if (!(Number.isInteger(priority) && priority >= this.#lowest && priority <= this.#highest)) {
       throw new TypeError(
-        `priority is ${priority}; it must be a whole number from ${this.#lowest} to ${this.#highest}`,
+        `priority is ${priority}; it must be an integer from ${this.#lowest} to ${this.#highest}`,
       );
     }
     await this.add(value, { rank: priority }, options);

@@ -1,21 +1,25 @@
-/** A consumer's loop: several items at a time, nothing lost, and no item that fails over and over can keep it busy. */
 import { AbortError, CodecError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { isReplaced } from "@vivarium/client/internal";
 import { NotHeldError } from "../core/errors.ts";
 import { pause, stopWith } from "../core/stop.ts";
 import type { Item } from "./item.ts";
 
+/** Options for the `process` method of a queue. */
 export interface ProcessOptions<T> {
-  /** Ends it: what is under way is finished first. */
+  /** Stops processing. Items in progress finish first. */
   signal?: AbortSignal | undefined;
-  /** Items at a time. Default 1. */
+  /** The number of items to process concurrently. Default 1. */
   concurrency?: number | undefined;
-  /** Told of what went wrong, with the item unless it could not be read; then it goes on. Default: `process` rejects. */
+  /**
+   * Receives each error, after which processing continues. `item` is null if it could not be decoded. By default,
+   * `process` rejects.
+   */
   onError?: ((error: unknown, item: Item<T> | null) => void) | undefined;
-  /** After an error, milliseconds until the next item is taken in its place. Default 1000. */
+  /** How long a worker pauses after an error, in milliseconds. Default 1000. */
   pauseMs?: number | undefined;
 }
 
+/** Runs the consumer loop with `concurrency` workers. A failed item is requeued, so that it cannot block the others. */
 export async function processItems<T>(
   zk: ZooKeeper,
   take: (options: WaitOptions) => Promise<Item<T>>,
@@ -29,13 +33,13 @@ export async function processItems<T>(
       try {
         item = await take({ signal: stop.signal });
         await work(item.value, item);
-        // Refused if the work has done that already, or given the item back.
+        // Throws NotHeldError, which is ignored below, if `work` has already completed or released the item.
         await item.done();
       } catch (error) {
         if (error instanceof AbortError && item === null && stop.signal.aborted) return;
-        // If the lock is lost somebody else has it by now.
+        // The lock is gone, so another consumer may have the item.
         if (error instanceof NotHeldError || isReplaced(zk, error)) continue;
-        // Where that is not permitted, or somebody else has it by now, it is only given back.
+        // If requeueing is denied or the lock is lost, only release the item.
         await item?.requeue().catch(() => item?.release());
         if (onError === undefined || (item === null && !(error instanceof CodecError))) throw error;
         onError(error, item);
@@ -51,7 +55,7 @@ export async function processItems<T>(
     }),
   );
   const outcomes = await Promise.allSettled(workers);
-  // Lets go of the signal, which may outlive this.
+  // Remove the listener from `signal`, which may outlive this call.
   stop.abort();
   for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
 }

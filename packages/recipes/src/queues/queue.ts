@@ -1,21 +1,32 @@
-/**
- * First in, first out; nothing is lost by a crash. On one path with Curator's DistributedQueue and DistributedIdQueue (built
- * with `lockPath`), or with `format: "kazoo"` kazoo's LockingQueue.
- */
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { BaseQueue, type QueueOptions } from "./base-queue.ts";
 import { PLAIN } from "./entry-names.ts";
 
+/** Options for {@link Queue.put}. */
 export interface PutOptions extends WaitOptions {
-  /** To find it again, for `remove`: 1 to 64 characters without / and |. Only in Curator's format. */
+  /** An id for {@link Queue.remove}: 1 to 64 characters other than `/` and `|`. Requires the "curator" format. */
   id?: string | undefined;
 }
 
 const ID = /^[^/|]{1,64}$/u;
 
+/**
+ * A distributed FIFO queue with at-least-once delivery: an item is not lost if its consumer crashes.
+ *
+ * Compatible with Curator's `DistributedQueue` and `DistributedIdQueue` (built with `lockPath`) and, with `format:
+ * "kazoo"`, kazoo's `LockingQueue`.
+ *
+ * @example
+ * const mail = new Queue(zk, "/queues/mail", { codec: text });
+ * await mail.put("hello");
+ * const item = await mail.take();
+ * console.log(item.value);
+ * await item.done();
+ */
 export class Queue<T> extends BaseQueue<T> {
   readonly #hasIds: boolean;
 
+  /** Sends no request. */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>) {
     const { format = "curator" } = options;
     super(zk, path, PLAIN[format], options);
@@ -23,8 +34,9 @@ export class Queue<T> extends BaseQueue<T> {
   }
 
   /**
-   * Puts a value at the end; waits while the queue is full.
-   * @throws CodecError; after AbortError and RequestTimeoutError, and after the session's end, it may have been put
+   * Appends a value, waiting while the queue is full.
+   * @throws CodecError if the value cannot be encoded
+   * @throws AbortError, RequestTimeoutError or SessionExpiredError; the value may have been added
    */
   async put(value: T, { id, ...options }: PutOptions = {}): Promise<void> {
     if (id !== undefined) this.#checkId(id);
@@ -32,11 +44,11 @@ export class Queue<T> extends BaseQueue<T> {
   }
 
   #checkId(id: string): void {
-    if (!this.#hasIds) throw new TypeError("only Curator's format has ids; leave `id` out, or `format`");
+    if (!this.#hasIds) throw new TypeError("only Curator's format supports ids; omit `id` or `format`");
     if (!ID.test(id)) throw new TypeError(`id is "${id}"; it must have 1 to 64 characters, and neither / nor |`);
   }
 
-  /** Takes out what was put with this id and nobody has taken; gives how many that were. */
+  /** Removes the entries with this id that are not taken, and returns their number. */
   async remove(id: string): Promise<number> {
     this.#checkId(id);
     return this.removeAll((entry) => entry.id === id);

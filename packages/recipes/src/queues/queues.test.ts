@@ -14,7 +14,7 @@ import { leftIn, recipeTest } from "../testing/recipe-test.ts";
 const PATH = "/queues/mail";
 const codec = text;
 
-/** Takes so many, and gives their values in that order. */
+/** Consumes `count` items and returns their values in order. */
 async function drain(queue: { take(): Promise<Item<string>> }, count: number): Promise<string[]> {
   const values: string[] = [];
   for (let left = count; left > 0; left--) {
@@ -42,8 +42,8 @@ recipeTest("first in, first out; an item stays until it is done", async ({ serve
   assert.equal(await queue.size(), 0);
 });
 
-// kazoo's LockingQueue waited although there were items, and stale locks kept them (kazoo#501, #523).
-recipeTest("what a consumer had that is gone is taken by the next one", async ({ server, zk, connect, waits }) => {
+// kazoo's LockingQueue blocked although items were available, because stale locks held them (kazoo#501, #523).
+recipeTest("an item is delivered again after its consumer's session expires", async ({ server, zk, connect, waits }) => {
   const gone = await connect();
   const queue = new Queue(zk, PATH, { codec });
   await queue.put("a");
@@ -57,7 +57,7 @@ recipeTest("what a consumer had that is gone is taken by the next one", async ({
   await item.done();
 });
 
-recipeTest("what a consumer writes when it is done is written with it, or not at all", async ({ zk }) => {
+recipeTest("writes passed to done() are atomic with the item's removal", async ({ zk }) => {
   const queue = new Queue(zk, PATH, { codec });
   await queue.put("a", { id: "17" });
   const item = await queue.take();
@@ -84,7 +84,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
   });
 }
 
-recipeTest("whoever is cancelled while it takes leaves no lock, at whatever moment", async ({ server, zk, pass }) => {
+recipeTest("a cancelled take leaves no lock, whenever it is cancelled", async ({ server, zk, pass }) => {
   const { clock } = server.clientOptions;
   const outcomes = new Set<string>();
   await new Queue(zk, PATH, { codec }).put("a");
@@ -102,7 +102,7 @@ recipeTest("whoever is cancelled while it takes leaves no lock, at whatever mome
   assert.deepEqual([...outcomes].sort(), ["AbortError", "Item"]);
 });
 
-recipeTest("what is put at once costs a few requests, and keeps its order", async ({ server, zk }) => {
+recipeTest("concurrent puts are batched and keep their order", async ({ server, zk }) => {
   const queue = new Queue(zk, PATH, { codec });
   await queue.put("first");
   const before = zk.counters.requests;
@@ -111,7 +111,7 @@ recipeTest("what is put at once costs a few requests, and keeps its order", asyn
   assert.deepEqual(await server.advanceUntil(drain(queue, 12)), ["first", ..."0123456789", "10"]);
 });
 
-recipeTest("a full queue takes no more until there is room", async ({ server, zk, waits }) => {
+recipeTest("put waits while the queue is full", async ({ server, zk, waits }) => {
   const queue = new Queue(zk, PATH, { codec, maxItems: 2 });
   await Promise.all([queue.put("a"), queue.put("b")]);
   const third = queue.put("c");
@@ -122,7 +122,7 @@ recipeTest("a full queue takes no more until there is room", async ({ server, zk
   assert.deepEqual(await drain(queue, 2), ["b", "c"]);
 });
 
-recipeTest("what was put with an id can be taken out again, unless somebody has it", async ({ zk }) => {
+recipeTest("remove() deletes entries by id unless they are taken", async ({ zk }) => {
   const queue = new Queue(zk, PATH, { codec });
   for (const id of ["1", "2", "2", "3"]) await queue.put(`value ${id}`, { id });
   const item = await queue.take();
@@ -132,7 +132,7 @@ recipeTest("what was put with an id can be taken out again, unless somebody has 
   await assert.rejects(queue.put("x", { id: "a/b" }), TypeError);
 });
 
-recipeTest("the lowest priority number goes first, also one that comes late", async ({ zk }) => {
+recipeTest("the lowest priority number is taken first, even if it was added later", async ({ zk }) => {
   for (const format of ["curator", "kazoo"] as const) {
     const queue = new PriorityQueue(zk, `/queues/${format}`, { codec, format });
     await queue.put("c", { priority: 500 });
@@ -148,7 +148,7 @@ recipeTest("the lowest priority number goes first, also one that comes late", as
   assert.deepEqual(await drain(queue, 4), ["-2147483648", "-1", "0", "1"]);
 });
 
-recipeTest("a delayed item comes when it is due by the servers' clock", async ({ server, zk, waits, pass }) => {
+recipeTest("a delayed item becomes available when it is due on the server's clock", async ({ server, zk, waits, pass }) => {
   const queue = new DelayQueue(zk, PATH, { codec });
   await queue.put("late", { delay: 5000 });
   await queue.put("soon", { delay: 1000 });
@@ -164,8 +164,8 @@ recipeTest("a delayed item comes when it is due by the servers' clock", async ({
   assert.ok(waitedMs > 3900 && waitedMs < 4100, `${waitedMs} ms`);
 });
 
-// Curator's goes by the clock of each process.
-recipeTest("a process whose clock is wrong delays as all others do", async ({ server, zk, connect }) => {
+// Curator's delay queue uses each process's local clock.
+recipeTest("a client's clock skew does not affect the delay", async ({ server, zk, connect }) => {
   const { clock } = server.clientOptions;
   const wrong: Clock = {
     monotonicMs: () => clock.monotonicMs(),
@@ -182,7 +182,7 @@ recipeTest("a process whose clock is wrong delays as all others do", async ({ se
 });
 
 // kazoo's queue was reported to leak (kazoo#175).
-recipeTest("what was taken leaves no watch behind", async ({ server, zk, pass }) => {
+recipeTest("consumed items leak no watches", async ({ server, zk, pass }) => {
   const queue = new Queue(zk, PATH, { codec });
   const watches: number[] = [];
   for (let round = 0; round < 4; round++) {
@@ -194,7 +194,7 @@ recipeTest("what was taken leaves no watch behind", async ({ server, zk, pass })
   assert.ok((watches.at(-1) ?? 0) <= Math.max(3, watches[0] ?? 0), `${watches}`);
 });
 
-recipeTest("entries are those of Curator and kazoo", async ({ zk }) => {
+recipeTest("entries use the formats of Curator and kazoo", async ({ zk }) => {
   await new Queue(zk, "/curator", { codec }).put("hi", { id: "17" });
   await new Queue(zk, "/kazoo", { codec, format: "kazoo" }).put("hi");
   const [[curator = ""], [kazoo]] = (await Promise.all(
@@ -205,7 +205,7 @@ recipeTest("entries are those of Curator and kazoo", async ({ zk }) => {
   assert.equal(body, "0001000101000000026869" + "02");
 });
 
-recipeTest("sequence numbers may begin again at -2147483648", async ({ zk }) => {
+recipeTest("the order is preserved when sequence numbers overflow", async ({ zk }) => {
   const queue = new Queue(zk, PATH, { codec, format: "zookeeper" });
   for (const name of ["qn--2147483648", "qn-2147483647", "qn--2147483647", "qn-2147483646"]) {
     await zk.create(`${PATH}/${name}`, name, { makeParents: true });
@@ -213,14 +213,14 @@ recipeTest("sequence numbers may begin again at -2147483648", async ({ zk }) => 
   assert.deepEqual(await drain(queue, 4), ["qn-2147483646", "qn-2147483647", "qn--2147483648", "qn--2147483647"]);
 });
 
-recipeTest("bad data is told once, stays, and holds nobody up", async ({ server, zk, waits }) => {
+recipeTest("an invalid entry is reported once, stays in the queue, and does not block consumers", async ({ server, zk, waits }) => {
   const queue = new Queue(zk, PATH, { codec: json<string>() });
   await queue.put("good");
   await zk.create(`${PATH}/queue-0000000000x`);
   await zk.create(`${PATH}/queue--000000001`, "rubbish");
   await assert.rejects(
     queue.take(),
-    (error) => error instanceof CodecError && /queue--000000001: no entry/.test(error.message),
+    (error) => error instanceof CodecError && /queue--000000001: not a queue entry/.test(error.message),
   );
   const item = await queue.take();
   assert.equal(item.value, "good");
@@ -234,7 +234,7 @@ recipeTest("bad data is told once, stays, and holds nobody up", async ({ server,
   assert.ok(error instanceof ForeignNodeError && error.path === `${PATH}/qn-0000000009`, String(error));
 });
 
-recipeTest("a queue that is deleted under its users goes on", async ({ zk, waits }) => {
+recipeTest("a queue keeps working after its nodes are deleted", async ({ zk, waits }) => {
   const queue = new Queue(zk, PATH, { codec });
   await queue.put("a");
   const item = await queue.take();
@@ -246,7 +246,7 @@ recipeTest("a queue that is deleted under its users goes on", async ({ zk, waits
   await (await next).done();
 });
 
-recipeTest("work that fails is done again later, and keeps nobody from the rest", async ({ server, zk }) => {
+recipeTest("a failed item is retried later and does not block the others", async ({ server, zk }) => {
   const queue = new Queue(zk, PATH, { codec });
   for (const value of ["bad", "a", "b"]) await queue.put(value);
   const done: string[] = [];
@@ -272,7 +272,7 @@ recipeTest("work that fails is done again later, and keeps nobody from the rest"
   assert.deepEqual([await queue.size(), leftIn(server)], [1, []]);
 });
 
-recipeTest("a sharded queue grows by shards, and deletes those that are empty", async ({ server, zk, connect }) => {
+recipeTest("a sharded queue adds shards as it grows and deletes empty ones", async ({ server, zk, connect }) => {
   const clients: ZooKeeper[] = [zk, await connect()];
   const queues = clients.map((client) => new ShardedQueue(client, PATH, { codec, shardItems: 20 }));
   const [one, two] = queues as [ShardedQueue<string>, ShardedQueue<string>];
@@ -290,12 +290,12 @@ recipeTest("a sharded queue grows by shards, and deletes those that are empty", 
   const item = await server.advanceUntil(next);
   await item.done();
   assert.equal(await one.size(), 0);
-  // The last one, and the one that somebody still put to.
+  // At most two shards remain: the newest, and the one that a producer was still writing to.
   assert.ok((await zk.getChildren(PATH)).children.length <= 2);
 });
 
 recipeTest(
-  "a connection that breaks while shards are looked through does not end the waiting",
+  "take survives a connection loss while it scans the shards",
   async ({ server, connect }) => {
     const queue = new ShardedQueue(await connect({ readRetries: 0 }), PATH, { codec, shardItems: 1 });
     for (const value of ["a", "b"]) await queue.put(value);
@@ -307,7 +307,7 @@ recipeTest(
   },
 );
 
-recipeTest("a lock that somebody deletes while its item is being finished is known to be lost", async (stage) => {
+recipeTest("an item is reported lost if its lock is deleted during done()", async (stage) => {
   const { server, zk, pass } = stage;
   const queue = new Queue(await stage.connect(), PATH, { codec });
   await queue.put("a");

@@ -1,14 +1,3 @@
-/**
- * A queue for large volumes: many small ones, because a server cannot list a node with too many children, and what cannot be
- * listed can neither be taken nor deleted.
- *
- *   /queues/events
- *     shard-0000000007     is taken from first, and deleted when it is empty
- *     shard-0000000008     is put to, until it is full
- *
- * Shards have fixed names, so it does not matter who makes the next one; and one is deleted only with all that belongs to it,
- * which servers refuse while there are entries.
- */
 import { NoNodeError, NotEmptyError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, patiently, persist, persistIfThere } from "@vivarium/client/internal";
 import { Shared } from "../core/shared.ts";
@@ -18,27 +7,50 @@ import type { Item } from "./item.ts";
 import { type ProcessOptions, processItems } from "./process-items.ts";
 import { Queue } from "./queue.ts";
 
+/** Options for {@link ShardedQueue}. */
 export interface ShardedQueueOptions<T> extends Omit<QueueOptions<T>, "format" | "lockPath" | "maxItems"> {
-  /** After about so many entries the next shard is begun. Default 5000. */
+  /** The approximate number of entries per shard, from 1 to 10,000. Default 5000. */
   shardItems?: number | undefined;
 }
 
 const SHARD = /^shard-(\d{10})$/;
 
+/**
+ * A queue for large backlogs. It is split into shards, because a server cannot list a node with too many children.
+ *
+ * ```text
+ * /queues/events
+ *   shard-0000000007    consumed first, and deleted when empty
+ *   shard-0000000008    receives new entries until it is full
+ * ```
+ *
+ * Shard names are deterministic, so any producer can create the next shard. A shard is deleted in one transaction,
+ * which fails while it has entries.
+ *
+ * @example
+ * const events = new ShardedQueue(zk, "/queues/events", { codec: text });
+ * await events.put("signed up");
+ * await events.process((value) => console.log(value), { concurrency: 4 });
+ */
 export class ShardedQueue<T> {
+  /** The path of the queue. */
   readonly path: string;
   readonly #zk: ZooKeeper;
   readonly #options: ShardedQueueOptions<T>;
   readonly #shardItems: number;
-  /** By their numbers. */
+  /** The shards by number. */
   readonly #shards = new Map<number, Queue<T>>();
-  /** Where to put, and how many before we look again whether it is full. */
+  /** The shard that receives puts, and the number of puts left before its size is checked again. */
   #target = { number: 0, left: 0 };
   readonly #newTarget = new Shared(() => this.#findTarget());
-  /** Where to take from. */
+  /** The shard that items are taken from. */
   #source: Queue<T> | undefined;
   readonly #newSource: Shared<Queue<T>>;
 
+  /**
+   * Sends no request.
+   * @throws TypeError if `shardItems` is out of range
+   */
   constructor(zk: ZooKeeper, path: string, options: ShardedQueueOptions<T>) {
     const { shardItems = 5000 } = options;
     if (!(Number.isSafeInteger(shardItems) && shardItems > 0 && shardItems <= 10_000)) {
@@ -58,7 +70,7 @@ export class ShardedQueue<T> {
   #shard(number: number): Queue<T> {
     let shard = this.#shards.get(number);
     if (shard === undefined) {
-      // In a layout that keeps entries and locks below one node.
+      // kazoo's layout keeps the entries and locks below one node.
       const options = { ...this.#options, format: "kazoo", maxItems: Number.POSITIVE_INFINITY } as const;
       shard = new Queue(this.#zk, this.#pathOf(number), options);
       this.#shards.set(number, shard);
@@ -70,7 +82,10 @@ export class ShardedQueue<T> {
     return `${this.path}/shard-${String(number).padStart(10, "0")}`;
   }
 
-  /** @throws as `Queue.put` */
+  /**
+   * Appends a value to the newest shard.
+   * @throws The same errors as {@link Queue.put}.
+   */
   put(value: T, options: WaitOptions = {}): Promise<void> {
     return patiently(this.#zk, options, { op: "put", path: this.path }, async (patience) => {
       while (this.#target.left <= 0) await this.#newTarget.get(patience);
@@ -79,7 +94,9 @@ export class ShardedQueue<T> {
     });
   }
 
-  /** Others put there too, so we look again long before it is full. */
+  /**
+   * Selects the shard for puts. Other producers share it, so it is checked again after a tenth of its free capacity.
+   */
   async #findTarget(): Promise<void> {
     let number = numbersIn(await this.#children()).at(-1) ?? 0;
     let room = this.#shardItems - (await this.#shard(number).size());
@@ -94,13 +111,16 @@ export class ShardedQueue<T> {
     return (await persistIfThere(() => this.#zk.getChildren(this.path, FOREVER)))?.children ?? [];
   }
 
-  /** How many entries there are, taken ones among them. */
+  /** Returns the number of entries in all shards, including those that are taken but not done. */
   async size(): Promise<number> {
     const sizes = await Promise.all(numbersIn(await this.#children()).map((number) => this.#shard(number).size()));
     return sizes.reduce((sum, size) => sum + size, 0);
   }
 
-  /** The next item of the oldest shard that has one. @throws as `Queue.take` */
+  /**
+   * Waits for an item and takes it from the oldest shard that has one.
+   * @throws The same errors as {@link Queue.take}.
+   */
   take(options: WaitOptions = {}): Promise<Item<T>> {
     return patiently(this.#zk, options, { op: "take", path: this.path }, async (patience) => {
       for (;;) {
@@ -130,18 +150,18 @@ export class ShardedQueue<T> {
       );
       this.#shards.delete(number);
     } catch (error) {
-      // Somebody else has deleted it, or still puts something there.
+      // Another client has deleted the shard or is still writing to it.
       if (!(error instanceof NoNodeError || error instanceof NotEmptyError)) throw error;
     }
   }
 
-  /** As `Queue.process`. */
+  /** Takes items and runs `work` on each; see {@link Queue.process}. */
   process(work: (value: T, item: Item<T>) => unknown, options: ProcessOptions<T> = {}): Promise<void> {
     return processItems(this.#zk, (waiting) => this.take(waiting), work, options);
   }
 }
 
-/** Lowest first. */
+/** Returns the shard numbers in ascending order. */
 function numbersIn(children: readonly string[]): number[] {
   return children
     .flatMap((name) => SHARD.exec(name)?.[1] ?? [])

@@ -1,6 +1,8 @@
 /**
- * `node packages/recipes/dist/testing/level-memory.js [acquisitions]`: a million locks, taken by many at once, used and given back; and
- * what client and server hold in their heap after each tenth. Ends with code 1 if that rises.
+ * A memory leak test. It acquires and releases a million contended locks, prints the heap size of the client and server
+ * after each tenth, and exits with code 1 if the heap grows.
+ *
+ * Usage: `node packages/recipes/dist/testing/level-memory.js [acquisitions]`
  */
 import process from "node:process";
 import { setFlagsFromString } from "node:v8";
@@ -11,16 +13,16 @@ import { Mutex } from "../index.ts";
 const total = Number(process.argv[2] ?? 1_000_000);
 const TENTHS = 10;
 const WORKERS = 64;
-/** So that most of them wait for somebody. */
+/** Fewer locks than workers, so that most acquisitions have to wait. */
 const LOCKS = 16;
-/** A lock that is not forgotten costs hundreds. */
+/** The allowed heap growth per acquisition. A leaked lock would cost hundreds of bytes. */
 const MOST_BYTES_EACH = 4;
 const HOUR_MS = 3_600_000;
 
 setFlagsFromString("--expose-gc");
 const collect = runInNewContext("gc") as () => void;
 
-// Once an hour the server deletes its old logs, which are in memory too.
+// The server's logs are in memory too, so purge them every hour.
 const settings = { snapCount: 20_000, "autopurge.purgeInterval": 1 };
 const server = await TestServer.start({ time: "virtual", settings });
 const zk = await server.connect();
@@ -28,7 +30,7 @@ const zk = await server.connect();
 async function work(worker: number, times: number): Promise<void> {
   for (let at = 0; at < times; at++) {
     const lock = await new Mutex(zk, `/locks/${(worker + at) % LOCKS}`).acquire({ timeoutMs: HOUR_MS });
-    // A few look at what can happen to them, which costs a watch.
+    // Some holders read `signal`, which sets a watch.
     if (at % 10 === 0) lock.signal.throwIfAborted();
     await lock.release();
   }
@@ -47,8 +49,8 @@ for (let tenth = 1; tenth <= TENTHS; tenth++) {
 }
 await server.stop();
 
-// The first ones fill what is kept for the next ones, compiled code among it.
+// Skip the warm-up, during which caches fill and code is compiled.
 const [, , from = 0] = heaps;
 const bytesEach = ((heaps.at(-1) ?? 0) - from) / (total * 0.7);
-console.log(`${bytesEach.toFixed(2)} bytes a lock from the third tenth on; ${MOST_BYTES_EACH} are permitted`);
+console.log(`heap growth after warm-up: ${bytesEach.toFixed(2)} bytes per lock (limit ${MOST_BYTES_EACH})`);
 process.exitCode = bytesEach <= MOST_BYTES_EACH ? 0 : 1;

@@ -1,7 +1,3 @@
-/**
- * A test of a recipe: a server of its own in virtual time, any number of clients, and at the end nothing may be left of
- * them. Time stands still unless the test moves it, so waiting is proved and not slept.
- */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClientOptions, ZooKeeper } from "@vivarium/client";
@@ -11,19 +7,23 @@ import { JOURNAL_PATH } from "../core/journal.ts";
 export interface Stage {
   readonly server: TestServer;
   readonly zk: ZooKeeper;
-  /** One more client, with a session of its own. */
+  /** Connects another client with a separate session. */
   connect(options?: ClientOptions): Promise<ZooKeeper>;
-  /** Lets everything happen that is due, and moves time on by so much. */
+  /** Runs all pending work and advances virtual time by `ms`. */
   pass(ms?: number): Promise<void>;
-  /** Fails if the promise settles before time moves on. */
+  /** Fails if the promise settles without time advancing. */
   waits(promise: Promise<unknown>): Promise<void>;
 }
 
-/** Ephemeral nodes of clients that are still there; the marks of their transactions live as long as their sessions. */
+/** Returns the existing ephemeral nodes, except journal markers, which live as long as their session. */
 export function leftIn(server: TestServer): string[] {
   return server.leaks().ephemerals.filter((path) => !path.startsWith(JOURNAL_PATH));
 }
 
+/**
+ * Defines a test with a dedicated server in virtual time, and checks afterwards that no ephemeral nodes leaked. Time
+ * advances only when the test advances it, so a test can assert that a call blocks without sleeping.
+ */
 export function recipeTest(name: string, run: (stage: Stage) => Promise<void>, options: TestServerOptions = {}): void {
   test(name, async () => {
     const server = await TestServer.start({ time: "virtual", ...options });

@@ -5,10 +5,10 @@ import { recipeTest } from "../testing/recipe-test.ts";
 
 const numberAt = async (zk: ZooKeeper, path: string): Promise<number> => Number((await zk.getData(path)).data);
 
-/** The journal's marks live as long as their session. */
+/** Closes the clients, which deletes their journal markers. */
 const closed = (...clients: ZooKeeper[]): Promise<unknown> => Promise.all(clients.map((zk) => zk.close()));
 
-recipeTest("increments of many at once are all made, and once each", async ({ server, zk, connect }) => {
+recipeTest("concurrent increments are each applied exactly once", async ({ server, zk, connect }) => {
   await zk.create("/n", "0");
   const clients = [await connect(), await connect()];
   const increment = (client: ZooKeeper): Promise<void> =>
@@ -20,7 +20,7 @@ recipeTest("increments of many at once are all made, and once each", async ({ se
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  recipeTest(`${fault}: a transaction without an answer is made once`, async ({ server, zk, connect }) => {
+  recipeTest(`${fault}: a transaction without a response is applied once`, async ({ server, zk, connect }) => {
     await zk.create("/n", "0");
     const client = await connect();
     for (let round = 1; round <= 3; round++) {
@@ -33,7 +33,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
   });
 }
 
-recipeTest("what was read must still be so, also that there was nothing", async ({ server, zk, connect }) => {
+recipeTest("a transaction is retried if a node that it read has changed or been created", async ({ server, zk, connect }) => {
   await zk.create("/a", "1");
   const client = await connect();
   const runs: string[] = [];
@@ -51,7 +51,7 @@ recipeTest("what was read must still be so, also that there was nothing", async 
   await closed(client);
 });
 
-recipeTest("a node that was made again is another one, with the same version too", async ({ server, zk, connect }) => {
+recipeTest("a re-created node is a conflict, even with the same version", async ({ server, zk, connect }) => {
   await zk.create("/a", "old");
   const client = await connect();
   const seen: string[] = [];
@@ -69,7 +69,7 @@ recipeTest("a node that was made again is another one, with the same version too
   await closed(client);
 });
 
-recipeTest("a write that cannot be made fails the whole, and is not tried again", async ({ server, zk, connect }) => {
+recipeTest("a failing write aborts the transaction without a retry", async ({ server, zk, connect }) => {
   await zk.create("/a");
   await zk.create("/a/b");
   const client = await connect();
@@ -89,7 +89,7 @@ recipeTest("a write that cannot be made fails the whole, and is not tried again"
   await closed(client);
 });
 
-recipeTest("it gives up in time", async ({ server, connect }) => {
+recipeTest("a transaction that keeps conflicting times out", async ({ server, connect }) => {
   const client = await connect();
   await client.create("/a", "0");
   const never = transact(

@@ -1,18 +1,4 @@
-/**
- * Reads, decides and writes as one step (software transactional memory, as etcd's clients have it):
- *
- *   await transact(zk, async (tx) => {
- *     const from = await tx.get("/accounts/alice");
- *     tx.set("/accounts/alice", …);
- *     tx.set("/accounts/bob", …);
- *   });
- *
- * Writes wait until the function has ended. Then one multi makes them all, with a check of every node that was read; if one
- * has changed since, the function runs again. It must have no other effects.
- *
- * This is a recipe and no method of the client, because it is made of the client's operations alone and decides how to go on
- * after a conflict, which no single call does.
- */
+/** If the reads are older than this at commit time, check that the nodes were not deleted and re-created. */
 import {
   BadVersionError,
   type Data,
@@ -31,20 +17,28 @@ import { journalOf } from "../core/journal.ts";
 
 const LOOK_AGAIN_MS = 10;
 
-/** One operation of the multi; a conflict there means that something read has changed. */
+/** One operation of the multi. If a check fails, a node that was read has changed. */
 interface Step {
   readonly path: string;
   readonly add: (tx: Transaction) => unknown;
   readonly isCheck: boolean;
 }
 
+/**
+ * The reads and buffered writes of one attempt of {@link transact}.
+ *
+ * @example
+ * await transact(zk, async (tx) => {
+ *   if ((await tx.get("/owner")) === null) tx.create("/owner", "worker-1");
+ * });
+ */
 export class OptimisticTransaction {
   readonly #zk: ZooKeeper;
   readonly #patience: Patience;
   readonly #reads = new Map<string, Promise<GetDataResult | null>>();
   readonly #checks: Step[] = [];
   readonly #writes: Step[] = [];
-  /** Nodes that were read, and when the first of them was. */
+  /** The nodes that were read. #seenAtMs is the time of the first read. */
   readonly #seen = new Map<string, Stat>();
   #seenAtMs = 0;
 
@@ -54,7 +48,10 @@ export class OptimisticTransaction {
     this.#patience = patience;
   }
 
-  /** The node as it was before this transaction, null when there is none. It must still be so when the writes are made. */
+  /**
+   * Reads a node, or returns null if it does not exist. The result does not include this transaction's writes. The
+   * commit succeeds only if the node is still unchanged.
+   */
   get(path: string): Promise<GetDataResult | null> {
     let reading = this.#reads.get(path);
     if (reading === undefined) {
@@ -70,7 +67,7 @@ export class OptimisticTransaction {
       const { version } = found.stat;
       if (this.#seen.size === 0) this.#seenAtMs = this.#zk.ports.clock.monotonicMs();
       this.#seen.set(path, found.stat);
-      // For a server -1 means any version.
+      // The server treats version -1 as "any version".
       if (version === -1)
         throw new RecipeError(path, `${path} has version -1, which cannot be checked: set its data once`);
       this.#checks.push({ path, isCheck: true, add: (tx) => tx.check(path, { version }) });
@@ -82,7 +79,7 @@ export class OptimisticTransaction {
     }
   }
 
-  /** There is no check for a missing node, but what can be created was not there. */
+  /** ZooKeeper has no check for a missing node, so create and delete it within the transaction instead. */
   async #checkMissing(path: string): Promise<void> {
     const parent = path.slice(0, path.lastIndexOf("/")) || "/";
     if (parent !== "/" && (await persist(() => this.#zk.exists(parent, FOREVER))) === null) {
@@ -93,24 +90,27 @@ export class OptimisticTransaction {
     this.#checks.push({ path, isCheck: true, add: (tx) => tx.delete(path) });
   }
 
+  /** Adds the creation of a node to the transaction. */
   create(path: string, data: Data = null, options: MultiCreateOptions = {}): void {
     this.#writes.push({ path, isCheck: false, add: (tx) => tx.create(path, data, options) });
   }
 
+  /** Adds a write of a node's data to the transaction. */
   set(path: string, data: Data): void {
-    // Behind -2 comes -1, which for a server means any: such a node is written twice, and comes to 0.
+    // A write at version -2 would produce -1, which means "any version". Write twice to skip to 0.
     for (let left = this.#seen.get(path)?.version === -2 ? 2 : 1; left > 0; left--) {
       this.#writes.push({ path, isCheck: false, add: (tx) => tx.setData(path, data) });
     }
   }
 
+  /** Adds the deletion of a node to the transaction. */
   delete(path: string): void {
     this.#writes.push({ path, isCheck: false, add: (tx) => tx.delete(path) });
   }
 
   /**
-   * Whether a node that was read has been replaced by another one. Servers compare versions, which may be the same; so if `work` took its
-   * time we look ourselves.
+   * Whether a node that was read has been deleted and re-created. The server checks only versions, which may match, so
+   * this compares czxids if the reads are not recent.
    */
   async #wereMadeAgain(): Promise<boolean> {
     const zk = this.#zk;
@@ -120,7 +120,7 @@ export class OptimisticTransaction {
     return seen.some(([, { czxid }], at) => now[at]?.czxid !== czxid);
   }
 
-  /** True when it was made, false when something has changed since it was read. @internal */
+  /** Commits the transaction. Returns false if a node has changed since it was read. @internal */
   async commit(): Promise<boolean> {
     await Promise.all(this.#reads.values());
     const steps = [...this.#checks, ...this.#writes];
@@ -142,13 +142,26 @@ export class OptimisticTransaction {
   }
 }
 
-/** After a conflict somebody else was through, so this is only for fairness. */
+/** The maximum backoff. A conflict means that another client made progress, so backoff only serves fairness. */
 const LONGEST_PAUSE_MS = 50;
 
 /**
- * @param work may run more than once. What it returns is returned.
- * @throws what `work` throws; the error of a write that cannot be made; AbortError and RequestTimeoutError, after which the
- *   writes may still be made
+ * Runs a read-modify-write function as an optimistic transaction, like the software transactional memory in etcd's
+ * clients.
+ *
+ * Writes are buffered until `work` returns. They are then committed in one multi that checks every node read. If one of
+ * those nodes has changed, `work` runs again.
+ *
+ * @param work May run more than once, so it must have no other side effects.
+ * @returns The result of `work`.
+ * @throws The error of `work` or of a failing write.
+ * @throws AbortError or RequestTimeoutError; the writes may still be applied
+ * @example
+ * await transact(zk, async (tx) => {
+ *   const balance = Number((await tx.get("/accounts/alice"))?.data);
+ *   tx.set("/accounts/alice", String(balance - 10));
+ *   tx.create("/payments/17", "10");
+ * });
  */
 export function transact<T>(
   zk: ZooKeeper,
@@ -161,7 +174,7 @@ export function transact<T>(
       const tx = new OptimisticTransaction(zk, patience);
       const result = await work(tx);
       if (await tx.commit()) return result;
-      // The server in use may be behind the one that saw the change.
+      // The connected server may lag behind the one that detected the conflict.
       await patience.wait(persist(() => zk.sync("/", FOREVER)));
       await patience.sleep(zk.ports.random.int(Math.min(LONGEST_PAUSE_MS, 2 ** Math.min(conflicts, 10))));
     }

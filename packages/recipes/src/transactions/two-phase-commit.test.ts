@@ -25,7 +25,7 @@ recipeTest("all commit when all have voted yes", async ({ server, zk, connect, w
   await commit.forget();
 });
 
-recipeTest("one who votes no, or loses patience, aborts for all", async ({ server, zk, connect }) => {
+recipeTest("a no vote or a timeout aborts for all sites", async ({ server, zk, connect }) => {
   const site = new TwoPhaseCommit(await connect(), PATH);
   const decided = new TwoPhaseCommit(zk, PATH).propose(SITES, null);
   await site.proposal();
@@ -36,7 +36,7 @@ recipeTest("one who votes no, or loses patience, aborts for all", async ({ serve
   assert.equal(await new TwoPhaseCommit(zk, `${PATH}b`).vote("stock"), "abort");
 });
 
-recipeTest("the sites go on without their coordinator", async ({ server, zk, connect }) => {
+recipeTest("the sites reach a decision without the coordinator", async ({ server, zk, connect }) => {
   const coordinator = await connect();
   const lost = new TwoPhaseCommit(coordinator, PATH).propose(SITES, null).catch((error) => error.name);
   const site = new TwoPhaseCommit(zk, PATH);
@@ -46,7 +46,7 @@ recipeTest("the sites go on without their coordinator", async ({ server, zk, con
   assert.deepEqual(await Promise.all(SITES.map((name) => site.vote(name))), ["commit", "commit"]);
 });
 
-recipeTest("who was not asked, or finds something else there, is told", async ({ zk }) => {
+recipeTest("votes by non-participants and invalid proposals are rejected", async ({ zk }) => {
   const commit = new TwoPhaseCommit(zk, PATH);
   await assert.rejects(commit.vote("stock"), /stock cannot vote on \/commits\/order-17: nothing is proposed there/);
   const decided = commit.propose(["billing"], 1);

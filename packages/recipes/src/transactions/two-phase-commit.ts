@@ -1,18 +1,3 @@
-/**
- * Several sites do something, or none of them does: for what is outside of ZooKeeper. (Nodes alone are changed together by
- * `zk.multi()`.)
- *
- *   /commits/order-17   {"sites":["billing","stock"],"data":…}
- *     yes-billing       prepared, and will do what is decided
- *     yes-stock
- *     decision          "commit" or "abort": whoever makes this node has decided
- *
- * What must hold: there is one decision for ever, and "commit" only if all have voted yes. A node is made once, so the first
- * decision counts, and votes are never taken back. So anybody may decide: when the coordinator is gone, a site that sees all votes
- * commits, and one that has lost patience aborts. Nobody is stuck, which is what makes the textbook's version dreaded.
- *
- * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_twoPhasedCommit
- */
 import {
   AbortError,
   CodecError,
@@ -26,10 +11,10 @@ import { FOREVER, patiently, persist, persistIfThere, persistUnless } from "@viv
 import { RecipeError } from "../core/errors.ts";
 import { type Look, until } from "../core/until.ts";
 
-/** What was decided. */
+/** The outcome of a {@link TwoPhaseCommit}. */
 export type Decision = "commit" | "abort";
 
-/** The site is none of those that were asked, or nobody has asked yet. */
+/** The site is not a participant of the proposal, or the proposal does not exist. */
 export class NotAskedError extends RecipeError {}
 
 interface Proposal {
@@ -37,21 +22,51 @@ interface Proposal {
   readonly data: unknown;
 }
 
+/**
+ * Coordinates an atomic commit across several sites (participants) outside ZooKeeper. To change only nodes atomically,
+ * use `zk.multi()`.
+ *
+ * ```text
+ * /commits/order-17    {"sites":["billing","stock"],"data":…}
+ *   yes-billing        this site is prepared and will follow the decision
+ *   yes-stock
+ *   decision           "commit" or "abort"; the first client to create this node decides
+ * ```
+ *
+ * Invariant: there is one final decision, and it is "commit" only if all sites voted yes. Votes are never withdrawn, so
+ * any client may decide: a site commits when it sees all votes, and aborts when it times out. Unlike in classic
+ * two-phase commit, a failed coordinator does not block the sites.
+ *
+ * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_twoPhasedCommit
+ * @example
+ * const commit = new TwoPhaseCommit<{ amount: number }>(zk, "/commits/order-17");
+ * // On the coordinator:
+ * const decision = commit.propose(["billing"], { amount: 3 }, { timeoutMs: 10_000 });
+ * // On the "billing" site:
+ * const { amount } = await commit.proposal();
+ * await (amount > 0 ? commit.vote("billing") : commit.abort());
+ * console.log(await decision);
+ */
 export class TwoPhaseCommit<T = unknown> {
+  /** The path of the transaction's node. */
   readonly path: string;
   readonly #zk: ZooKeeper;
 
-  /** @param path of this one transaction: never used for another, and deleted by `forget` */
+  /**
+   * Sends no request.
+   * @param path Identifies this transaction and must never be reused. `forget` deletes it.
+   */
   constructor(zk: ZooKeeper, path: string) {
     this.#zk = zk;
     this.path = path;
   }
 
   /**
-   * The coordinator's part: asks the sites, and waits for the decision. When patience ends it aborts, unless it is decided.
-   * Again, after a crash, it gives the same decision.
-   * @param sites names without /
-   * @throws NodeExistsError when something else was proposed there; SessionExpiredError, NoAuthError
+   * Publishes the proposal as the coordinator and waits for the decision. On a timeout or abort signal, it decides
+   * "abort" unless a decision exists. Repeating the call after a crash returns the same decision.
+   * @param sites The names of the participants, which must not contain `/`.
+   * @throws NodeExistsError if a different proposal exists at the path
+   * @throws SessionExpiredError, NoAuthError
    */
   async propose(sites: readonly string[], data: T, options: WaitOptions = {}): Promise<Decision> {
     const asked = [...new Set(sites)];
@@ -69,7 +84,10 @@ export class TwoPhaseCommit<T = unknown> {
     return this.#decide(options);
   }
 
-  /** A site's part: what is proposed, as soon as it is. @throws CodecError, AbortError, RequestTimeoutError */
+  /**
+   * Waits for the proposal and returns its data. Called by the sites.
+   * @throws CodecError, AbortError, RequestTimeoutError
+   */
   async proposal(options: WaitOptions = {}): Promise<T> {
     const { data } = await patiently(this.#zk, options, { op: "proposal", path: this.path }, (patience) =>
       until(this.#zk, patience, async (now) =>
@@ -80,27 +98,27 @@ export class TwoPhaseCommit<T = unknown> {
   }
 
   /**
-   * Votes yes: this site is prepared, and does what is decided, which is returned. When patience ends it aborts, unless it is
-   * decided. Again, after a crash, it gives the same decision.
-   * @throws NotAskedError; SessionExpiredError, NoAuthError
+   * Votes yes and returns the decision, which the site must follow. On a timeout or abort signal, it decides "abort"
+   * unless a decision exists. Repeating the call after a crash returns the same decision.
+   * @throws NotParticipantError, SessionExpiredError, NoAuthError
    */
   async vote(site: string, options: WaitOptions = {}): Promise<Decision> {
     const proposal = await this.#read({ data: (path) => persistIfThere(() => this.#zk.getData(path, FOREVER)) });
     if (proposal?.sites.includes(site) !== true) {
       const problem =
-        proposal === null ? "nothing is proposed there: wait for `proposal()`" : `it asks ${proposal.sites.join(", ")}`;
+        proposal === null ? "nothing is proposed there: wait for `proposal()`" : `the participants are ${proposal.sites.join(", ")}`;
       throw new NotAskedError(this.path, `${site} cannot vote on ${this.path}: ${problem}`);
     }
     await this.#make(`yes-${site}`, null);
     return this.#decide(options);
   }
 
-  /** Votes no, or loses patience for all: gives what is decided, which is "commit" if it was before. */
+  /** Votes no, which aborts the transaction unless it is already decided. Returns the final decision. */
   async abort(): Promise<Decision> {
     return this.#settle("abort");
   }
 
-  /** Deletes all of it, when every site has done what was decided. */
+  /** Deletes the transaction's nodes. Call it after every site has applied the decision. */
   forget(): Promise<void> {
     return this.#zk.deleteSubtree(this.path, FOREVER);
   }
@@ -110,7 +128,7 @@ export class TwoPhaseCommit<T = unknown> {
     if (found === null) return null;
     const proposal = (await json<Proposal>().decode(found.data, this.path)) as Partial<Proposal> | null;
     if (!Array.isArray(proposal?.sites))
-      throw new CodecError(this.path, "no proposal, which names its sites: is it the right path?");
+      throw new CodecError(this.path, "not a proposal: the list of sites is missing; check the path");
     return proposal as Proposal;
   }
 
@@ -118,7 +136,7 @@ export class TwoPhaseCommit<T = unknown> {
     const look = async (now: Look): Promise<Decision | undefined> => {
       const proposal = await this.#read(now);
       if (proposal === null)
-        throw new NotAskedError(this.path, `${this.path} was deleted before everybody had decided`);
+        throw new NotAskedError(this.path, `${this.path} was deleted before all participants learned the decision`);
       const made = new Set(await now.children(this.path));
       if (made.has("decision")) return "abort";
       return proposal.sites.every((site) => made.has(`yes-${site}`)) ? "commit" : undefined;
@@ -133,14 +151,14 @@ export class TwoPhaseCommit<T = unknown> {
     return this.#settle(decision);
   }
 
-  /** Decides, unless it is decided; gives what counts. */
+  /** Records the decision unless one exists, and returns the final decision. */
   async #settle(decision: Decision): Promise<Decision> {
     await this.#make("decision", decision);
     const { data } = await persist(() => this.#zk.getData(`${this.path}/decision`, FOREVER));
     return data?.toString() === "commit" ? "commit" : "abort";
   }
 
-  /** The first one counts, whoever made it, so a lost answer does not matter. */
+  /** Creates a child unless it exists. The first create wins, so a retry after a lost response is safe. */
   async #make(name: string, data: string | null): Promise<void> {
     await persistUnless([NodeExistsError], () => this.#zk.create(`${this.path}/${name}`, data, FOREVER));
   }

@@ -1,11 +1,14 @@
-/** The tracker against a tree that changes at random: whatever is read when, and whatever events overlap, its changes add up. */
+/**
+ * Tests the tracker against a randomly changing tree. However reads and events overlap, replaying the reported changes
+ * must reproduce the tree.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeEvent } from "@vivarium/client";
 import { ChangeTracker, type Standing } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
 
-/** A small generator, so that a failure repeats. */
+/** A small seeded random number generator, so that failures are reproducible. */
 function dice(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {
@@ -35,26 +38,26 @@ class Tree {
   }
 }
 
-/** What somebody knows who believes the changes. */
+/** Applies the reported changes to a consumer's view, and checks that each one is possible. */
 function apply(view: Set<string>, changes: readonly NodeChange[], seed: number): void {
   for (const { type, path } of changes) {
     if (type === "created") assert.ok(!view.has(path), `seed ${seed}: ${path} is created twice`);
-    else assert.ok(view.has(path), `seed ${seed}: ${type} of ${path}, which is not there`);
+    else assert.ok(view.has(path), `seed ${seed}: ${type} of ${path}, which does not exist`);
     if (type === "created") view.add(path);
     if (type === "deleted") view.delete(path);
   }
 }
 
-test("events and readings that overlap add up to the tree, and nothing is told twice", () => {
+test("overlapping events and reads reproduce the tree without duplicate changes", () => {
   for (let seed = 1; seed <= 2000; seed++) {
     const int = dice(seed);
     const tree = new Tree();
     const tracker = new ChangeTracker();
     const view = new Set<string>();
     for (let round = 0; round < 4; round++) {
-      // Missed: no watch was set.
+      // These changes are missed because no watch is set.
       for (let left = int(6); left > 0; left--) tree.step(int);
-      // Each node is read at a moment of its own, while events come in.
+      // Each node is read at a different time, while events arrive.
       const events: (NodeEvent & { zxid: number })[] = [];
       const found = new Map<string, Standing>();
       for (let at = 0; at < 4; at++) {
@@ -74,7 +77,7 @@ test("events and readings that overlap add up to the tree, and nothing is told t
   }
 });
 
-test("who knows a zxid is told what changed since, and where something may be missing", () => {
+test("resuming from a zxid reports the later changes and the possible gaps", () => {
   const found = new Map<string, Standing>([
     ["/a", { czxid: 1, mzxid: 1, pzxid: 9 }],
     ["/a/old", { czxid: 3, mzxid: 3, pzxid: 3 }],

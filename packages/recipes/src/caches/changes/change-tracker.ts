@@ -1,17 +1,13 @@
-/**
- * Finds out what has happened below a path, from two sources that overlap: events, in order and one by one, and readings of
- * the whole subtree after a time without events. It keeps where each node stood when it was last told of, by czxid and mzxid, so
- * that nothing is told twice and a node that was deleted and made again is seen as such.
- *
- * A machine without I/O: events and readings in, changes out.
- */
 import type { NodeEvent, Stat } from "@vivarium/client";
 import { byZxid, differences, foundOut, type NodeChange, type Reading } from "./differences.ts";
 
-/** Children of `path` may have been deleted since the zxid, and nobody knows which. */
+/** Reports that children of `path` may have been deleted after `zxid`, and that their names cannot be determined. */
 export interface Gap {
+  /** Identifies the event as a gap. */
   readonly type: "gap";
+  /** The parent whose children may have been deleted. */
   readonly path: string;
+  /** The `since` zxid from which the iteration resumed. */
   readonly zxid: number;
 }
 
@@ -20,18 +16,27 @@ interface Known {
   mzxid: number;
 }
 
-/** What a reading tells of a node. */
+/** The zxids that a scan records for a node. */
 export type Standing = Pick<Stat, "czxid" | "mzxid" | "pzxid">;
 
+/**
+ * Derives the changes below a path from two overlapping sources: ordered watch events, and full scans of the subtree
+ * after events were missed.
+ *
+ * It records the last reported czxid and mzxid of each node. That suppresses duplicates and detects nodes that were
+ * deleted and re-created. It performs no I/O.
+ */
 export class ChangeTracker {
   readonly #nodes = new Map<string, Known>();
 
-  /** Where all nodes stand at the beginning, without telling. */
+  /** Records the initial scan without reporting changes. */
   begin(found: ReadonlyMap<string, Standing>): void {
     for (const [path, { czxid, mzxid }] of found) this.#nodes.set(path, { czxid, mzxid });
   }
 
-  /** The first reading of somebody who knows everything up to a zxid, but not what that was. 0: nothing. */
+  /**
+   * Records the initial scan and reports the changes after `since`. With `since` 0, every node is reported as created.
+   */
   beginSince(root: string, found: ReadonlyMap<string, Standing>, since: number): (NodeChange | Gap)[] {
     this.begin(found);
     const changes: NodeChange[] = [];
@@ -47,7 +52,7 @@ export class ChangeTracker {
     return [...gaps, ...changes.sort(byZxid)];
   }
 
-  /** An event, which may be older than the last reading. */
+  /** Processes a watch event, which may be older than the last scan. */
   observe({ type, path, zxid }: NodeEvent & { zxid: number }): NodeChange[] {
     const known = this.#nodes.get(path);
     const change = { path, zxid, observed: true };
@@ -71,7 +76,7 @@ export class ChangeTracker {
     }
   }
 
-  /** A new reading of everything. Deletions come first, children before their parents; then all else in its order. */
+  /** Compares a new full scan with the known state. The result is ordered as by `differences`. */
   compare(found: ReadonlyMap<string, Standing>): NodeChange[] {
     const changes = differences(readingOf(this.#nodes), readingOf(found));
     this.#nodes.clear();

@@ -19,7 +19,7 @@ function collect(source: AsyncIterable<Change>): { heard: Change[]; ended: Promi
 }
 
 cacheTest(
-  "events come as they happen, and after a lost connection what was missed is found out",
+  "changes are reported live, and those missed during a disconnection are detected afterwards",
   async ({ server, zk, connect, pass }) => {
     await zk.create("/c");
     for (const name of ["kept", "set", "gone", "again"]) await zk.create(`/c/${name}`);
@@ -55,7 +55,7 @@ cacheTest(
   },
 );
 
-cacheTest("who left goes on where it left, in a new session too", async ({ server, zk, connect, pass }) => {
+cacheTest("iteration resumes after session renewal and from a saved zxid", async ({ server, zk, connect, pass }) => {
   const first = await connect({ renewSession: true });
   const { heard, ended } = collect(changes(first, "/c", { since: 0 }));
   await pass();

@@ -1,36 +1,24 @@
-/**
- * What happens below a path, without silent gaps:
- *
- *   for await (const change of changes(zk, "/config")) …
- *
- *   watch ─► read everything ─► events, one by one ─► (connection replaced) ─► read everything again, compare ─► …
- *
- * ZooKeeper does not replay what a persistent watch has missed (ZOOKEEPER-4698). So after every time without events the whole
- * subtree is read again and compared with what was told before. What cannot be known is told as a `gap`.
- *
- * A server that can replay from its log would take the place of `readSubtree` here; nothing else would change.
- *
- * This is a recipe and no method of the client, because it is made of the client's operations alone and keeps a state of its own
- * for every node.
- */
 import { AbortError, type WatchEvent, type ZooKeeper } from "@vivarium/client";
 import { ChangeTracker, type Gap } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
 import { readSubtree } from "./subtree.ts";
 
-/** Everything up to this zxid has been told: who stops here can go on with `since` there. */
+/** Reports that all changes up to `zxid` have been delivered. */
 export interface CaughtUp {
+  /** Always undefined. Declared so that `path` can be read on any {@link ChangeEvent}. */
   readonly path?: undefined;
+  /** Identifies the event as a checkpoint. */
   readonly type: "caughtUp";
+  /** Pass this as {@link ChangesOptions.since} to resume from here. */
   readonly zxid: number;
 }
 
+/** An event yielded by {@link changes}. */
 export type Change = NodeChange | Gap | CaughtUp;
 
+/** Options for {@link changes}. */
 export interface ChangesOptions {
-  /**
-   * Everything up to this zxid is known already; 0 for nothing, which tells every node that is there. Default: begins now.
-   */
+  /** Resume after this zxid. 0 reports every existing node as created. By default, only future changes are reported. */
   since?: number | undefined;
   /** Ends the iteration. */
   signal?: AbortSignal | undefined;
@@ -38,12 +26,24 @@ export interface ChangesOptions {
 
 const NOTHING = Promise.resolve(null);
 
-/** An event that is there already, or null. */
+/** Resolves to the next event if it has already arrived, otherwise to null. */
 const ready = <T>(next: Promise<T>): Promise<T | null> => Promise.race([next, NOTHING]);
 
 /**
- * Ends when `signal` fires, when the loop is left, or when the client is closed.
- * @throws SessionExpiredError when the client has no session any more; NoAuthError for a node that may not be read
+ * Streams the changes below a path. No change is dropped silently.
+ *
+ * ZooKeeper does not replay the events that a persistent watch missed (ZOOKEEPER-4698). After a reconnection, this
+ * function therefore rescans the subtree and compares it with what it has already reported. Changes that cannot be
+ * reconstructed are reported as a `gap`.
+ *
+ * The iteration ends when `signal` is aborted, the loop exits, or the client is closed.
+ *
+ * @throws SessionExpiredError if the session ends and is not renewed
+ * @throws NoAuthError if a node is not readable
+ * @example
+ * for await (const change of changes(zk, "/config")) {
+ *   console.log(change.type, change.path, change.zxid);
+ * }
  */
 export async function* changes(
   zk: ZooKeeper,
@@ -61,7 +61,7 @@ export async function* changes(
   try {
     let next = watch.next();
     for (let isFirst = true; !watch.closed; isFirst = false) {
-      // What has come until now is in what is read from now on.
+      // Discard queued events: the scan that follows includes their effects.
       while ((await ready(next))?.done === false) next = watch.next();
       const found = await readSubtree(zk, path);
       let zxid = zk.session.lastZxid ?? 0;
@@ -71,7 +71,7 @@ export async function* changes(
       for (let isBehind = true; ; ) {
         const event = await (isBehind ? ready(next) : next);
         if (event === null) {
-          // What came while we read has been told.
+          // All events that arrived during the scan have been reported.
           isBehind = false;
           yield { type: "caughtUp", zxid };
           continue;
@@ -88,7 +88,7 @@ export async function* changes(
   }
 }
 
-/** Servers before 3.9 do not say which transaction is behind an event: then, as after a gap, only reading tells. */
+/** Whether the event has a zxid. Servers before 3.9 send none, which requires a rescan, as a gap does. */
 function isExact(event: WatchEvent): event is Exclude<WatchEvent, { type: "gap" }> & { zxid: number } {
   return event.type !== "gap" && event.zxid !== null;
 }

@@ -1,18 +1,20 @@
-/**
- * What has happened between two readings of the same nodes, as far as it can still be seen: by czxid and mzxid, so that a node that was
- * deleted and made again is told as both, though its version may be the same.
- */
 
+/** A change to one node. */
 export interface NodeChange {
+  /** The kind of change. */
   readonly type: "created" | "deleted" | "dataChanged";
+  /** The path of the changed node. */
   readonly path: string;
-  /** The transaction behind it; null for a deletion that was found out later. */
+  /** The zxid of the change, or null for a deletion that was inferred later. */
   readonly zxid: number | null;
-  /** True: told by an event. False: found out by comparing, so that there may have been more of the kind before it. */
+  /**
+   * True if a watch event reported the change. False if it was inferred by comparing two scans, in which case
+   * intermediate changes may be missing.
+   */
   readonly observed: boolean;
 }
 
-/** Where each node stood. */
+/** The czxid and mzxid of each node in a scan. */
 export interface Reading {
   paths(): Iterable<string>;
   /** 0 when there is no such node. */
@@ -21,7 +23,12 @@ export interface Reading {
   mzxid(path: string): number;
 }
 
-/** Deletions come first, children before their parents; then all else in its order. */
+/**
+ * Returns the changes between two scans: first the deletions, children before parents, then the rest in zxid order.
+ *
+ * Nodes are compared by czxid and mzxid. A re-created node is thus reported as deleted and created, even if its version
+ * is unchanged.
+ */
 export function differences(before: Reading, now: Reading): NodeChange[] {
   const deleted: NodeChange[] = [];
   const others: NodeChange[] = [];
@@ -40,7 +47,7 @@ export function foundOut(type: NodeChange["type"], path: string, zxid: number | 
   return { type, path, zxid, observed: false };
 }
 
-/** Of one transaction, parents come before children. */
+/** Orders changes by zxid. Within one transaction, parents come before children. */
 export function byZxid(a: NodeChange, b: NodeChange): number {
   return (a.zxid ?? 0) - (b.zxid ?? 0) || a.path.length - b.path.length;
 }

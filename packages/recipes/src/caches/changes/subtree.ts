@@ -1,11 +1,14 @@
-/** Reads where every node of a subtree stands: one request a node, many at a time. It takes a while, so it is no single moment. */
 import { childPath, type Stat, type ZooKeeper } from "@vivarium/client";
 import { FOREVER, persistIfThere } from "@vivarium/client/internal";
 
-/** Requests under way at a time: as many as a client sends without an answer by default. */
+/** The maximum number of concurrent requests. Equals the client's default limit on requests in flight. */
 const AT_ONCE = 1000;
 
-/** Every node from `path` down, each after its parent; empty when there is none. @throws NoAuthError */
+/**
+ * Returns the Stat of every node in a subtree, parents first, or an empty map if `path` does not exist. Each node takes
+ * one request, so the result is not an atomic snapshot.
+ * @throws NoAuthError
+ */
 export async function readSubtree(zk: ZooKeeper, path: string): Promise<Map<string, Stat>> {
   const found = new Map<string, Stat>();
   for (let level = [path]; level.length > 0; ) {

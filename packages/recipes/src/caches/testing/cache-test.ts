@@ -1,4 +1,3 @@
-/** A test of a cache: a server of its own in virtual time, and any number of clients. Time stands still unless the test moves it. */
 import { test } from "node:test";
 import type { ClientOptions, ZooKeeper } from "@vivarium/client";
 import { TestServer } from "@vivarium/testkit";
@@ -6,12 +5,13 @@ import { TestServer } from "@vivarium/testkit";
 export interface Stage {
   readonly server: TestServer;
   readonly zk: ZooKeeper;
-  /** One more client, with a session of its own. */
+  /** Connects another client with a separate session. */
   connect(options?: ClientOptions): Promise<ZooKeeper>;
-  /** Lets everything happen that is due, and moves time on by so much. */
+  /** Runs all pending work and advances virtual time by `ms`. */
   pass(ms?: number): Promise<void>;
 }
 
+/** Defines a test with a dedicated server in virtual time. Time advances only when the test advances it. */
 export function cacheTest(name: string, run: (stage: Stage) => Promise<void>): void {
   test(name, async () => {
     const server = await TestServer.start({ time: "virtual" });
