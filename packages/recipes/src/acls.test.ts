@@ -39,7 +39,7 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
   MultiLock: (zk) => new recipes.MultiLock(zk, ["/free", PATH]).run(() => undefined, WAIT),
   Semaphore: (zk) => new recipes.Semaphore(zk, PATH, { limit: 1 }).run(() => undefined, WAIT),
   inspectLocks: (zk) => recipes.inspectLocks(zk, [PATH]),
-  LeaderLatch: (zk) => closing(new recipes.LeaderLatch(zk, PATH), (latch) => latch.leads(WAIT)),
+  LeaderLatch: (zk) => closing(new recipes.LeaderLatch(zk, PATH), (latch) => latch.waitForLeadership(WAIT)),
   LeaderSelector: (zk) => once((tell, options) => new recipes.LeaderSelector(zk, PATH).run(tell, options)),
   Barrier: async (zk) => {
     const barrier = new recipes.Barrier(zk, `${PATH}/barrier`);
@@ -71,8 +71,8 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
     await commit.forget();
   },
   TreeCache: (zk) => closing(new recipes.TreeCache(zk, PATH), (cache) => cache.ready(WAIT)),
-  Discovery: async (zk) =>
-    closing(await new recipes.Discovery(zk, PATH).register({ name: "api" }, WAIT), async () => undefined),
+  ServiceDiscovery: async (zk) =>
+    closing(await new recipes.ServiceDiscovery(zk, PATH).register({ name: "api" }, WAIT), async () => undefined),
   Configuration: (zk) =>
     closing(new recipes.Configuration(zk, PATH, { codec: json(), initial: 0 }), async (config) => {
       await config.ready(WAIT);
@@ -91,7 +91,7 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
       await node.ready(WAIT);
       await node.set("a", WAIT);
     }),
-  TtlNode: (zk) => closing(new recipes.TtlNode(zk, `${PATH}/node`, "a", { ttlMs: 1000 }), (node) => node.keep()),
+  TtlNode: (zk) => closing(new recipes.TtlNode(zk, `${PATH}/node`, "a", { ttlMs: 1000 }), (node) => node.start()),
   transact: (zk) =>
     recipes.transact(
       zk,
@@ -114,7 +114,7 @@ for (const [name, use] of Object.entries(uses)) {
   for (const [missing, others] of Object.entries(PERMISSIONS)) {
     recipeTest(
       `${name} without ${missing}`,
-      async ({ server, zk, connect, pass }) => {
+      async ({ server, zk, connect, advance }) => {
         await zk.create(PATH, null, { makeParents: true });
         await zk.setACL(PATH, [worldAcl(others)]);
         const user = await connect();
@@ -123,7 +123,7 @@ for (const [name, use] of Object.entries(uses)) {
           () => null,
           (error) => error,
         );
-        await pass();
+        await advance();
         const requests = user.counters.requests - before;
         assert.ok(requests <= MOST_REQUESTS, `${requests} requests`);
         if (error !== null) assert.match(`${error}`, /^NoAuthError: .* in the ACL of \/guarded\/it; prove by addAuth/);

@@ -37,7 +37,7 @@ for (const page of pages) {
 test("every supported feature in the comparison table links to an existing test", () => {
   const rows = readFileSync(new URL("recipes.md", docs), "utf8")
     .split("\n")
-    .filter((line) => line.includes(" | yes"));
+    .filter((queue) => queue.includes(" | yes"));
   assert.ok(rows.length > 15);
   for (const row of rows) {
     const [, path = "", title = ""] = /\]\((\S+) "([^"]+)"\)/.exec(row) ?? [];

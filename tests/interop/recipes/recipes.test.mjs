@@ -32,7 +32,7 @@ function vivariumRecipes({ Barrier, LeaderLatch, LeaderSelector, Mutex, ReadWrit
     selector: (zk, path, format) => handle(new LeaderSelector(zk, path, { format }).campaign()),
     latch: async (zk, path) => {
       const latch = new LeaderLatch(zk, path);
-      await latch.leads();
+      await latch.waitForLeadership();
       return () => latch.close();
     },
     barrier: async (zk, path) => {
@@ -95,7 +95,7 @@ const groupRecipes = { curator: ["member", "service"], kazoo: ["member"], go: []
 async function assertMutuallyVisible(recipe, { format, partner, zk }) {
   const path = `/${format}/${recipe}`;
   const group = new recipes.Group(zk, path, { format });
-  const discovery = new recipes.Discovery(zk, path);
+  const discovery = new recipes.ServiceDiscovery(zk, path);
   const isMember = recipe === "member";
   const payload = { zone: "ours" };
   const own = await (isMember ? group.join("ours") : discovery.register({ name: "api", id: "ours", port: 1, payload }));

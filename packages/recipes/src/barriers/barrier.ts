@@ -50,10 +50,10 @@ export class Barrier {
    */
   async wait(options: WaitOptions = {}): Promise<void> {
     const { path } = this;
-    await patiently(this.#zk, options, { op: "wait", path }, async (patience) => {
+    await patiently(this.#zk, options, { op: "wait", path }, async (deadline) => {
       // The connected server may lag behind and not yet know of a barrier that was just set.
-      await patience.wait(persist(() => this.#zk.sync(path, FOREVER)));
-      await until(this.#zk, patience, async (now) => ((await now.data(path)) === null ? true : undefined));
+      await deadline.wait(persist(() => this.#zk.sync(path, FOREVER)));
+      await until(this.#zk, deadline, async (reader) => ((await reader.data(path)) === null ? true : undefined));
     });
   }
 }

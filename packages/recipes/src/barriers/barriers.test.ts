@@ -5,58 +5,64 @@ import { leftIn, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/barriers/import";
 
-recipeTest("a barrier blocks waiters until it is removed", async ({ zk, connect, waits }) => {
+recipeTest("a barrier blocks waiters until it is removed", async ({ zk, connect, assertPending }) => {
   const barrier = new Barrier(zk, PATH);
   await barrier.wait();
   await barrier.set();
   await barrier.set();
   const other = new Barrier(await connect(), PATH);
   const waiting = [barrier.wait(), other.wait()];
-  for (const each of waiting) await waits(each);
+  for (const each of waiting) await assertPending(each);
   await other.remove();
   await Promise.all(waiting);
   await barrier.remove();
 });
 
-recipeTest("a barrier that is removed and immediately set again keeps blocking", async ({ server, zk, waits }) => {
-  const barrier = new Barrier(zk, PATH);
-  await barrier.set();
-  const waiting = barrier.wait({ timeoutMs: 1000 });
-  const again = Promise.all([zk.delete(PATH), zk.create(PATH)]);
-  await waits(waiting);
-  await again;
-  await assert.rejects(server.advanceUntil(waiting), /wait \/barriers\/import: still waiting after 1000 ms/);
-  await barrier.remove();
-});
+recipeTest(
+  "a barrier that is removed and immediately set again keeps blocking",
+  async ({ server, zk, assertPending }) => {
+    const barrier = new Barrier(zk, PATH);
+    await barrier.set();
+    const waiting = barrier.wait({ timeoutMs: 1000 });
+    const again = Promise.all([zk.delete(PATH), zk.create(PATH)]);
+    await assertPending(waiting);
+    await again;
+    await assert.rejects(server.advanceUntil(waiting), /wait \/barriers\/import: still waiting after 1000 ms/);
+    await barrier.remove();
+  },
+);
 
-recipeTest("a wait survives session expiry if the client renews its session", async ({ server, zk, connect, waits }) => {
-  const client = await connect({ renewSession: true });
-  const barrier = new Barrier(client, PATH);
-  await barrier.set();
-  const waiting = barrier.wait();
-  await waits(waiting);
-  await server.expireSession(client);
-  await waits(waiting);
-  await zk.delete(PATH);
-  await server.advanceUntil(waiting);
-});
+recipeTest(
+  "a wait survives session expiry if the client renews its session",
+  async ({ server, zk, connect, assertPending }) => {
+    const client = await connect({ renewSession: true });
+    const barrier = new Barrier(client, PATH);
+    await barrier.set();
+    const waiting = barrier.wait();
+    await assertPending(waiting);
+    await server.expireSession(client);
+    await assertPending(waiting);
+    await zk.delete(PATH);
+    await server.advanceUntil(waiting);
+  },
+);
 
 // kazoo reports a connection loss to the waiter. Curator treated any wake-up as an open barrier (curator#1290).
 recipeTest(
   "neither a connection loss nor an unrelated watch event opens a barrier",
-  async ({ server, zk, connect, waits, pass }) => {
+  async ({ server, zk, connect, assertPending, advance }) => {
     const client = await connect();
     const barrier = new Barrier(client, PATH);
     const rounds = new DoubleBarrier(client, "/rounds", { members: 2 });
     await barrier.set();
     const waiting = barrier.wait();
     const entering = rounds.enter();
-    for (const each of [waiting, entering]) await waits(each);
+    for (const each of [waiting, entering]) await assertPending(each);
     server.disconnect(client);
-    await pass(1000);
+    await advance(1000);
     await zk.setData(PATH, "something");
     await zk.setData("/rounds", "something");
-    for (const each of [waiting, entering]) await waits(each);
+    for (const each of [waiting, entering]) await assertPending(each);
     await barrier.remove();
     await waiting;
     const both = await server.advanceUntil(Promise.all([entering, rounds.enter()]));
@@ -84,25 +90,28 @@ recipeTest("all enter together and leave together, round after round", async ({ 
   assert.deepEqual(leftIn(server), []);
 });
 
-recipeTest("a double barrier does not count members that timed out or whose session expired", async ({ server, zk, connect, waits }) => {
-  const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
-  await assert.rejects(server.advanceUntil(barrier.enter({ timeoutMs: 100 })), RequestTimeoutError);
-  const gone = await connect();
-  const lost = new DoubleBarrier(gone, PATH, { members: 2 }).enter().catch((error) => error.name);
-  await waits(lost);
-  await server.expireSession(gone);
-  const first = barrier.enter();
-  await waits(first);
-  const both = await server.advanceUntil(Promise.all([first, barrier.enter()]));
-  assert.equal(await server.advanceUntil(lost), "SessionExpiredError");
-  await Promise.all(both.map((inside) => inside.leave()));
-});
+recipeTest(
+  "a double barrier does not count members that timed out or whose session expired",
+  async ({ server, zk, connect, assertPending }) => {
+    const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
+    await assert.rejects(server.advanceUntil(barrier.enter({ timeoutMs: 100 })), RequestTimeoutError);
+    const gone = await connect();
+    const lost = new DoubleBarrier(gone, PATH, { members: 2 }).enter().catch((error) => error.name);
+    await assertPending(lost);
+    await server.expireSession(gone);
+    const first = barrier.enter();
+    await assertPending(first);
+    const both = await server.advanceUntil(Promise.all([first, barrier.enter()]));
+    assert.equal(await server.advanceUntil(lost), "SessionExpiredError");
+    await Promise.all(both.map((inside) => inside.leave()));
+  },
+);
 
-recipeTest("a surplus member waits for the next round", async ({ server, zk, waits }) => {
+recipeTest("a surplus member waits for the next round", async ({ server, zk, assertPending }) => {
   const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
   const inside = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
   const third = barrier.enter();
-  await waits(third);
+  await assertPending(third);
   const next = await server.advanceUntil(Promise.all([third, barrier.enter()]));
   await Promise.all([...inside, ...next].map((each: Inside) => each.leave()));
 });
@@ -126,33 +135,36 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
   });
 }
 
-recipeTest("enter() fails with EvictedError if the member's node is deleted", async ({ server, zk, waits }) => {
+recipeTest("enter() fails with EvictedError if the member's node is deleted", async ({ server, zk, assertPending }) => {
   const entering = new DoubleBarrier(zk, PATH, { members: 2 }).enter().catch((error) => error);
-  await waits(entering);
+  await assertPending(entering);
   const [path = ""] = leftIn(server);
   await zk.delete(path);
   const error = await entering;
   assert.ok(error instanceof EvictedError && error.path === path, String(error));
 });
 
-recipeTest("a latch opens at zero, and each countDown() is applied exactly once", async ({ server, zk, connect, waits }) => {
-  const latch = new CountdownLatch(zk, PATH, { count: 3 });
-  const other = new CountdownLatch(await connect(), PATH, { count: 3 });
-  const waiting = [latch.wait(), other.wait()];
-  server.dropNextReply("multi");
-  assert.equal(await server.advanceUntil(latch.countDown()), 2);
-  assert.equal(await server.advanceUntil(other.countDown()), 1);
-  for (const each of waiting) await waits(each);
-  assert.deepEqual(await server.advanceUntil(Promise.all([latch.countDown(), latch.countDown()])), [0, 0]);
-  await Promise.all(waiting);
-  await latch.wait();
-});
+recipeTest(
+  "a latch opens at zero, and each countDown() is applied exactly once",
+  async ({ server, zk, connect, assertPending }) => {
+    const latch = new CountdownLatch(zk, PATH, { count: 3 });
+    const other = new CountdownLatch(await connect(), PATH, { count: 3 });
+    const waiting = [latch.wait(), other.wait()];
+    server.dropNextReply("multi");
+    assert.equal(await server.advanceUntil(latch.countDown()), 2);
+    assert.equal(await server.advanceUntil(other.countDown()), 1);
+    for (const each of waiting) await assertPending(each);
+    assert.deepEqual(await server.advanceUntil(Promise.all([latch.countDown(), latch.countDown()])), [0, 0]);
+    await Promise.all(waiting);
+    await latch.wait();
+  },
+);
 
-recipeTest("wait() fails if the latch node is deleted or holds invalid data", async ({ server, zk, waits }) => {
+recipeTest("wait() fails if the latch node is deleted or holds invalid data", async ({ server, zk, assertPending }) => {
   const latch = new CountdownLatch(zk, PATH, { count: 2 });
   await server.advanceUntil(latch.countDown());
   const waiting = latch.wait().catch((error) => error);
-  await waits(waiting);
+  await assertPending(waiting);
   await zk.delete(PATH);
   assert.ok((await waiting) instanceof LatchDeletedError);
   await zk.create(PATH, "soon");

@@ -7,10 +7,22 @@ import { decimal } from "../counters/numbers.ts";
 
 /**
  * Thrown by {@link CountdownLatch.wait} when the latch node is deleted, because the count can then never reach zero.
+ *
+ * @example
+ * try {
+ *   await new CountdownLatch(zk, "/latches/import", { count: 2 }).wait();
+ * } catch (error) {
+ *   if (!(error instanceof LatchDeletedError)) throw error;
+ *   console.warn("the import was cancelled");
+ * }
  */
 export class LatchDeletedError extends RecipeError {
+  /** Creates the error for the latch at `path`. */
   constructor(path: string) {
-    super(path, `${path} was deleted while a caller was waiting on it; delete a latch only after all waiters have finished`);
+    super(
+      path,
+      `${path} was deleted while a caller was waiting on it; delete a latch only after all waiters have finished`,
+    );
   }
 }
 
@@ -50,11 +62,11 @@ export class CountdownLatch {
    * @throws The same errors as {@link AtomicValue.update}.
    */
   countDown(options?: WaitOptions): Promise<number> {
-    return this.#left.update((left) => Math.max(0, left - 1), options);
+    return this.#left.update((remaining) => Math.max(0, remaining - 1), options);
   }
 
   /** Returns the remaining count. */
-  left(options?: WaitOptions): Promise<number> {
+  remaining(options?: WaitOptions): Promise<number> {
     return this.#left.get(options);
   }
 
@@ -65,11 +77,12 @@ export class CountdownLatch {
   async wait(options: WaitOptions = {}): Promise<void> {
     const { path } = this;
     let isKnown = false;
-    await patiently(this.#zk, options, { op: "wait", path }, async (patience) => {
-      await patience.wait(persist(() => this.#zk.sync(path, FOREVER)));
-      await until(this.#zk, patience, async (now) => {
+    await patiently(this.#zk, options, { op: "wait", path }, async (deadline) => {
+      await deadline.wait(persist(() => this.#zk.sync(path, FOREVER)));
+      await until(this.#zk, deadline, async (reader) => {
         // The node does not exist until the first countDown().
-        const found = (await now.data(path)) ?? ((await now.stat(path)) === null ? null : await now.data(path));
+        const found =
+          (await reader.data(path)) ?? ((await reader.stat(path)) === null ? null : await reader.data(path));
         if (found === null && isKnown) throw new LatchDeletedError(path);
         isKnown = found !== null;
         return found !== null && (await decimal.decode(found.data, path)) === 0 ? true : undefined;

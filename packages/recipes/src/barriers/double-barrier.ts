@@ -39,7 +39,7 @@ export interface DoubleBarrierOptions extends Pick<ContestOptions, "holder" | "a
  * await barrier.run(() => console.log("all three members have arrived"));
  */
 export class DoubleBarrier {
-  readonly #line: Line;
+  readonly #queue: Line;
   readonly #options: DoubleBarrierOptions;
 
   /**
@@ -50,7 +50,7 @@ export class DoubleBarrier {
     const { members, acl } = options;
     if (!(Number.isSafeInteger(members) && members > 0))
       throw new TypeError(`members is ${members}; it must be 1 or more`);
-    this.#line = new Line(zk, path, { names: NAMES, acl });
+    this.#queue = new Line(zk, path, { names: NAMES, acl });
     this.#options = options;
   }
 
@@ -59,17 +59,17 @@ export class DoubleBarrier {
    * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError
    */
   enter(options: WaitOptions = {}): Promise<Inside> {
-    const line = this.#line;
+    const queue = this.#queue;
     const request = { kind: "member", data: this.#options.holder ?? DEFAULT_HOLDER };
-    return patiently(line.zk, options, { op: "enter", path: line.path }, async (patience) => {
+    return patiently(queue.zk, options, { op: "enter", path: queue.path }, async (deadline) => {
       for (;;) {
-        const { place } = await joinWith(patience, line, request);
-        const inside = await this.#pass(place, patience).catch((error) => {
-          line.leave(place.path).catch(() => undefined);
+        const { ownNode } = await joinWith(deadline, queue, request);
+        const inside = await this.#pass(ownNode, deadline).catch((error) => {
+          queue.leave(ownNode.path).catch(() => undefined);
           throw error;
         });
         if (inside !== null) return inside;
-        line.leave(place.path).catch(() => undefined);
+        queue.leave(ownNode.path).catch(() => undefined);
       }
     });
   }
@@ -85,35 +85,35 @@ export class DoubleBarrier {
   }
 
   /** Waits for the round to start. Returns null if the member's node belongs to a replaced session. */
-  async #pass(place: Place, patience: Patience): Promise<Inside | null> {
-    const line = this.#line;
+  async #pass(ownNode: Place, deadline: Patience): Promise<Inside | null> {
+    const queue = this.#queue;
     for (;;) {
-      const last = await until(line.zk, patience, async (now) => {
-        if (place.sessionId !== line.zk.session.id) return null;
+      const last = await until(queue.zk, deadline, async (reader) => {
+        if (ownNode.sessionId !== queue.zk.session.id) return null;
         for (;;) {
-          const [begun, own] = await Promise.all([now.data(line.path), now.data(place.path)]);
-          if (begun === null || own === null) throw new EvictedError(place.path);
+          const [begun, own] = await Promise.all([reader.data(queue.path), reader.data(ownNode.path)]);
+          if (begun === null || own === null) throw new EvictedError(ownNode.path);
           const last = NAMES.parse(begun.data?.toString() ?? "");
-          if (last !== undefined && distance(place, last) <= 0) return last;
-          const waiting = (await line.members()).filter((member) => last === undefined || distance(member, last) > 0);
+          if (last !== undefined && distance(ownNode, last) <= 0) return last;
+          const waiting = (await queue.members()).filter((member) => last === undefined || distance(member, last) > 0);
           if (waiting.length < this.#options.members) return undefined;
           await this.#begin(waiting, begun.stat.version);
         }
       });
       if (last === null) return null;
-      const handle = Handle.take(line, place, this.#options);
-      if (handle !== null) return new Inside(line, handle, last);
-      await patience.wait(untilConnected(line.zk));
+      const handle = Handle.take(queue, ownNode, this.#options);
+      if (handle !== null) return new Inside(queue, handle, last);
+      await deadline.wait(untilConnected(queue.zk));
     }
   }
 
   /** Tries to start a round. The caller's next read shows whether this succeeded or lost a race. */
   async #begin(waiting: readonly Member[], version: number): Promise<void> {
-    const { zk, path } = this.#line;
+    const { zk, path } = this.#queue;
     const last = waiting.reduce((a, b) => (distance(a, b) > 0 ? a : b));
     const written = await persistUnless([NoNodeError, BadVersionError], () => {
       const tx = zk.multi();
-      for (const member of waiting) tx.check(this.#line.pathOf(member));
+      for (const member of waiting) tx.check(this.#queue.pathOf(member));
       return tx.setData(path, last.name, { version }).commit(FOREVER);
     });
     // The connected server may lag behind the one that rejected the transaction.
@@ -129,14 +129,14 @@ export class DoubleBarrier {
  * await membership.leave({ timeoutMs: 60_000 });
  */
 export class Inside implements AsyncDisposable {
-  readonly #line: Line;
+  readonly #queue: Line;
   readonly #handle: Handle;
   readonly #last: Member;
   #left: Promise<void> | undefined;
 
   /** @internal */
-  constructor(line: Line, handle: Handle, last: Member) {
-    this.#line = line;
+  constructor(queue: Line, handle: Handle, last: Member) {
+    this.#queue = queue;
     this.#handle = handle;
     this.#last = last;
   }
@@ -160,23 +160,24 @@ export class Inside implements AsyncDisposable {
     return this.#left;
   }
 
+  /** Calls `leave`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.leave();
   }
 
   /** The first member leaves last, and all others watch only its node. This avoids a herd effect. */
   async #leave(options: WaitOptions): Promise<void> {
-    const { zk, path } = this.#line;
-    const leaving = patiently(zk, options, { op: "leave", path }, async (patience) => {
+    const { zk, path } = this.#queue;
+    const leaving = patiently(zk, options, { op: "leave", path }, async (deadline) => {
       const isOwn = ({ name }: Member): boolean => this.#handle.path.endsWith(`/${name}`);
-      const [first] = await patience.wait(this.#begun());
-      if (first === undefined || !isOwn(first)) await patience.wait(this.#handle.release());
-      await until(zk, patience, async (now) => {
+      const [first] = await deadline.wait(this.#begun());
+      if (first === undefined || !isOwn(first)) await deadline.wait(this.#handle.release());
+      await until(zk, deadline, async (reader) => {
         for (;;) {
           const begun = await this.#begun();
           const awaited = begun[0] !== undefined && isOwn(begun[0]) ? begun.slice(1).at(-1) : begun[0];
           if (awaited === undefined) return true;
-          if ((await now.data(this.#line.pathOf(awaited))) !== null) return undefined;
+          if ((await reader.data(this.#queue.pathOf(awaited))) !== null) return undefined;
         }
       });
     });
@@ -185,7 +186,7 @@ export class Inside implements AsyncDisposable {
 
   /** Returns the members of this round that have not left yet, in order. */
   async #begun(): Promise<Member[]> {
-    const members = await this.#line.members();
+    const members = await this.#queue.members();
     return members.filter((member) => distance(member, this.#last) <= 0).sort(distance);
   }
 }

@@ -25,6 +25,7 @@ export abstract class Cache<T> implements AsyncDisposable {
   /** The path of the cache's root node. */
   readonly path: string;
   readonly #zk: ZooKeeper;
+  /** The in-memory copy behind the views. */
   protected readonly mirror: Mirror<T>;
   readonly #listeners = new Set<CacheListener>();
   readonly #viewers = new Set<() => void>();
@@ -32,6 +33,7 @@ export abstract class Cache<T> implements AsyncDisposable {
   views = 0;
   #running: Promise<void> | undefined;
 
+  /** `depth` is the number of levels to cache below `path`. */
   protected constructor(zk: ZooKeeper, path: string, depth: number, options: CacheOptions<T>) {
     this.#zk = zk;
     this.path = path;
@@ -60,7 +62,7 @@ export abstract class Cache<T> implements AsyncDisposable {
   async ready(options: WaitOptions = {}): Promise<this> {
     this.start();
     if (this.views > 0) return this;
-    const patience = new Patience(this.#zk, options, { op: "ready", path: this.path });
+    const deadline = new Patience(this.#zk, options, { op: "ready", path: this.path });
     let stop = (): void => undefined;
     const begun = new Promise<void>((resolve, reject) => {
       stop = this.onView(() => {
@@ -69,11 +71,11 @@ export abstract class Cache<T> implements AsyncDisposable {
       this.ended.then(() => reject(new Error(`the cache of ${this.path} is closed`)), reject);
     });
     try {
-      await patience.wait(begun);
+      await deadline.wait(begun);
       return this;
     } finally {
       stop();
-      patience.stop();
+      deadline.stop();
     }
   }
 
@@ -128,6 +130,7 @@ export abstract class Cache<T> implements AsyncDisposable {
     await this.#running?.catch(() => undefined);
   }
 
+  /** Calls `close`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

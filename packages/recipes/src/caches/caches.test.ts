@@ -7,7 +7,7 @@ function told(changes: NodeChange[]): string[] {
   return changes.splice(0).map(({ type, path, observed }) => `${type} ${path}${observed ? "" : " ?"}`);
 }
 
-cacheTest("a tree cache loads all nodes and tracks their changes", async ({ server, zk, connect, pass }) => {
+cacheTest("a tree cache loads all nodes and tracks their changes", async ({ server, zk, connect, advance }) => {
   await server.seed({ app: { a: "1", b: { c: "3" } }, other: "x" });
   const cache = new TreeCache(await connect(), "/app", { codec: text });
   assert.equal(cache.staleMs, Number.POSITIVE_INFINITY);
@@ -19,13 +19,13 @@ cacheTest("a tree cache loads all nodes and tracks their changes", async ({ serv
   const { stat } = await zk.create("/app/b/d", "4");
   await zk.delete("/app/a");
   await zk.setData("/other", "y");
-  await pass();
+  await advance();
   assert.deepEqual(told(changes), ["created /app/b/d", "deleted /app/a"]);
   const { path, data, czxid, version, ephemeralOwner } = cache.get("/app/b/d") ?? assert.fail();
   assert.deepEqual([path, data, czxid, version, ephemeralOwner], ["/app/b/d", "4", stat.czxid, 0, 0n]);
   assert.equal(cache.has("/app/a"), false);
   await cache.close();
-  await pass();
+  await advance();
   assert.deepEqual(server.leaks().watches, []);
 });
 
@@ -41,7 +41,7 @@ cacheTest("each node is read once, and only nodes with children are listed", asy
   await cache.close();
 });
 
-cacheTest("a transaction becomes visible atomically", async ({ zk, connect, pass }) => {
+cacheTest("a transaction becomes visible atomically", async ({ zk, connect, advance }) => {
   await zk.multi().create("/t").create("/t/a", "1").create("/t/b", "1").commit();
   const cache = new TreeCache(await connect(), "/t", { codec: text });
   await cache.ready();
@@ -49,7 +49,7 @@ cacheTest("a transaction becomes visible atomically", async ({ zk, connect, pass
   cache.onChange(() => seen.push(`${cache.get("/t/a")?.data} ${cache.get("/t/b")?.data} ${cache.children("/t")}`));
   for (const value of ["2", "3"]) await zk.multi().setData("/t/a", value).setData("/t/b", value).commit();
   await zk.multi().delete("/t/a").create("/t/c").commit();
-  await pass();
+  await advance();
   assert.equal(seen.at(-1), "undefined 3 b,c");
   for (const view of seen) assert.match(view, /^(2 2 a,b|3 3 a,b|undefined 3 b,c)$/);
   await cache.close();
@@ -57,7 +57,7 @@ cacheTest("a transaction becomes visible atomically", async ({ zk, connect, pass
 
 cacheTest(
   "a node re-created during a disconnection is reported as deleted and created, even with the same version",
-  async ({ server, zk, connect, pass }) => {
+  async ({ server, zk, connect, advance }) => {
     await server.seed({ app: { again: "old", gone: "", kept: "", set: "1" } });
     const follower = await connect();
     const cache = new TreeCache(follower, "/app", { codec: text });
@@ -70,7 +70,7 @@ cacheTest(
     await zk.delete("/app/gone");
     await zk.setData("/app/set", "2");
     assert.equal(cache.isCurrent, false);
-    await pass(3000);
+    await advance(3000);
     assert.deepEqual(told(changes).sort(), [
       "created /app/again ?",
       "dataChanged /app/set ?",
@@ -82,54 +82,57 @@ cacheTest(
   },
 );
 
-cacheTest("staleMs bounds the age of the view", async ({ server, zk, connect, pass }) => {
+cacheTest("staleMs bounds the age of the view", async ({ server, zk, connect, advance }) => {
   const cache = new NodeCache(await connect(), "/n", { codec: text });
   await cache.ready();
-  await pass(60_000);
+  await advance(60_000);
   assert.equal(cache.isCurrent, true);
   assert.ok(cache.staleMs < 10_000 / 2, `${cache.staleMs} ms with a connection`);
   server.pause();
-  await pass(6000);
+  await advance(6000);
   assert.ok(cache.staleMs >= 6000, `${cache.staleMs} ms without one`);
   server.resume();
   await zk.create("/n", "1");
-  await pass(1000);
+  await advance(1000);
   assert.deepEqual([cache.value, cache.isCurrent], ["1", true]);
   assert.ok(cache.staleMs < 10_000 / 2, `${cache.staleMs} ms afterwards`);
   await cache.close();
 });
 
-cacheTest("a cache continues in a renewed session, and fails if the session is not renewed", async ({ server, zk, connect, pass }) => {
-  const renewing = await connect({ renewSession: true });
-  const cache = new NodeCache(renewing, "/n", { codec: text });
-  await cache.ready();
-  assert.equal(cache.value, undefined);
-  await server.expireSession(renewing);
-  await zk.create("/n", "1");
-  await pass(5000);
-  assert.equal(cache.value, "1");
-  await zk.setData("/n", "2");
-  await pass();
-  assert.equal(cache.value, "2");
-  const last = new NodeCache(await connect(), "/n", { codec: text });
-  await last.ready();
-  await cache.close();
-  await renewing.close();
-  const other = await connect();
-  const ending = new NodeCache(other, "/n", { codec: text });
-  await ending.ready();
-  const loop = (async () => {
-    for await (const value of ending) assert.equal(value, "2");
-  })();
-  loop.catch(() => undefined);
-  await server.expireSession(other);
-  await assert.rejects(server.advanceUntil(loop), SessionExpiredError);
-  await assert.rejects(ending.ended, SessionExpiredError);
-  assert.equal(ending.isCurrent, false);
-  await last.close();
-});
+cacheTest(
+  "a cache continues in a renewed session, and fails if the session is not renewed",
+  async ({ server, zk, connect, advance }) => {
+    const renewing = await connect({ renewSession: true });
+    const cache = new NodeCache(renewing, "/n", { codec: text });
+    await cache.ready();
+    assert.equal(cache.value, undefined);
+    await server.expireSession(renewing);
+    await zk.create("/n", "1");
+    await advance(5000);
+    assert.equal(cache.value, "1");
+    await zk.setData("/n", "2");
+    await advance();
+    assert.equal(cache.value, "2");
+    const last = new NodeCache(await connect(), "/n", { codec: text });
+    await last.ready();
+    await cache.close();
+    await renewing.close();
+    const other = await connect();
+    const ending = new NodeCache(other, "/n", { codec: text });
+    await ending.ready();
+    const loop = (async () => {
+      for await (const value of ending) assert.equal(value, "2");
+    })();
+    loop.catch(() => undefined);
+    await server.expireSession(other);
+    await assert.rejects(server.advanceUntil(loop), SessionExpiredError);
+    await assert.rejects(ending.ended, SessionExpiredError);
+    assert.equal(ending.isCurrent, false);
+    await last.close();
+  },
+);
 
-cacheTest("React, signals and loops get the same value until it changes", async ({ zk, connect, pass }) => {
+cacheTest("React, signals and loops get the same value until it changes", async ({ zk, connect, advance }) => {
   await zk.create("/s", "{}", { mode: CreateMode.PERSISTENT });
   await zk.create("/s/a", '{"port":1}');
   const cache = new TreeCache(await connect(), "/s", { codec: json<{ port: number }>() });
@@ -143,52 +146,55 @@ cacheTest("React, signals and loops get the same value until it changes", async 
   const firstNodes = nodes.getSnapshot();
   assert.deepEqual([first, calls], [{ port: 1 }, 1]);
   await zk.setData("/s", '{"x":1}');
-  await pass();
+  await advance();
   assert.deepEqual([selection.getSnapshot() === first, nodes.getSnapshot() === firstNodes, calls], [true, true, 1]);
   const seen: unknown[] = [];
   const controller = new AbortController();
   const loop = (async () => {
     for await (const value of selection.values({ signal: controller.signal })) seen.push(value?.port);
   })();
-  await pass();
+  await advance();
   await zk.setData("/s/a", '{"port":2}');
-  await pass();
+  await advance();
   assert.deepEqual([seen, calls], [[1, 2], 2]);
   stop();
   controller.abort();
   await loop;
   await zk.delete("/s/a");
-  await pass();
+  await advance();
   assert.deepEqual([seen, calls, selection.getSnapshot()], [[1, 2], 2, undefined]);
   await cache.close();
 });
 
-cacheTest("unreadable and invalid nodes are listed in problems and do not affect other nodes", async ({ zk, connect, pass }) => {
-  await zk.create("/p");
-  await zk.create("/p/good", "1");
-  await zk.create("/p/bad", "{");
-  await zk.create("/p/secret", "1", { acl: [acl("digest", "somebody:else", "r")] });
-  const cache = new ChildrenCache(await connect(), "/p", { codec: json<number>() });
-  await cache.ready();
-  assert.deepEqual(cache.names, ["bad", "good", "secret"]);
-  assert.deepEqual([...cache.entries], [["good", 1]]);
-  assert.deepEqual([...cache.problems.keys()].sort(), ["/p/bad", "/p/secret"]);
-  assert.ok(cache.problems.get("/p/bad") instanceof CodecError);
-  assert.ok(cache.problems.get("/p/secret") instanceof NoAuthError);
-  const secret = new NodeCache(await connect(), "/p/secret");
-  await secret.ready();
-  assert.deepEqual([secret.value, [...secret.problems.keys()]], [undefined, ["/p/secret"]]);
-  await secret.close();
-  await zk.setData("/p/bad", "2");
-  await zk.create("/p/good/below", "not of interest");
-  await pass();
-  assert.deepEqual(
-    [...cache.entries],
-    [
-      ["bad", 2],
-      ["good", 1],
-    ],
-  );
-  assert.deepEqual([...cache.problems.keys()], ["/p/secret"]);
-  await cache.close();
-});
+cacheTest(
+  "unreadable and invalid nodes are listed in problems and do not affect other nodes",
+  async ({ zk, connect, advance }) => {
+    await zk.create("/p");
+    await zk.create("/p/good", "1");
+    await zk.create("/p/bad", "{");
+    await zk.create("/p/secret", "1", { acl: [acl("digest", "other:user", "r")] });
+    const cache = new ChildrenCache(await connect(), "/p", { codec: json<number>() });
+    await cache.ready();
+    assert.deepEqual(cache.names, ["bad", "good", "secret"]);
+    assert.deepEqual([...cache.entries], [["good", 1]]);
+    assert.deepEqual([...cache.problems.keys()].sort(), ["/p/bad", "/p/secret"]);
+    assert.ok(cache.problems.get("/p/bad") instanceof CodecError);
+    assert.ok(cache.problems.get("/p/secret") instanceof NoAuthError);
+    const secret = new NodeCache(await connect(), "/p/secret");
+    await secret.ready();
+    assert.deepEqual([secret.value, [...secret.problems.keys()]], [undefined, ["/p/secret"]]);
+    await secret.close();
+    await zk.setData("/p/bad", "2");
+    await zk.create("/p/good/below", "not of interest");
+    await advance();
+    assert.deepEqual(
+      [...cache.entries],
+      [
+        ["bad", 2],
+        ["good", 1],
+      ],
+    );
+    assert.deepEqual([...cache.problems.keys()], ["/p/secret"]);
+    await cache.close();
+  },
+);

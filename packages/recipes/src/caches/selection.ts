@@ -96,6 +96,7 @@ export class Selection<S> implements AsyncIterable<S> {
     }
   }
 
+  /** Calls `values`, for use with `for await`. */
   [Symbol.asyncIterator](): AsyncGenerator<S, void, undefined> {
     return this.values();
   }

@@ -91,8 +91,8 @@ export class Timeline<T> {
     const steps = this.#byPath.get(path) ?? [];
     const exact = steps.findLast(({ zxid }) => zxid !== null && zxid === reading?.stat.mzxid);
     const before = steps.findLast(({ place }) => place < asked);
-    const isToldLater = reading === null && steps.some(({ type, place }) => type === "deleted" && place >= asked);
-    const step = exact ?? (isToldLater ? undefined : before);
+    const isDeletedLater = reading === null && steps.some(({ type, place }) => type === "deleted" && place >= asked);
+    const step = exact ?? (isDeletedLater ? undefined : before);
     if (step !== undefined) step.reading = reading;
   }
 

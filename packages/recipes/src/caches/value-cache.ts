@@ -1,3 +1,6 @@
+import { Cache } from "./cache.ts";
+import type { Selection } from "./selection.ts";
+
 /**
  * The base class of caches that expose a single observable value, with the same interface as {@link CacheSelection}.
  *
@@ -5,9 +8,6 @@
  * const mode: ValueCache<string, string | undefined> = new NodeCache(zk, "/mode", { codec: text });
  * for await (const value of mode) console.log(value);
  */
-import { Cache } from "./cache.ts";
-import type { Selection } from "./selection.ts";
-
 export abstract class ValueCache<T, Value> extends Cache<T> implements AsyncIterable<Value> {
   /** Computes the value from the current view. */
   protected abstract choose(): Value;
@@ -23,6 +23,7 @@ export abstract class ValueCache<T, Value> extends Cache<T> implements AsyncIter
     return this.#value.values(options);
   }
 
+  /** Calls `values`, for use with `for await`. */
   [Symbol.asyncIterator](): AsyncGenerator<Value, void, undefined> {
     return this.values();
   }

@@ -20,26 +20,26 @@ const limits: StandardSchema<unknown, Limits> = {
 };
 const options = { codec: schema(limits), initial: { connections: 1 }, unit: "host-1" };
 
-recipeTest("a configuration always has a valid value", async ({ zk, connect, pass }) => {
+recipeTest("a configuration always has a valid value", async ({ zk, connect, advance }) => {
   const mine = new Configuration(await connect(), "/config/limits", options);
   assert.deepEqual(mine.value, { connections: 1 });
   await mine.ready();
   await new Configuration(zk, "/config/limits", options).set({ connections: 2 });
-  await pass();
+  await advance();
   assert.deepEqual(mine.value, { connections: 2 });
   await zk.setData("/config/limits", '{"connections":"many"}');
-  await pass();
+  await advance();
   assert.deepEqual(mine.value, { connections: 2 });
   const problem = mine.problems.get("/config/limits");
   assert.ok(problem instanceof CodecError && /connections: must be a whole number/.test(problem.message), `${problem}`);
   await assert.rejects(mine.set({ connections: 1.5 }), CodecError);
   await mine.set({ connections: 3 });
-  await pass();
+  await advance();
   assert.deepEqual([mine.value, mine.problems.size], [{ connections: 3 }, 0]);
   await mine.close();
 });
 
-recipeTest("a rollout grows monotonically, and set() completes it atomically", async ({ zk, connect, pass }) => {
+recipeTest("a rollout grows monotonically, and set() completes it atomically", async ({ zk, connect, advance }) => {
   const mine = await new Configuration(await connect(), "/limits", options).ready();
   const admin = new Configuration(zk, "/limits", options);
   const users = Array.from({ length: 1000 }, (_, at) => `user-${at}`);
@@ -47,7 +47,7 @@ recipeTest("a rollout grows monotonically, and set() completes it atomically", a
   let before = new Set<string>();
   for (const percent of [10, 50]) {
     await admin.rollOut({ connections: 9 }, { percent });
-    await pass();
+    await advance();
     const now = having();
     assert.ok(Math.abs(now.size - percent * 10) < 50, `${now.size} of 1000 have it at ${percent} %`);
     for (const user of before) assert.ok(now.has(user), `${user} lost the new value`);
@@ -57,21 +57,21 @@ recipeTest("a rollout grows monotonically, and set() completes it atomically", a
   const fallen: number[] = [];
   mine.onChange(() => fallen.push(having().size));
   await admin.set({ connections: 9 });
-  await pass();
+  await advance();
   assert.deepEqual([fallen, mine.rollout], [[1000], null]);
   await assert.rejects(admin.rollOut({ connections: 1 }, { percent: 101 }), RangeError);
   await zk.create("/limits/rollout", "5");
-  await pass();
+  await advance();
   assert.deepEqual([having().size, [...mine.problems.keys()]], [1000, ["/limits/rollout"]]);
   await mine.close();
 });
 
-recipeTest("feature flags", async ({ zk, connect, pass }) => {
+recipeTest("feature flags", async ({ zk, connect, advance }) => {
   const flags = new FeatureFlags(await connect(), "/flags", { checkout: false, dark: true });
   assert.deepEqual([flags.isOn("checkout", "a"), flags.isOn("dark")], [false, true]);
   await flags.ready();
   await flags.set("checkout", { percent: 50, on: ["a"], off: ["b"] });
-  await pass();
+  await advance();
   assert.deepEqual(
     [flags.isOn("checkout", "a"), flags.isOn("checkout", "b"), flags.isOn("checkout")],
     [true, false, false],
@@ -79,13 +79,13 @@ recipeTest("feature flags", async ({ zk, connect, pass }) => {
   const on = Array.from({ length: 1000 }, (_, at) => flags.isOn("checkout", `user-${at}`)).filter(Boolean).length;
   assert.ok(Math.abs(on - 500) < 50, `${on}`);
   await zk.setData("/flags/checkout", '{"percent":"all"}');
-  await pass();
+  await advance();
   assert.deepEqual([flags.isOn("checkout", "a"), [...flags.problems.keys()]], [true, ["/flags/checkout"]]);
   await assert.rejects(flags.set("dark", { percent: 200 }), CodecError);
   // @ts-expect-error A misspelt name does not compile.
   assert.throws(() => flags.isOn("chekcout"), /the known flags are checkout, dark/);
   await flags.set("dark", false);
-  await pass();
+  await advance();
   assert.equal(flags.isOn("dark"), false);
   await flags.close();
 });

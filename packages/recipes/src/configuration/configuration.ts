@@ -137,7 +137,10 @@ function partCodec<T>(main: string, codec: DataCodec<T>): DataCodec<Rollout<T>> 
       const end = data?.indexOf(" ") ?? -1;
       const percent = Number(data?.subarray(0, end).toString("latin1") || Number.NaN);
       if (end === -1 || !(percent >= 0 && percent <= 100)) {
-        throw new CodecError(path, 'invalid rollout: expected a percentage, a space and the value, such as "10 <value>"');
+        throw new CodecError(
+          path,
+          'invalid rollout: expected a percentage, a space and the value, such as "10 <value>"',
+        );
       }
       return { value: await codec.decode(data?.subarray(end + 1) ?? null, path), percent };
     },

@@ -1,4 +1,3 @@
-
 import { childPath, type DataCodec, json, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { ChildrenCache } from "../caches/index.ts";
 import { isAmong } from "../core/hash.ts";

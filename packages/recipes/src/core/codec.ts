@@ -1,5 +1,6 @@
 /** Helpers for encoding values as node data. */
 import { CodecError, type Data, type DataCodec } from "@vivarium/client";
+import { errorMessage } from "@vivarium/client/internal";
 
 /**
  * Encodes a value for the node at `path`.
@@ -9,7 +10,7 @@ export function encodeFor<T>(path: string, codec: Pick<DataCodec<T>, "encode">, 
   try {
     return codec.encode(value);
   } catch (cause) {
-    throw new CodecError(path, cause instanceof Error ? cause.message : String(cause), { cause });
+    throw new CodecError(path, errorMessage(cause), { cause });
   }
 }
 

@@ -23,13 +23,13 @@ export interface Entry<Kind extends string> {
 
 /** Combines a wait queue with the user's options. Locks, semaphores and elections are built on it. */
 export class Contest<Kind extends string> {
-  readonly line: Line<Kind>;
+  readonly queue: Line<Kind>;
   readonly #options: ContestOptions;
 
   /** @throws TypeError if the recipe does not support the format */
   constructor(zk: ZooKeeper, path: string, names: RecipeNames<Kind>, options: ContestOptions & { note?: string }) {
     const { format, acl, note } = options;
-    this.line = new Line(zk, path, { names: new NodeNames(names, format), acl, note });
+    this.queue = new Line(zk, path, { names: new NodeNames(names, format), acl, note });
     this.#options = options;
   }
 
@@ -44,17 +44,17 @@ export class Contest<Kind extends string> {
    */
   enter({ kind, rule }: Entry<Kind>, { signal, timeoutMs }: WaitOptions, waits = true): Promise<Handle | null> {
     const { stopAt } = this.#options;
-    return takeTurn(this.line, { kind, rule, data: this.holder, stopAt, signal, timeoutMs, waits });
+    return takeTurn(this.queue, { kind, rule, data: this.holder, stopAt, signal, timeoutMs, waits });
   }
 
   /** Returns all holders and waiters in queue order. */
   contenders(): Promise<Contender<Kind>[]> {
-    return contendersOf(this.line);
+    return contendersOf(this.queue);
   }
 
   /** Asks the first contender to release. Returns false if the queue is empty. */
   async askFirst(): Promise<boolean> {
     const [first] = await this.contenders();
-    return first !== undefined && askToRelease(this.line.zk, first.path);
+    return first !== undefined && askToRelease(this.queue.zk, first.path);
   }
 }

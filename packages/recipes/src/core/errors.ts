@@ -4,13 +4,24 @@
  */
 import { NoAuthError } from "@vivarium/client";
 
-/** The base class of all recipe errors. */
+/**
+ * The base class of all recipe errors.
+ *
+ * @example
+ * try {
+ *   await new Mutex(zk, "/locks/report").run(() => console.log("acquired"));
+ * } catch (error) {
+ *   if (!(error instanceof RecipeError)) throw error;
+ *   console.error(error.name, error.path);
+ * }
+ */
 export class RecipeError extends Error {
   /** The name of the error's class. */
   override readonly name: string;
   /** The path of the node that the error concerns. */
   readonly path: string;
 
+  /** Creates an error about the node at `path`. */
   constructor(path: string, message: string, options?: ErrorOptions) {
     super(message, options);
     this.name = new.target.name;
@@ -39,19 +50,41 @@ export function isStuck(error: unknown): boolean {
   return error instanceof NoAuthError && error.op === "delete";
 }
 
-/** The lock, lease or leadership is no longer held. A guarded write that fails with this error was not applied. */
+/**
+ * The lock, lease or leadership is no longer held. A guarded write that fails with this error was not applied.
+ *
+ * @example
+ * try {
+ *   await new Mutex(zk, "/locks/report").run((lock) => lock.guard((tx) => tx.delete("/report")));
+ * } catch (error) {
+ *   if (!(error instanceof NotHeldError)) throw error;
+ *   console.warn("lost the lock:", error.reason);
+ * }
+ */
 export class NotHeldError extends RecipeError {
   /** Why it is no longer held. */
   readonly reason: LossReason;
 
+  /** Creates the error for the formerly held node at `path`. */
   constructor(path: string, reason: LossReason) {
     super(path, `${path} is no longer held: ${LOSSES[reason]}`);
     this.reason = reason;
   }
 }
 
-/** A waiter's node was deleted while its session was still alive. */
+/**
+ * A waiter's node was deleted while its session was still alive.
+ *
+ * @example
+ * try {
+ *   await new Mutex(zk, "/locks/report").run(() => console.log("acquired"));
+ * } catch (error) {
+ *   if (!(error instanceof EvictedError)) throw error;
+ *   console.warn("removed from the wait queue:", error.path);
+ * }
+ */
 export class EvictedError extends RecipeError {
+  /** Creates the error for the deleted node at `path`. */
   constructor(path: string) {
     super(path, `${path} was deleted while waiting; retry unless the deletion was meant to cancel the wait`);
   }
@@ -60,8 +93,17 @@ export class EvictedError extends RecipeError {
 /**
  * The recipe's path contains a sequential node of another format or recipe, whose owner would not follow the same
  * order.
+ *
+ * @example
+ * try {
+ *   await new Mutex(zk, "/locks/report").run(() => console.log("acquired"));
+ * } catch (error) {
+ *   if (!(error instanceof ForeignNodeError)) throw error;
+ *   console.error("unexpected node:", error.path);
+ * }
  */
 export class ForeignNodeError extends RecipeError {
+  /** Creates the error for the node at `path`, which does not match `format`. */
   constructor(path: string, format: string) {
     const remedy = "use one format and one recipe per path, or delete the node if it is unused";
     super(path, `${path} is a sequential node that does not match the "${format}" format: ${remedy}`);

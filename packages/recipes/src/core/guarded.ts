@@ -12,10 +12,10 @@ export async function guarded<Results extends readonly unknown[]>(
   build: Build<Results>,
   options?: CallOptions,
 ): Promise<Results> {
-  const front = zk.multi();
-  for (const path of held) front.check(path);
+  const prefix = zk.multi();
+  for (const path of held) prefix.check(path);
   try {
-    return await commitBehind(front, build, options);
+    return await commitBehind(prefix, build, options);
   } catch (error) {
     const index = error instanceof NoNodeError ? error.index : undefined;
     const lost = index !== undefined && index < 0 ? held.at(index) : undefined;

@@ -22,13 +22,13 @@ const MARGIN = 0.1;
 interface News {
   readonly lost: AbortController;
   /** Aborted when another client requests revocation. */
-  readonly wanted: AbortController;
+  readonly revocation: AbortController;
 }
 
 /** The state of one held node, shared by one or more handles. */
 class Holding {
-  readonly line: Line;
-  readonly place: Place;
+  readonly queue: Line;
+  readonly ownNode: Place;
   handles = 0;
   /** Set once the node is lost. */
   lost: NotHeldError | undefined;
@@ -39,12 +39,12 @@ class Holding {
   #isOver = false;
   #news: News | undefined;
 
-  constructor(line: Line, place: Place, options: HandleOptions) {
-    this.#sinceMs = line.zk.ports.clock.monotonicMs();
-    this.line = line;
-    this.place = place;
+  constructor(queue: Line, ownNode: Place, options: HandleOptions) {
+    this.#sinceMs = queue.zk.ports.clock.monotonicMs();
+    this.queue = queue;
+    this.ownNode = ownNode;
     this.options = options;
-    this.#stopListening = line.zk.onSessionEvent((event) => this.#onSession(event));
+    this.#stopListening = queue.zk.onSessionEvent((event) => this.#onSession(event));
   }
 
   /**
@@ -53,7 +53,7 @@ class Holding {
    */
   observe(): News {
     if (this.#news === undefined) {
-      this.#news = { lost: new AbortController(), wanted: new AbortController() };
+      this.#news = { lost: new AbortController(), revocation: new AbortController() };
       if (this.lost !== undefined) this.#news.lost.abort(this.lost);
       else if (!this.#isOver) this.#watch();
     }
@@ -65,15 +65,15 @@ class Holding {
    * pause.
    */
   get isCertain(): boolean {
-    const { zk } = this.line;
-    return isCertain(zk, this.place) && this.lost === undefined;
+    const { zk } = this.queue;
+    return isCertain(zk, this.ownNode) && this.lost === undefined;
   }
 
   #onSession(event: SessionEvent): void {
     switch (event.type) {
       case "suspended":
         if (this.options.stopAt === "suspicion") this.lose("suspended");
-        else this.#loseIn(event.remainingMs - MARGIN * this.line.zk.sessionTimeoutMs);
+        else this.#loseIn(event.remainingMs - MARGIN * this.queue.zk.sessionTimeoutMs);
         break;
       case "connected":
         this.#timer?.cancel();
@@ -94,7 +94,7 @@ class Holding {
   #loseIn(ms: number): void {
     this.#timer?.cancel();
     if (ms <= 0) this.lose("session");
-    else this.#timer = this.line.zk.ports.clock.setTimer(ms, () => this.lose("session"), { background: true });
+    else this.#timer = this.queue.zk.ports.clock.setTimer(ms, () => this.lose("session"), { background: true });
   }
 
   /** All reads share this listener, so that the client deduplicates their watches. */
@@ -103,10 +103,10 @@ class Holding {
   };
 
   #watch(): void {
-    const { zk } = this.line;
-    persist(() => zk.getData(this.place.path, { watch: this.#onNews, ...FOREVER })).then(
+    const { zk } = this.queue;
+    persist(() => zk.getData(this.ownNode.path, { watch: this.#onNews, ...FOREVER })).then(
       ({ data }) => {
-        if (asksToRelease(data)) this.#news?.wanted.abort();
+        if (asksToRelease(data)) this.#news?.revocation.abort();
       },
       (error) => {
         if (error instanceof NoNodeError && this.handles > 0) this.lose("deleted");
@@ -133,7 +133,7 @@ class Holding {
   }
 
   lose(reason: LossReason): void {
-    this.lost ??= new NotHeldError(this.place.path, reason);
+    this.lost ??= new NotHeldError(this.ownNode.path, reason);
     this.end("lost", this.lost);
     this.#news?.lost.abort(this.lost);
   }
@@ -144,8 +144,8 @@ class Holding {
     this.#isOver = true;
     this.#timer?.cancel();
     this.#stopListening();
-    const { line, place } = this;
-    traceTurn(event, { line, kind: place.kind, node: place.path, sinceMs: this.#sinceMs, error });
+    const { queue, ownNode } = this;
+    traceTurn(event, { queue, kind: ownNode.kind, node: ownNode.path, sinceMs: this.#sinceMs, error });
   }
 }
 
@@ -169,23 +169,23 @@ function isCertain({ state, session, sessionRemainingMs }: ZooKeeper, { sessionI
  * }
  */
 export class Handle implements AsyncDisposable {
-  readonly #holding: Holding;
+  readonly #node: Holding;
   #released: Promise<void> | undefined;
 
-  private constructor(holding: Holding) {
-    this.#holding = holding;
-    holding.handles++;
+  private constructor(node: Holding) {
+    this.#node = node;
+    node.handles++;
   }
 
   /** Creates a handle, or returns null if the node's session may no longer be the client's current one. @internal */
-  static take(line: Line, place: Place, options: HandleOptions): Handle | null {
-    if (line.zk.state !== "connected" || !isCertain(line.zk, place)) return null;
-    return new Handle(new Holding(line, place, options));
+  static take(queue: Line, ownNode: Place, options: HandleOptions): Handle | null {
+    if (queue.zk.state !== "connected" || !isCertain(queue.zk, ownNode)) return null;
+    return new Handle(new Holding(queue, ownNode, options));
   }
 
   /** The path of the held node. */
   get path(): string {
-    return this.#holding.place.path;
+    return this.#node.ownNode.path;
   }
 
   /**
@@ -193,25 +193,25 @@ export class Handle implements AsyncDisposable {
    * can reject writes whose token is lower than the highest it has seen.
    */
   get token(): number {
-    return this.#holding.place.token;
+    return this.#node.ownNode.token;
   }
 
   /** Aborted with a `NotHeldError` when the handle is lost. A normal release does not abort it. */
   get signal(): AbortSignal {
-    return this.#holding.observe().lost.signal;
+    return this.#node.observe().lost.signal;
   }
 
   /** Aborted when another client asks the holder to release. Revocation is cooperative: the handle stays valid. */
-  get wanted(): AbortSignal {
-    return this.#holding.observe().wanted.signal;
+  get revocationSignal(): AbortSignal {
+    return this.#node.observe().revocation.signal;
   }
 
   /**
    * False once the handle is lost or released. It checks the clock, so it is accurate even right after a process pause.
    */
   get isHeld(): boolean {
-    this.#holding.observe();
-    return this.#released === undefined && this.#holding.isCertain;
+    this.#node.observe();
+    return this.#released === undefined && this.#node.isCertain;
   }
 
   /**
@@ -220,7 +220,7 @@ export class Handle implements AsyncDisposable {
    */
   assertHeld(): void {
     if (this.#released !== undefined) throw new NotHeldError(this.path, "released");
-    if (this.#holding.lost !== undefined) throw this.#holding.lost;
+    if (this.#node.lost !== undefined) throw this.#node.lost;
   }
 
   /**
@@ -234,9 +234,9 @@ export class Handle implements AsyncDisposable {
     build: (tx: Transaction) => Transaction<Results>,
     options?: CallOptions,
   ): Promise<Results> {
-    const { line, place } = this.#holding;
+    const { queue, ownNode } = this.#node;
     this.assertHeld();
-    return guarded(line.zk, [place.path], build, options);
+    return guarded(queue.zk, [ownNode.path], build, options);
   }
 
   /**
@@ -245,7 +245,7 @@ export class Handle implements AsyncDisposable {
    */
   share(): Handle {
     this.assertHeld();
-    return new Handle(this.#holding);
+    return new Handle(this.#node);
   }
 
   /**
@@ -253,13 +253,13 @@ export class Handle implements AsyncDisposable {
    * @internal
    * @throws NotHeldError, or TypeError if other handles share the node
    */
-  async exchange(make: (place: Place) => Promise<Place>): Promise<Handle> {
-    const { line, place, options, handles } = this.#holding;
+  async exchange(make: (ownNode: Place) => Promise<Place>): Promise<Handle> {
+    const { queue, ownNode, options, handles } = this.#node;
     this.assertHeld();
-    if (handles > 1) throw new TypeError(`${handles} handles share ${place.path}; release all others first`);
-    const next = await this.#holding.endIn(async () => {
-      const taken = Handle.take(line, await make(place), options);
-      if (taken === null) throw new NotHeldError(place.path, "session");
+    if (handles > 1) throw new TypeError(`${handles} handles share ${ownNode.path}; release all others first`);
+    const next = await this.#node.endIn(async () => {
+      const taken = Handle.take(queue, await make(ownNode), options);
+      if (taken === null) throw new NotHeldError(ownNode.path, "session");
       return taken;
     });
     this.#released = Promise.resolve();
@@ -273,7 +273,7 @@ export class Handle implements AsyncDisposable {
    */
   async releaseIn(write: () => Promise<void>): Promise<void> {
     this.assertHeld();
-    await this.#holding.endIn(write);
+    await this.#node.endIn(write);
     this.#released = Promise.resolve();
   }
 
@@ -288,13 +288,14 @@ export class Handle implements AsyncDisposable {
   }
 
   async #release(): Promise<void> {
-    const { line, place } = this.#holding;
-    this.#holding.handles--;
-    if (this.#holding.handles > 0) return;
-    this.#holding.end();
-    await line.leave(place.path);
+    const { queue, ownNode } = this.#node;
+    this.#node.handles--;
+    if (this.#node.handles > 0) return;
+    this.#node.end();
+    await queue.leave(ownNode.path);
   }
 
+  /** Calls `release`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
   }

@@ -10,13 +10,13 @@ export type Build<Results extends readonly unknown[]> = (tx: Transaction) => Tra
  *   negative indexes (-1 is the last).
  */
 export async function commitBehind<Results extends readonly unknown[]>(
-  front: Transaction<readonly unknown[]>,
+  prefix: Transaction<readonly unknown[]>,
   build: Build<Results>,
   options?: CallOptions,
 ): Promise<Results> {
-  const hidden = front.size;
-  const built = build(front as Transaction);
-  if ((built as unknown) !== front) {
+  const hidden = prefix.size;
+  const built = build(prefix as Transaction);
+  if ((built as unknown) !== prefix) {
     throw new TypeError("the callback must add its writes to the transaction it receives, and return that transaction");
   }
   try {

@@ -25,12 +25,12 @@ export interface Contender<Kind extends string = string> {
 export const DEFAULT_HOLDER = `${hostname()}/${process.pid}`;
 
 /** Returns all contenders in queue order, omitting those that leave while they are being read. */
-export async function contendersOf<Kind extends string>(line: Line<Kind>): Promise<Contender<Kind>[]> {
-  const members = (await line.members()).sort(distance);
+export async function contendersOf<Kind extends string>(queue: Line<Kind>): Promise<Contender<Kind>[]> {
+  const members = (await queue.members()).sort(distance);
   const found = await Promise.all(
     members.map(async (member) => {
-      const node = await persistIfThere(() => line.zk.getData(line.pathOf(member), FOREVER));
-      return node === null ? [] : [contenderAt(line, member, node)];
+      const node = await persistIfThere(() => queue.zk.getData(queue.pathOf(member), FOREVER));
+      return node === null ? [] : [contenderAt(queue, member, node)];
     }),
   );
   return found.flat();
@@ -38,12 +38,12 @@ export async function contendersOf<Kind extends string>(line: Line<Kind>): Promi
 
 /** Builds a contender from a queue member and its node. */
 export function contenderAt<Kind extends string>(
-  line: Line<Kind>,
+  queue: Line<Kind>,
   member: Member<Kind>,
   { data, stat }: GetDataResult,
 ): Contender<Kind> {
   return {
-    path: line.pathOf(member),
+    path: queue.pathOf(member),
     kind: member.kind,
     holder: data?.toString("utf8") ?? "",
     sessionId: stat.ephemeralOwner,

@@ -10,6 +10,7 @@ import { FOREVER, persist } from "@vivarium/client/internal";
 import { type Build, commitBehind } from "./hidden-front.ts";
 import { perClient } from "./per-client.ts";
 
+/** The parent of all journal markers. */
 export const JOURNAL_PATH = "/vivarium/journal";
 
 interface Mark {
@@ -46,27 +47,27 @@ class Journal {
    */
   async commit<Results extends readonly unknown[]>(build: Build<Results>): Promise<Results | null> {
     for (;;) {
-      const mark = this.#free.pop() ?? (await this.#makeMark());
-      const outcome = await this.#commitWith(mark, build);
-      if (outcome !== "markGone" && mark.version < MAX_VERSION) this.#free.push(mark);
-      if (outcome === "made") return null;
+      const marker = this.#free.pop() ?? (await this.#makeMark());
+      const outcome = await this.#commitWith(marker, build);
+      if (outcome !== "markGone" && marker.version < MAX_VERSION) this.#free.push(marker);
+      if (outcome === "applied") return null;
       if (outcome instanceof Error) throw outcome;
       if (typeof outcome !== "string") return outcome;
     }
   }
 
   async #commitWith<Results extends readonly unknown[]>(
-    mark: Mark,
+    marker: Mark,
     build: Build<Results>,
-  ): Promise<Results | "made" | "notMade" | "markGone" | Error> {
-    const front = this.#zk.multi().setData(mark.path, null, { version: mark.version });
+  ): Promise<Results | "applied" | "notApplied" | "markGone" | Error> {
+    const prefix = this.#zk.multi().setData(marker.path, null, { version: marker.version });
     try {
-      const results = await commitBehind(front, build, FOREVER);
-      mark.version++;
+      const results = await commitBehind(prefix, build, FOREVER);
+      marker.version++;
       return results;
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
-      if (error.mayHaveHappened) return this.#findOut(mark, error);
+      if (error.mayHaveHappened) return this.#determineOutcome(marker, error);
       if (error.index === undefined) throw error;
       // A negative index means that the marker belonged to an earlier session.
       return error.index < 0 ? "markGone" : error;
@@ -77,22 +78,22 @@ class Journal {
    * Determines whether a transaction was applied. After the sync it can no longer be in flight, unless the session was
    * replaced.
    */
-  async #findOut(mark: Mark, error: RequestError): Promise<"made" | "notMade"> {
+  async #determineOutcome(marker: Mark, error: RequestError): Promise<"applied" | "notApplied"> {
     const zk = this.#zk;
-    const [, stat] = await persist(() => Promise.all([zk.sync(mark.path, FOREVER), zk.exists(mark.path, FOREVER)]));
+    const [, stat] = await persist(() => Promise.all([zk.sync(marker.path, FOREVER), zk.exists(marker.path, FOREVER)]));
     if (stat === null) throw error;
-    if (stat.version !== mark.version) {
-      mark.version = stat.version;
-      return "made";
+    if (stat.version !== marker.version) {
+      marker.version = stat.version;
+      return "applied";
     }
-    if (mark.sessionId === zk.session.id) return "notMade";
+    if (marker.sessionId === zk.session.id) return "notApplied";
     // The abandoned session is still alive on the servers. Deleting its marker ensures that the transaction can never
     // be applied.
     try {
-      await zk.delete(mark.path, { version: mark.version, ...FOREVER });
-      return "notMade";
+      await zk.delete(marker.path, { version: marker.version, ...FOREVER });
+      return "notApplied";
     } catch (refusal) {
-      if (refusal instanceof BadVersionError) return "made";
+      if (refusal instanceof BadVersionError) return "applied";
       throw error;
     }
   }

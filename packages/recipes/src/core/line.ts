@@ -22,7 +22,7 @@ export interface Place<Kind extends string = string> extends Member<Kind> {
 }
 
 export interface Joined<Kind extends string> {
-  readonly place: Place<Kind>;
+  readonly ownNode: Place<Kind>;
   /** The children right after joining, or null if they are not known. */
   readonly children: readonly string[] | null;
 }
@@ -80,7 +80,7 @@ export class Line<Kind extends string = string> {
       ]);
       if (created.status === "fulfilled") {
         const children = listed.status === "fulfilled" ? listed.value.children : null;
-        return { place: this.#placeOf(created.value, kind), children };
+        return { ownNode: this.#placeOf(created.value, kind), children };
       }
       const error = created.reason;
       if (error instanceof NoNodeError && parentsMade < MAX_PARENTS_MADE) {
@@ -88,7 +88,7 @@ export class Line<Kind extends string = string> {
         parentsMade++;
       } else if (error instanceof ConnectionLossError) {
         const found = await this.#find(marker);
-        if (found !== undefined) return { place: this.#placeOf(found, kind), children: null };
+        if (found !== undefined) return { ownNode: this.#placeOf(found, kind), children: null };
       } else if (!isReplaced(this.zk, error)) throw error;
     }
   }

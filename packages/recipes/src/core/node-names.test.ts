@@ -62,9 +62,9 @@ test("names of other kinds and formats are distinguished", () => {
 
 test("the order is preserved when sequence numbers overflow", () => {
   const at = (sequence: number) => ({ name: "", kind: "", sequence });
-  const line = [-2147483647, 2147483646, -2147483648, 2147483647].map(at).sort(distance);
+  const queue = [-2147483647, 2147483646, -2147483648, 2147483647].map(at).sort(distance);
   assert.deepEqual(
-    line.map(({ sequence }) => sequence),
+    queue.map(({ sequence }) => sequence),
     [2147483646, 2147483647, -2147483648, -2147483647],
   );
 });

@@ -1,10 +1,10 @@
+import type { ZooKeeper } from "@vivarium/client";
+import { FOREVER, persistIfThere } from "@vivarium/client/internal";
+
 /**
  * The data written to a holder's node to ask for a release, as in Curator's `Revoker`. Revocation is cooperative. To
  * force a release, delete the node, which makes the holder's guarded writes fail.
  */
-import type { ZooKeeper } from "@vivarium/client";
-import { FOREVER, persistIfThere } from "@vivarium/client/internal";
-
 const WORD = "__REVOKE__";
 
 /** Asks the holder of a node to release it. Returns false if the node no longer exists. */

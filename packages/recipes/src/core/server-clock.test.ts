@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { recipeTest } from "../testing/recipe-test.ts";
 import { serverClockOf } from "./server-clock.ts";
 
-recipeTest("the server clock is accurate even if it is first read while disconnected", async (stage) => {
-  const { server, zk, pass } = stage;
-  const client = await stage.connect({ renewSession: true });
+recipeTest("the server clock is accurate even if it is first read while disconnected", async (context) => {
+  const { server, zk, advance } = context;
+  const client = await context.connect({ renewSession: true });
   await zk.ensurePath("/vivarium/clock");
   server.disconnect(client);
   server.pause();
   const asked = serverClockOf(client).nowMs();
-  await pass(3000);
+  await advance(3000);
   server.resume();
   const nowMs = await server.advanceUntil(asked);
   const { mtime } = await zk.setData("/vivarium/clock", null);
@@ -18,11 +18,11 @@ recipeTest("the server clock is accurate even if it is first read while disconne
 
 recipeTest(
   "reading the server clock is retried in the new session after an expiry",
-  async ({ server, connect, pass }) => {
+  async ({ server, connect, advance }) => {
     const client = await connect({ renewSession: true });
     server.dropNextRequest("setData");
     const asked = serverClockOf(client).nowMs();
-    await pass();
+    await advance();
     await server.expireSession(client);
     assert.ok((await server.advanceUntil(asked)) > 0);
   },

@@ -18,13 +18,13 @@ export class Shared<T> {
     this.#work = work;
   }
 
-  async get(patience: Patience): Promise<T> {
-    patience.check();
+  async get(deadline: Patience): Promise<T> {
+    deadline.check();
     this.#underWay ??= this.#begin();
     const mine = this.#underWay;
     mine.wanted++;
     try {
-      return await patience.wait(mine.result);
+      return await deadline.wait(mine.result);
     } finally {
       mine.wanted--;
       // Later callers need a fresh result.

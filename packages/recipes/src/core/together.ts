@@ -32,8 +32,8 @@ export class Together<Ask, Result> {
    * Queues a request. If the deadline passes before its batch starts, nothing is written. After that, the write
    * continues.
    */
-  async add(ask: Ask, patience: Patience): Promise<Result> {
-    patience.check();
+  async add(ask: Ask, deadline: Patience): Promise<Result> {
+    deadline.check();
     let own: Waiting<Ask, Result> | undefined;
     const written = new Promise<Result>((resolve, reject) => {
       own = { ask, resolve, reject };
@@ -41,7 +41,7 @@ export class Together<Ask, Result> {
     });
     void this.#writeAll();
     try {
-      return await patience.wait(written);
+      return await deadline.wait(written);
     } catch (error) {
       this.#waiting = this.#waiting.filter((each) => each !== own);
       throw error;

@@ -5,7 +5,7 @@ import type { Line } from "./line.ts";
  * The name of the `node:diagnostics_channel` that receives a {@link LockTrace} whenever this process acquires, fails to
  * acquire, releases or loses a lock, lease or leadership. Nothing is computed unless the channel has subscribers.
  */
-export const TURN_CHANNEL = "vivarium.recipes.turn";
+export const TURN_CHANNEL = "vivarium.recipes.lock";
 
 /** A message on the {@link LOCK_CHANNEL} diagnostics channel. */
 export interface TurnTrace {
@@ -26,15 +26,15 @@ export interface TurnTrace {
 const turns = channel(TURN_CHANNEL);
 
 export interface Traced {
-  readonly line: Line;
+  readonly queue: Line;
   readonly kind: string;
   readonly node?: string | undefined;
   readonly sinceMs: number;
   readonly error?: unknown;
 }
 
-export function traceTurn(event: TurnTrace["event"], { line, kind, node, sinceMs, error }: Traced): void {
+export function traceTurn(event: TurnTrace["event"], { queue, kind, node, sinceMs, error }: Traced): void {
   if (!turns.hasSubscribers) return;
-  const tookMs = line.zk.ports.clock.monotonicMs() - sinceMs;
-  turns.publish({ event, path: line.path, kind, node, tookMs, error } satisfies TurnTrace);
+  const tookMs = queue.zk.ports.clock.monotonicMs() - sinceMs;
+  turns.publish({ event, path: queue.path, kind, node, tookMs, error } satisfies TurnTrace);
 }

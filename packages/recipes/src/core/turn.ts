@@ -21,7 +21,7 @@ import { type Look, until } from "./until.ts";
 export type Rule<Kind extends string> = (
   members: readonly Member<Kind>[],
   own: Member<Kind>,
-) => Member<Kind> | "anybody" | null;
+) => Member<Kind> | "anyChange" | null;
 
 /** Returns a rule that waits for the nearest predecessor for which `blocks` is true. */
 export function behind<Kind extends string>(blocks: (ahead: Member<Kind>) => boolean): Rule<Kind> {
@@ -49,13 +49,13 @@ export interface TurnRequest<Kind extends string> extends WaitOptions, HandleOpt
  * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError
  */
 export async function takeTurn<Kind extends string>(
-  line: Line<Kind>,
+  queue: Line<Kind>,
   request: TurnRequest<Kind>,
 ): Promise<Handle | null> {
-  const traced = { line, kind: request.kind, sinceMs: line.zk.ports.clock.monotonicMs() };
+  const traced = { queue, kind: request.kind, sinceMs: queue.zk.ports.clock.monotonicMs() };
   try {
-    const wanted = { op: "acquire", path: line.path };
-    const handle = await patiently(line.zk, request, wanted, (patience) => waitForTurn(line, request, patience));
+    const operation = { op: "acquire", path: queue.path };
+    const handle = await patiently(queue.zk, request, operation, (deadline) => waitForTurn(queue, request, deadline));
     traceTurn(handle === null ? "gaveUp" : "acquired", { ...traced, node: handle?.path });
     return handle;
   } catch (error) {
@@ -65,70 +65,70 @@ export async function takeTurn<Kind extends string>(
 }
 
 async function waitForTurn<Kind extends string>(
-  line: Line<Kind>,
+  queue: Line<Kind>,
   request: TurnRequest<Kind>,
-  patience: Patience,
+  deadline: Patience,
 ): Promise<Handle | null> {
   for (;;) {
-    patience.check();
-    const joined = await joinWith(patience, line, request);
-    const outcome = await stayInLine(line, joined, request, patience);
+    deadline.check();
+    const joined = await joinWith(deadline, queue, request);
+    const outcome = await stayInLine(queue, joined, request, deadline);
     if (outcome !== "joinAgain") return outcome;
   }
 }
 
 /** Joins the queue. If the deadline passes first, the node is deleted in the background once it has been created. */
 export async function joinWith<Kind extends string>(
-  patience: Patience,
-  line: Line<Kind>,
+  deadline: Patience,
+  queue: Line<Kind>,
   { kind, data }: Pick<TurnRequest<Kind>, "kind" | "data">,
 ): Promise<Joined<Kind>> {
-  const joining = line.join(kind, data);
+  const joining = queue.join(kind, data);
   try {
-    return await patience.wait(joining);
+    return await deadline.wait(joining);
   } catch (error) {
-    joining.then(({ place }) => line.leave(place.path)).catch(() => undefined);
+    joining.then(({ ownNode }) => queue.leave(ownNode.path)).catch(() => undefined);
     throw error;
   }
 }
 
 async function stayInLine<Kind extends string>(
-  line: Line<Kind>,
-  { place, children }: Joined<Kind>,
+  queue: Line<Kind>,
+  { ownNode, children }: Joined<Kind>,
   request: TurnRequest<Kind>,
-  patience: Patience,
+  deadline: Patience,
 ): Promise<Handle | null | "joinAgain"> {
-  const { zk } = line;
-  const isOurs = (): boolean => place.sessionId === zk.session.id;
+  const { zk } = queue;
+  const isOurs = (): boolean => ownNode.sessionId === zk.session.id;
   let first = children;
-  const look = async (now: Look): Promise<Handle | null | "joinAgain" | undefined> => {
-    let members = first === null ? await line.members() : line.membersOf(first);
+  const look = async (reader: Look): Promise<Handle | null | "joinAgain" | undefined> => {
+    let members = first === null ? await queue.members() : queue.membersOf(first);
     first = null;
     for (let isWatched = false; ; ) {
-      patience.check();
+      deadline.check();
       // The node of an abandoned session may still exist on the servers, but it must not acquire.
       if (!isOurs()) return "joinAgain";
-      if (!members.some(({ name }) => name === place.name)) throw new EvictedError(place.path);
-      const awaited = request.rule(members, place);
+      if (!members.some(({ name }) => name === ownNode.name)) throw new EvictedError(ownNode.path);
+      const awaited = request.rule(members, ownNode);
       if (awaited === null) {
-        const handle = Handle.take(line, place, request);
+        const handle = Handle.take(queue, ownNode, request);
         if (handle !== null) return handle;
         await untilConnected(zk);
       } else if (request.waits === false) return null;
-      else if (awaited === "anybody") {
+      else if (awaited === "anyChange") {
         if (isWatched) return undefined;
         isWatched = true;
-        members = line.membersOf(await now.children(line.path));
+        members = queue.membersOf(await reader.children(queue.path));
         continue;
-      } else if ((await now.data(line.pathOf(awaited))) !== null) return undefined;
-      members = await line.members();
+      } else if ((await reader.data(queue.pathOf(awaited))) !== null) return undefined;
+      members = await queue.members();
     }
   };
   // A failure is ignored, because the node is deleted at the latest when its session ends.
-  const leaveBehind = (): void => void line.leave(place.path).catch(() => undefined);
+  const leaveBehind = (): void => void queue.leave(ownNode.path).catch(() => undefined);
   try {
-    const outcome = await until(zk, patience, look);
-    if (outcome === null) await line.leave(place.path);
+    const outcome = await until(zk, deadline, look);
+    if (outcome === null) await queue.leave(ownNode.path);
     if (outcome === "joinAgain") leaveBehind();
     return outcome;
   } catch (error) {

@@ -61,11 +61,11 @@ export class Look {
  */
 export async function until<T>(
   zk: ZooKeeper,
-  patience: Patience,
-  look: (now: Look) => Promise<T | undefined>,
+  deadline: Patience,
+  look: (reader: Look) => Promise<T | undefined>,
 ): Promise<T> {
   for (;;) {
-    patience.check();
+    deadline.check();
     let wake = (): void => undefined;
     const changed = new Promise<void>((resolve) => {
       wake = resolve;
@@ -73,17 +73,17 @@ export async function until<T>(
     const stop = zk.onSessionEvent((event) => {
       if (event.type === "connected" && !event.resumed) wake();
     });
-    const now = new Look(zk, wake);
-    const looking = look(now);
+    const reader = new Look(zk, wake);
+    const looking = look(reader);
     try {
-      const found = await patience.wait(looking);
+      const found = await deadline.wait(looking);
       if (found !== undefined) return found;
-      await patience.wait(changed);
+      await deadline.wait(changed);
     } catch (error) {
       if (!isReplaced(zk, error)) throw error;
     } finally {
       stop();
-      const forget = (): void => now.forget();
+      const forget = (): void => reader.forget();
       looking.then(forget, forget);
     }
   }
@@ -96,15 +96,15 @@ export async function until<T>(
 export async function* following<T>(
   zk: ZooKeeper,
   signal: AbortSignal | undefined,
-  wanted: Wanted,
-  look: (now: Look) => Promise<T | undefined>,
+  operation: Wanted,
+  look: (reader: Look) => Promise<T | undefined>,
 ): AsyncGenerator<T, void, undefined> {
-  const patience = new Patience(zk, { signal }, wanted);
+  const deadline = new Patience(zk, { signal }, operation);
   try {
-    for (;;) yield await until(zk, patience, look);
+    for (;;) yield await until(zk, deadline, look);
   } catch (error) {
     if (signal?.aborted !== true) throw error;
   } finally {
-    patience.stop();
+    deadline.stop();
   }
 }

@@ -72,10 +72,10 @@ export class AtomicValue<T> {
   get(options: WaitOptions = {}): Promise<T> {
     const { path } = this;
     const reading = { op: "get", path };
-    return patiently(this.#zk, options, reading, async (patience) => {
+    return patiently(this.#zk, options, reading, async (deadline) => {
       const sync = persist(() => this.#zk.sync(path, FOREVER));
       const found = persistIfThere(() => this.#zk.getData(path, FOREVER));
-      return this.#decode((await patience.wait(Promise.all([found, sync])))[0]?.data);
+      return this.#decode((await deadline.wait(Promise.all([found, sync])))[0]?.data);
     });
   }
 
@@ -91,8 +91,8 @@ export class AtomicValue<T> {
    * @throws AbortError, RequestTimeoutError or SessionExpiredError; the update may have been applied
    */
   update(change: Change<T>, options: WaitOptions = {}): Promise<T> {
-    const wanted = { op: "update", path: this.path };
-    return patiently(this.#zk, options, wanted, (patience) => this.#changes.add(change, patience));
+    const operation = { op: "update", path: this.path };
+    return patiently(this.#zk, options, operation, (deadline) => this.#changes.add(change, deadline));
   }
 
   async #write(changes: readonly Change<T>[]): Promise<PromiseSettledResult<T>[]> {
@@ -187,10 +187,10 @@ export class AtomicValue<T> {
    * @throws The same errors as {@link AtomicValue.update}.
    */
   async compareAndSet(expected: T, next: T, options?: WaitOptions): Promise<boolean> {
-    const wanted = bytesOf(encodeFor(this.path, this.#codec, expected));
+    const expectedBytes = bytesOf(encodeFor(this.path, this.#codec, expected));
     let isSame = false;
     await this.update((current) => {
-      isSame = wanted.equals(bytesOf(encodeFor(this.path, this.#codec, current)));
+      isSame = expectedBytes.equals(bytesOf(encodeFor(this.path, this.#codec, current)));
       return isSame ? next : current;
     }, options);
     return isSame;
@@ -203,8 +203,8 @@ export class AtomicValue<T> {
    */
   async *values({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<T, void, undefined> {
     let seen: number | undefined;
-    const changed = following(this.#zk, signal, { op: "values", path: this.path }, async (now) => {
-      const node = (await now.data(this.path)) ?? ((await now.stat(this.path)) === null ? MISSING : undefined);
+    const changed = following(this.#zk, signal, { op: "values", path: this.path }, async (reader) => {
+      const node = (await reader.data(this.path)) ?? ((await reader.stat(this.path)) === null ? MISSING : undefined);
       return node?.stat.mzxid === seen ? undefined : node;
     });
     for await (const { data, stat } of changed) {

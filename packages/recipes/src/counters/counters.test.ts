@@ -26,9 +26,9 @@ recipeTest("concurrent increments in one process are batched", async ({ server, 
   assert.ok(zk.counters.requests - before <= 4, `${zk.counters.requests - before} requests`);
 });
 
-recipeTest("consecutive increments take one request each and see writes by other clients", async (stage) => {
-  const { server, zk, pass } = stage;
-  const client = await stage.connect();
+recipeTest("consecutive increments take one request each and see writes by other clients", async (context) => {
+  const { server, zk, advance } = context;
+  const client = await context.connect();
   const counter = new AtomicLong(client, PATH);
   const requestsFor = async (wanted: number): Promise<number> => {
     const before = client.counters.requests;
@@ -46,7 +46,7 @@ recipeTest("consecutive increments take one request each and see writes by other
   await zk.delete(PATH);
   await zk.create(PATH, Buffer.alloc(8));
   for (let at = 0; at <= version; at++) await zk.setData(PATH, Buffer.alloc(8));
-  await pass(11);
+  await advance(11);
   await requestsFor(1);
 });
 
@@ -109,18 +109,21 @@ recipeTest("compareAndSet compares encoded values", async ({ server, connect }) 
   assert.deepEqual(await value.get(), { on: true });
 });
 
-recipeTest("values() yields each new value, and the initial value after a deletion", async ({ server, zk, connect }) => {
-  const client = await connect();
-  const count = new SharedCount(client, PATH, { initial: 5 });
-  const values = count.values();
-  const next = async (): Promise<unknown> => (await server.advanceUntil(values.next())).value;
-  assert.equal(await next(), 5);
-  await server.advanceUntil(count.set(7));
-  assert.equal(await next(), 7);
-  await zk.delete(PATH);
-  assert.equal(await next(), 5);
-  await values.return();
-});
+recipeTest(
+  "values() yields each new value, and the initial value after a deletion",
+  async ({ server, zk, connect }) => {
+    const client = await connect();
+    const count = new SharedCount(client, PATH, { initial: 5 });
+    const values = count.values();
+    const next = async (): Promise<unknown> => (await server.advanceUntil(values.next())).value;
+    assert.equal(await next(), 5);
+    await server.advanceUntil(count.set(7));
+    assert.equal(await next(), 7);
+    await zk.delete(PATH);
+    assert.equal(await next(), 5);
+    await values.return();
+  },
+);
 
 recipeTest("an update that times out before its batch starts is not applied", async ({ server, zk, connect }) => {
   const client = await connect();

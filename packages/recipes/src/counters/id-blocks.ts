@@ -44,8 +44,8 @@ export class IdBlocks {
    */
   async next(options: WaitOptions = {}): Promise<number> {
     if (this.#next < this.#end) return this.#next++;
-    return patiently(this.#zk, options, { op: "next", path: this.#counter.path }, async (patience) => {
-      while (this.#next >= this.#end) await this.#taking.get(patience);
+    return patiently(this.#zk, options, { op: "next", path: this.#counter.path }, async (deadline) => {
+      while (this.#next >= this.#end) await this.#taking.get(deadline);
       return this.#next++;
     });
   }

@@ -51,5 +51,8 @@ function checkRange(value: number, limit: number): void {
 
 function notANumber(path: string, data: Buffer | null, wanted: string): CodecError {
   const remedy = "check the path and the format option";
-  return new CodecError(path, `${data?.length ?? 0} bytes of data are not a number in the expected format (${wanted}); ${remedy}`);
+  return new CodecError(
+    path,
+    `${data?.length ?? 0} bytes of data are not a number in the expected format (${wanted}); ${remedy}`,
+  );
 }

@@ -25,12 +25,12 @@ recipeTest("the rate limit applies across all processes", async ({ server, zk, c
   assert.ok(at(29) > 1900 && at(29) < 2100, `the 30th after ${at(29)} ms`);
 });
 
-recipeTest("a caller that cannot get permits in time consumes none", async ({ server, zk, pass }) => {
+recipeTest("a caller that cannot get permits in time consumes none", async ({ server, zk, advance }) => {
   const limiter = new RateLimiter(zk, PATH, { limit: 1, perMs: 1000 });
   const ask = (): Promise<boolean> => server.advanceUntil(limiter.tryAcquire());
   assert.deepEqual([await ask(), await ask(), await ask()], [true, false, false]);
   await assert.rejects(server.advanceUntil(limiter.acquire(3, { timeoutMs: 2000 })), RequestTimeoutError);
-  await pass(1000);
+  await advance(1000);
   assert.deepEqual([await ask(), await ask()], [true, false]);
   assert.throws(() => new RateLimiter(zk, PATH, { limit: 0 }), /limit is 0; it must be more than 0/);
 });

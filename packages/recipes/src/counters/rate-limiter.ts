@@ -74,7 +74,7 @@ export class RateLimiter {
       const detail = `${permits} permits are not available within ${timeoutMs} ms; none were taken`;
       throw new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op: "acquire", path, detail });
     }
-    await patiently(this.#zk, { signal }, { op: "acquire", path }, (patience) => patience.sleep(waitMs));
+    await patiently(this.#zk, { signal }, { op: "acquire", path }, (deadline) => deadline.sleep(waitMs));
   }
 
   /**

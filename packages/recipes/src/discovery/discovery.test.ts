@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodecError } from "@vivarium/client";
 import {
-  Discovery,
   NoInstanceError,
-  random,
+  randomInstance,
   roundRobin,
+  ServiceDiscovery,
   type ServiceInstance,
   sticky,
   urlOf,
@@ -66,57 +66,60 @@ test("URLs are built as in Curator", async () => {
   );
 });
 
-recipeTest("registered instances are discovered, and unregistered ones disappear", async ({ server, zk, connect, pass }) => {
-  const discovery = new Discovery<{ zone: string }>(zk, "/services");
-  assert.deepEqual([await discovery.names(), await discovery.instances("api")], [[], []]);
-  const api = discovery.service("api");
-  assert.throws(
-    () => api.pick(),
-    (error) => error instanceof NoInstanceError && /await ready\(\)/.test(error.message),
-  );
-  await api.ready();
-  assert.throws(
-    () => api.pick(),
-    (error) => error instanceof NoInstanceError && /no instance/.test(error.message),
-  );
-  const other = await connect({ renewSession: true });
-  const registration = await new Discovery<{ zone: string }>(other, "/services").register({
-    name: "api",
-    id: "one",
-    address: "10.0.0.7",
-    port: 80,
-    payload: { zone: "eu" },
-  });
-  await pass();
-  assert.equal(urlOf(api.pick()), "http://10.0.0.7:80");
-  await registration.update({ payload: { zone: "us" } });
-  // The instance is registered again in the new session, with the updated payload (CURATOR-181).
-  await server.expireSession(other);
-  await pass(5000);
-  assert.deepEqual(api.pick().payload, { zone: "us" });
-  // A reconnection within the session writes nothing (CURATOR-320).
-  const before = server.node("/services/api/one")?.stat;
-  server.disconnect(other);
-  await pass(5000);
-  assert.deepEqual(server.node("/services/api/one")?.stat, before);
-  assert.deepEqual(await discovery.names(), ["api"]);
-  await registration.update({ enabled: false });
-  await pass();
-  assert.deepEqual([api.instances, api.names], [[], ["one"]]);
-  // A closed registration is not re-created (CURATOR-164).
-  server.dropNextReply("delete");
-  await server.advanceUntil(registration.close());
-  await pass(5000);
-  assert.deepEqual(api.names, []);
-  await assert.rejects(discovery.register({ name: "a/b" }), /"a\/b" cannot name a node below \/services/);
-  await api.close();
-});
+recipeTest(
+  "registered instances are discovered, and unregistered ones disappear",
+  async ({ server, zk, connect, advance }) => {
+    const discovery = new ServiceDiscovery<{ zone: string }>(zk, "/services");
+    assert.deepEqual([await discovery.names(), await discovery.instances("api")], [[], []]);
+    const api = discovery.service("api");
+    assert.throws(
+      () => api.pick(),
+      (error) => error instanceof NoInstanceError && /await ready\(\)/.test(error.message),
+    );
+    await api.ready();
+    assert.throws(
+      () => api.pick(),
+      (error) => error instanceof NoInstanceError && /no instance/.test(error.message),
+    );
+    const other = await connect({ renewSession: true });
+    const registration = await new ServiceDiscovery<{ zone: string }>(other, "/services").register({
+      name: "api",
+      id: "one",
+      address: "10.0.0.7",
+      port: 80,
+      payload: { zone: "eu" },
+    });
+    await advance();
+    assert.equal(urlOf(api.pick()), "http://10.0.0.7:80");
+    await registration.update({ payload: { zone: "us" } });
+    // The instance is registered again in the new session, with the updated payload (CURATOR-181).
+    await server.expireSession(other);
+    await advance(5000);
+    assert.deepEqual(api.pick().payload, { zone: "us" });
+    // A reconnection within the session writes nothing (CURATOR-320).
+    const before = server.node("/services/api/one")?.stat;
+    server.disconnect(other);
+    await advance(5000);
+    assert.deepEqual(server.node("/services/api/one")?.stat, before);
+    assert.deepEqual(await discovery.names(), ["api"]);
+    await registration.update({ enabled: false });
+    await advance();
+    assert.deepEqual([api.instances, api.names], [[], ["one"]]);
+    // A closed registration is not re-created (CURATOR-164).
+    server.dropNextReply("delete");
+    await server.advanceUntil(registration.close());
+    await advance(5000);
+    assert.deepEqual(api.names, []);
+    await assert.rejects(discovery.register({ name: "a/b" }), /"a\/b" cannot name a node below \/services/);
+    await api.close();
+  },
+);
 
-recipeTest("a failing instance is excluded temporarily, unless all instances are failing", async ({ zk, pass }) => {
-  const discovery = new Discovery(zk, "/services");
+recipeTest("a failing instance is excluded temporarily, unless all instances are failing", async ({ zk, advance }) => {
+  const discovery = new ServiceDiscovery(zk, "/services");
   const registrations = await Promise.all(["a", "b"].map((id) => discovery.register({ name: "api", id })));
   await zk.create("/services/api/foreign", "?");
-  const api = await discovery.service("api", { leaveOutMs: 1000 }).ready();
+  const api = await discovery.service("api", { exclusionMs: 1000 }).ready();
   assert.deepEqual([...api.problems.keys()], ["/services/api/foreign"]);
   const failing = (): Promise<never> =>
     api.run(({ id }) => {
@@ -128,7 +131,7 @@ recipeTest("a failing instance is excluded temporarily, unless all instances are
   assert.equal(picked(), "bbbb");
   await assert.rejects(failing(), /b/);
   assert.equal(picked().length, 4);
-  await pass(1000);
+  await advance(1000);
   assert.match(picked(), /^(ab|ba){2}$/);
   await api.close();
   await Promise.all(registrations.map((registration) => registration.close()));
@@ -140,10 +143,10 @@ test("strategies", () => {
   const all = ["eu1", "eu2", "us1"].map(instance);
   let drawn = 0;
   const draw = (below: number): number => drawn++ % below;
-  const ids = (strategy: ReturnType<typeof random<{ zone: string }>>, some = all): string =>
+  const ids = (strategy: ReturnType<typeof randomInstance<{ zone: string }>>, some = all): string =>
     Array.from({ length: 4 }, () => strategy(some, draw).id).join(" ");
   assert.equal(ids(roundRobin()), "eu1 eu2 us1 eu1");
-  assert.equal(ids(random()), "eu1 eu2 us1 eu1");
+  assert.equal(ids(randomInstance()), "eu1 eu2 us1 eu1");
   assert.equal(ids(zoneFirst("us")), "us1 us1 us1 us1");
   assert.equal(ids(zoneFirst("eu")), "eu1 eu2 eu1 eu2");
   assert.equal(ids(zoneFirst("asia")), "eu1 eu2 us1 eu1");
@@ -152,14 +155,14 @@ test("strategies", () => {
   assert.equal(ids(stays, all.slice(1)), "eu2 eu2 eu2 eu2");
 });
 
-recipeTest("a STATIC instance stays registered until it is unregistered", async ({ server, connect, pass }) => {
+recipeTest("a STATIC instance stays registered until it is unregistered", async ({ server, connect, advance }) => {
   const client = await connect();
   const instance = { name: "db", id: "main", serviceType: "STATIC", port: 1 } as const;
-  const registration = await new Discovery(client, "/services").register(instance);
+  const registration = await new ServiceDiscovery(client, "/services").register(instance);
   await registration.update({ port: 2 });
   await client.close();
-  await pass(60_000);
-  const other = new Discovery(await connect(), "/services");
+  await advance(60_000);
+  const other = new ServiceDiscovery(await connect(), "/services");
   assert.deepEqual(
     (await other.instances("db")).map(({ port, serviceType }) => `${port} ${serviceType}`),
     ["2 STATIC"],

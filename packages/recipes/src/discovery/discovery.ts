@@ -68,6 +68,7 @@ export class Registration<T> implements AsyncDisposable {
     return this.#node.close();
   }
 
+  /** Calls `close`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
@@ -85,7 +86,7 @@ export class Registration<T> implements AsyncDisposable {
  * const api = await discovery.service("api", { strategy: zoneFirst("eu") }).ready();
  * await api.run(({ address, port }) => fetch(`http://${address}:${port}/`));
  */
-export class Discovery<T = unknown> {
+export class ServiceDiscovery<T = unknown> {
   /** The base path under which services are registered. */
   readonly path: string;
   readonly #zk: ZooKeeper;

@@ -27,8 +27,8 @@ export class LastingNode implements KeptNode {
   async set(data: Data, options: WaitOptions = {}): Promise<void> {
     const [zk, path] = [this.#zk, this.#path];
     const write = () => persist(() => zk.create(path, data, { orSet: true, ...FOREVER }));
-    await patiently(zk, options, { op: "register", path }, (patience) =>
-      patience.wait(withParent(zk, path.slice(0, path.lastIndexOf("/")), write)),
+    await patiently(zk, options, { op: "register", path }, (deadline) =>
+      deadline.wait(withParent(zk, path.slice(0, path.lastIndexOf("/")), write)),
     );
   }
 

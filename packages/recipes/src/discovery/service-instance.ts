@@ -68,7 +68,10 @@ export function instanceCodec<T>(options: {
     decode: async (data, path) => {
       const found = await text.decode(data, path);
       if (typeof found?.name !== "string" || typeof found.id !== "string") {
-        throw new CodecError(path, "not a service instance: the name or id is missing; check that the node uses Curator's JSON format");
+        throw new CodecError(
+          path,
+          "not a service instance: the name or id is missing; check that the node uses Curator's JSON format",
+        );
       }
       const payload = withoutClass(found.payload) as T | null;
       return {

@@ -1,4 +1,3 @@
-
 import type { ZooKeeper } from "@vivarium/client";
 import { ChildrenCache, type Selection } from "../caches/index.ts";
 import { RecipeError } from "../core/errors.ts";
@@ -15,11 +14,22 @@ export interface ServiceOptions<T> {
   /** The number of errors after which an instance is excluded. Default 2, as in Curator. */
   maxErrors?: number | undefined;
   /** How long an instance is excluded, in milliseconds from the first of those errors. Default 30,000. */
-  leaveOutMs?: number | undefined;
+  exclusionMs?: number | undefined;
 }
 
-/** The service has no enabled instance, or its instances have not been loaded yet. */
+/**
+ * The service has no enabled instance, or its instances have not been loaded yet.
+ *
+ * @example
+ * try {
+ *   (await new ServiceDiscovery(zk, "/services").service("api").ready()).pick();
+ * } catch (error) {
+ *   if (!(error instanceof NoInstanceError)) throw error;
+ *   console.warn("the service is unavailable");
+ * }
+ */
 export class NoInstanceError extends RecipeError {
+  /** `isReady` is whether the instances of the service at `path` have been loaded. */
   constructor(path: string, isReady: boolean) {
     const why = isReady
       ? "no instance is registered and enabled there"
@@ -48,7 +58,7 @@ export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
   readonly #zk: ZooKeeper;
   readonly #strategy: Strategy<T>;
   readonly #maxErrors: number;
-  readonly #leaveOutMs: number;
+  readonly #exclusionMs: number;
   /** Keyed by object identity, so an instance that is updated or registered again starts without failures. */
   readonly #failures = new WeakMap<ServiceInstance<T>, Failures>();
   /** Computed once per change rather than on every `pick`. */
@@ -61,13 +71,13 @@ export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
     zk: ZooKeeper,
     path: string,
     codec: InstanceCodec<T>,
-    { strategy = roundRobin(), maxErrors = 2, leaveOutMs = 30_000 }: ServiceOptions<T>,
+    { strategy = roundRobin(), maxErrors = 2, exclusionMs = 30_000 }: ServiceOptions<T>,
   ) {
     super(zk, path, { codec });
     this.#zk = zk;
     this.#strategy = strategy;
     this.#maxErrors = maxErrors;
-    this.#leaveOutMs = leaveOutMs;
+    this.#exclusionMs = exclusionMs;
   }
 
   /** The enabled instances, sorted by id. */
@@ -95,13 +105,13 @@ export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
     try {
       return await work(instance);
     } catch (error) {
-      this.failed(instance);
+      this.noteError(instance);
       throw error;
     }
   }
 
   /** Records an error for an instance that `pick` returned. */
-  failed(instance: ServiceInstance<T>): void {
+  noteError(instance: ServiceInstance<T>): void {
     const failures = this.#failures.get(instance);
     if (failures !== undefined && !this.#isPast(failures)) failures.count++;
     else this.#failures.set(instance, { count: 1, sinceMs: this.#nowMs });
@@ -113,7 +123,7 @@ export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
   }
 
   #isPast({ sinceMs }: Failures): boolean {
-    return this.#nowMs - sinceMs >= this.#leaveOutMs;
+    return this.#nowMs - sinceMs >= this.#exclusionMs;
   }
 
   get #nowMs(): number {

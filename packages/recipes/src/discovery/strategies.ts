@@ -6,7 +6,7 @@ import type { ServiceInstance } from "./service-instance.ts";
  */
 export type Strategy<T = unknown> = (
   instances: readonly ServiceInstance<T>[],
-  random: (below: number) => number,
+  randomInt: (below: number) => number,
 ) => ServiceInstance<T>;
 
 const at = <T>(instances: readonly T[], index: number): T => instances[index % instances.length] as T;
@@ -38,8 +38,8 @@ export function roundRobin<T>(): Strategy<T> {
  * @example
  * new ServiceDiscovery(zk, "/services").service("api", { strategy: randomInstance() });
  */
-export function random<T>(): Strategy<T> {
-  return (instances, draw) => at(instances, draw(instances.length));
+export function randomInstance<T>(): Strategy<T> {
+  return (instances, randomInt) => at(instances, randomInt(instances.length));
 }
 
 /**
@@ -49,10 +49,10 @@ export function random<T>(): Strategy<T> {
  * @example
  * new ServiceDiscovery(zk, "/services").service("api", { strategy: sticky() });
  */
-export function sticky<T>(next: Strategy<T> = random()): Strategy<T> {
+export function sticky<T>(next: Strategy<T> = randomInstance()): Strategy<T> {
   let chosen: string | undefined;
-  return (instances, draw) => {
-    const instance = instances.find(({ id }) => id === chosen) ?? next(instances, draw);
+  return (instances, randomInt) => {
+    const instance = instances.find(({ id }) => id === chosen) ?? next(instances, randomInt);
     chosen = instance.id;
     return instance;
   };
@@ -74,9 +74,9 @@ export function zoneFirst<T>(
     zoneOf = zoneInPayload,
   }: { next?: Strategy<T>; zoneOf?: (instance: ServiceInstance<T>) => unknown } = {},
 ): Strategy<T> {
-  return (instances, draw) => {
+  return (instances, randomInt) => {
     const near = instances.filter((instance) => zoneOf(instance) === zone);
-    return next(near.length === 0 ? instances : near, draw);
+    return next(near.length === 0 ? instances : near, randomInt);
   };
 }
 

@@ -1,4 +1,3 @@
-
 import { childPath, type DataCodec, text, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { ChildrenCache } from "../caches/index.ts";
 import { PersistentNode, type PersistentNodeOptions } from "./persistent-node.ts";

@@ -7,7 +7,7 @@ import { shareOf } from "./shares.ts";
 
 recipeTest(
   "a persistent node is re-created in a new session with its latest data",
-  async ({ server, connect, pass }) => {
+  async ({ server, connect, advance }) => {
     const zk = await connect({ renewSession: true });
     const node = new PersistentNode(zk, "/workers/a", "1");
     await node.ready();
@@ -15,7 +15,7 @@ recipeTest(
     await node.set("2");
     const first = server.node("/workers/a")?.stat.ephemeralOwner;
     await server.expireSession(zk);
-    await pass(1000);
+    await advance(1000);
     assert.equal(server.node("/workers/a")?.data?.toString(), "2");
     assert.notEqual(server.node("/workers/a")?.stat.ephemeralOwner, first);
     await node.close();
@@ -23,40 +23,40 @@ recipeTest(
   },
 );
 
-recipeTest("a persistent node is re-created after deletion, at a limited rate", async ({ zk, connect, pass }) => {
+recipeTest("a persistent node is re-created after deletion, at a limited rate", async ({ zk, connect, advance }) => {
   const node = new PersistentNode(await connect(), "/n", "1");
   await node.ready();
   const before = (await zk.exists("/"))?.cversion ?? 0;
   for (let times = 0; times < 20; times++) {
     await zk.delete("/n", { ifExists: true });
-    await pass(100);
+    await advance(100);
   }
-  await pass(1000);
-  assert.ok(node.isThere);
+  await advance(1000);
+  assert.ok(node.exists);
   const changes = ((await zk.exists("/"))?.cversion ?? 0) - before;
   assert.ok(changes >= 2 && changes <= 8, `deleted and created ${changes} times in 3 seconds`);
   await node.close();
 });
 
-recipeTest("a persistent node is re-created after its parent is deleted", async ({ server, zk, connect, pass }) => {
+recipeTest("a persistent node is re-created after its parent is deleted", async ({ server, zk, connect, advance }) => {
   const node = await new PersistentNode(await connect(), "/some/group/n", "1").ready();
   await zk.deleteSubtree("/some");
-  await pass(2000);
+  await advance(2000);
   assert.equal(server.node("/some/group/n")?.data?.toString(), "1");
   await node.close();
 });
 
 recipeTest(
   "a persistent node waits until another session's node at its path is gone",
-  async ({ server, zk, connect, pass, waits }) => {
+  async ({ server, zk, connect, advance, assertPending }) => {
     const old = new PersistentNode(zk, "/n", "old");
     await old.ready();
     const node = new PersistentNode(await connect(), "/n", "new");
     const ready = node.ready();
-    await waits(ready);
+    await assertPending(ready);
     assert.equal(server.node("/n")?.data?.toString(), "old");
     await old.close();
-    await pass();
+    await advance();
     await ready;
     assert.equal(server.node("/n")?.data?.toString(), "new");
     await node.close();
@@ -66,21 +66,21 @@ recipeTest(
 for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
   recipeTest(
     `${drop}: a persistent node is created, updated and deleted despite the connection loss`,
-    async ({ server, connect, pass }) => {
+    async ({ server, connect, advance }) => {
       const zk = await connect();
       const node = new PersistentNode(zk, "/n", "1");
       server[drop]("create");
       const ready = node.ready();
-      await pass(3000);
+      await advance(3000);
       await ready;
       server[drop]("setData");
       const set = node.set("2");
-      await pass(3000);
+      await advance(3000);
       await set;
       assert.equal(server.node("/n")?.data?.toString(), "2");
       server[drop]("delete");
       const closed = node.close();
-      await pass(3000);
+      await advance(3000);
       await closed;
       assert.equal(server.node("/n"), undefined);
       // A node that is closed before it is created must not appear later.
@@ -88,7 +88,7 @@ for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
       server[drop]("create");
       other.start();
       const gone = other.close();
-      await pass(5000);
+      await advance(5000);
       await gone;
       assert.equal(server.node("/other"), undefined);
     },
@@ -106,35 +106,38 @@ recipeTest("a persistent node reports why it cannot be maintained", async ({ ser
   await node.close();
 });
 
-recipeTest("a group tracks its members and drops those that leave or expire", async ({ server, zk, connect, pass }) => {
-  const workers = new Group(zk, "/workers");
-  await workers.ready();
-  assert.deepEqual(workers.members, new Map());
-  const dying = await connect();
-  const [a] = await Promise.all([workers.join("a", "1"), new Group(dying, "/workers").join("b", "2")]);
-  await pass();
-  assert.deepEqual(
-    [...workers.members],
-    [
-      ["a", "1"],
-      ["b", "2"],
-    ],
-  );
-  await a.set("3");
-  await server.expireSession(dying);
-  await pass();
-  assert.deepEqual([...workers.members], [["a", "3"]]);
-  await a.close();
-  await pass();
-  assert.deepEqual([...workers.members], []);
-  await workers.close();
-});
+recipeTest(
+  "a group tracks its members and drops those that leave or expire",
+  async ({ server, zk, connect, advance }) => {
+    const workers = new Group(zk, "/workers");
+    await workers.ready();
+    assert.deepEqual(workers.members, new Map());
+    const dying = await connect();
+    const [a] = await Promise.all([workers.join("a", "1"), new Group(dying, "/workers").join("b", "2")]);
+    await advance();
+    assert.deepEqual(
+      [...workers.members],
+      [
+        ["a", "1"],
+        ["b", "2"],
+      ],
+    );
+    await a.set("3");
+    await server.expireSession(dying);
+    await advance();
+    assert.deepEqual([...workers.members], [["a", "3"]]);
+    await a.close();
+    await advance();
+    assert.deepEqual([...workers.members], []);
+    await workers.close();
+  },
+);
 
-recipeTest("members of a kazoo party store their names as node data", async ({ server, zk, pass }) => {
+recipeTest("members of a kazoo party store their names as node data", async ({ server, zk, advance }) => {
   await server.seed({ party: { "0123456789abcdef0123456789abcdef__party__": "kazoo", other: "x" } });
   const party = await new Group(zk, "/party", { format: "kazoo" }).ready();
   const me = await party.join("we");
-  await pass();
+  await advance();
   assert.deepEqual([...party.members.keys()].sort(), ["kazoo", "we"]);
   assert.match(me.path, /^\/party\/[0-9a-f]{32}__party__$/);
   await me.close();
@@ -155,62 +158,68 @@ test("assignments are balanced and complete, and a new member moves few items", 
   assert.ok(moved.length <= 40, `${moved.length} of 100 items moved; the minimum is 20`);
 });
 
-recipeTest("each item has one worker, and a membership change interrupts only the items that move", async ({ server, connect, pass }) => {
-  const items = Array.from({ length: 12 }, (_, at) => `shard/${at}`);
-  const owners = new Map<string, string>();
-  // When the server expires a session early, its client does not learn of it immediately.
-  let isCertain = true;
-  const begun: string[] = [];
-  const begin = async (name: string) => {
-    const zk = await connect({ renewSession: true });
-    const partitioner = new SetPartitioner(zk, "/shards", items, { name });
-    const controller = new AbortController();
-    const running = partitioner.run(async (item, lock, stop) => {
-      if (isCertain) assert.equal(owners.get(item), undefined, `${item} has two workers`);
-      owners.set(item, name);
-      begun.push(item);
-      assert.ok(lock.isHeld);
-      await new Promise<void>((resolve) => stop.addEventListener("abort", () => resolve(), { once: true }));
-      if (owners.get(item) === name) owners.delete(item);
-    }, controller);
-    const end = (): Promise<void> => {
-      controller.abort();
-      return running;
+recipeTest(
+  "each item has one worker, and a membership change interrupts only the items that move",
+  async ({ server, connect, advance }) => {
+    const items = Array.from({ length: 12 }, (_, at) => `shard/${at}`);
+    const owners = new Map<string, string>();
+    // When the server expires a session early, its client does not learn of it immediately.
+    let isCertain = true;
+    const begun: string[] = [];
+    const begin = async (name: string) => {
+      const zk = await connect({ renewSession: true });
+      const partitioner = new SetPartitioner(zk, "/shards", items, { name });
+      const controller = new AbortController();
+      const running = partitioner.run(async (item, lock, stop) => {
+        if (isCertain) assert.equal(owners.get(item), undefined, `${item} has two workers`);
+        owners.set(item, name);
+        begun.push(item);
+        assert.ok(lock.isHeld);
+        await new Promise<void>((resolve) => stop.addEventListener("abort", () => resolve(), { once: true }));
+        if (owners.get(item) === name) owners.delete(item);
+      }, controller);
+      const end = (): Promise<void> => {
+        controller.abort();
+        return running;
+      };
+      return { zk, partitioner, end };
     };
-    return { zk, partitioner, end };
-  };
-  const a = await begin("a");
-  await pass(100);
-  assert.equal(a.partitioner.held.size, 12);
-  begun.length = 0;
-  const b = await begin("b");
-  await pass(100);
-  assert.deepEqual([a.partitioner.held.size, b.partitioner.held.size, owners.size, begun.length], [6, 6, 12, 6]);
-  isCertain = false;
-  await server.expireSession(b.zk);
-  await pass(5000);
-  isCertain = true;
-  assert.deepEqual([a.partitioner.held.size, b.partitioner.held.size, owners.size], [6, 6, 12]);
-  await server.advanceUntil(a.end());
-  await pass(100);
-  assert.equal(b.partitioner.held.size, 12);
-  await server.advanceUntil(b.end());
-  assert.equal(owners.size, 0);
-});
+    const a = await begin("a");
+    await advance(100);
+    assert.equal(a.partitioner.held.size, 12);
+    begun.length = 0;
+    const b = await begin("b");
+    await advance(100);
+    assert.deepEqual([a.partitioner.held.size, b.partitioner.held.size, owners.size, begun.length], [6, 6, 12, 6]);
+    isCertain = false;
+    await server.expireSession(b.zk);
+    await advance(5000);
+    isCertain = true;
+    assert.deepEqual([a.partitioner.held.size, b.partitioner.held.size, owners.size], [6, 6, 12]);
+    await server.advanceUntil(a.end());
+    await advance(100);
+    assert.equal(b.partitioner.held.size, 12);
+    await server.advanceUntil(b.end());
+    assert.equal(owners.size, 0);
+  },
+);
 
-recipeTest("an item locked by another client does not block the other items", async ({ server, zk, connect, pass }) => {
-  const held = await new Mutex(await connect(), "/shards/locks/b").acquire();
-  const partitioner = new SetPartitioner(zk, "/shards", ["a", "b", "c"]);
-  const controller = new AbortController();
-  const running = partitioner.run(() => undefined, controller);
-  await pass(100);
-  assert.deepEqual([...partitioner.held].sort(), ["a", "c"]);
-  await held.release();
-  await pass(100);
-  assert.deepEqual([...partitioner.held].sort(), ["a", "b", "c"]);
-  controller.abort();
-  await server.advanceUntil(running);
-});
+recipeTest(
+  "an item locked by another client does not block the other items",
+  async ({ server, zk, connect, advance }) => {
+    const held = await new Mutex(await connect(), "/shards/locks/b").acquire();
+    const partitioner = new SetPartitioner(zk, "/shards", ["a", "b", "c"]);
+    const controller = new AbortController();
+    const running = partitioner.run(() => undefined, controller);
+    await advance(100);
+    assert.deepEqual([...partitioner.held].sort(), ["a", "c"]);
+    await held.release();
+    await advance(100);
+    assert.deepEqual([...partitioner.held].sort(), ["a", "b", "c"]);
+    controller.abort();
+    await server.advanceUntil(running);
+  },
+);
 
 recipeTest("a task error stops the partitioner without leaking nodes", async ({ server, zk }) => {
   const partitioner = new SetPartitioner(zk, "/shards", ["a", "b"]);
@@ -222,18 +231,18 @@ recipeTest("a task error stops the partitioner without leaking nodes", async ({ 
 
 recipeTest(
   "a TTL node exists while it is refreshed and expires afterwards",
-  async ({ server, connect, pass }) => {
+  async ({ server, connect, advance }) => {
     const zk = await connect();
-    const node = await new TtlNode(zk, "/jobs/last", "17", { ttlMs: 10_000 }).keep();
+    const node = await new TtlNode(zk, "/jobs/last", "17", { ttlMs: 10_000 }).start();
     const { mzxid } = server.node("/jobs/last")?.stat ?? assert.fail();
-    await pass(300_000);
+    await advance(300_000);
     assert.equal(server.node("/jobs/last")?.stat.mzxid, mzxid);
-    node.leave();
-    await pass(5000);
+    node.stopRefreshing();
+    await advance(5000);
     assert.equal(server.node("/jobs/last")?.data?.toString(), "17");
-    await pass(180_000);
+    await advance(180_000);
     assert.equal(server.node("/jobs/last"), undefined);
-    const other = await new TtlNode(zk, "/jobs/other", null, { ttlMs: 10_000 }).keep();
+    const other = await new TtlNode(zk, "/jobs/other", null, { ttlMs: 10_000 }).start();
     await other.close();
     assert.equal(server.node("/jobs/other"), undefined);
   },
@@ -242,14 +251,14 @@ recipeTest(
 
 recipeTest(
   "a TTL node is refreshed even if its session is replaced during creation",
-  async ({ server, connect, pass }) => {
+  async ({ server, connect, advance }) => {
     const zk = await connect({ renewSession: true });
     server.dropNextRequest("create");
-    const keeping = new TtlNode(zk, "/last", "17", { ttlMs: 10_000 }).keep();
-    await pass();
+    const starting = new TtlNode(zk, "/last", "17", { ttlMs: 10_000 }).start();
+    await advance();
     await server.expireSession(zk);
-    const node = await server.advanceUntil(keeping);
-    await pass(300_000);
+    const node = await server.advanceUntil(starting);
+    await advance(300_000);
     assert.equal(server.node("/last")?.data?.toString(), "17");
     await node.close();
   },
@@ -257,6 +266,6 @@ recipeTest(
 );
 
 recipeTest("the error names the required setting if the servers do not support TTL nodes", async ({ zk }) => {
-  const keep = new TtlNode(zk, "/n", null, { ttlMs: 1000 }).keep();
-  await assert.rejects(keep, (error) => error instanceof NoTtlError && /extendedTypesEnabled/.test(error.message));
+  const start = new TtlNode(zk, "/n", null, { ttlMs: 1000 }).start();
+  await assert.rejects(start, (error) => error instanceof NoTtlError && /extendedTypesEnabled/.test(error.message));
 });

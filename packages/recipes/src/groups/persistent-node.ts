@@ -46,7 +46,7 @@ export class PersistentNode implements AsyncDisposable {
   readonly #acl: { acl?: ACL[] };
   #data: Data;
   /** Incremented by each `set`. #writtenRevision is the revision that the node contains. */
-  #wanted = 1;
+  #desiredRevision = 1;
   #written = 0;
   /** The czxid of the node while this session owns it, otherwise 0. */
   #token = 0;
@@ -67,7 +67,7 @@ export class PersistentNode implements AsyncDisposable {
   }
 
   /** True while the client is connected and the node is known to exist in its session. */
-  get isThere(): boolean {
+  get exists(): boolean {
     return this.#token > 0 && this.#zk.state === "connected" && !this.#isClosing;
   }
 
@@ -90,8 +90,8 @@ export class PersistentNode implements AsyncDisposable {
    */
   async ready(options: WaitOptions = {}): Promise<this> {
     this.start();
-    const patience = new Patience(this.#zk, options, { op: "ready", path: this.path });
-    const wanted = this.#wanted;
+    const deadline = new Patience(this.#zk, options, { op: "ready", path: this.path });
+    const wanted = this.#desiredRevision;
     const over = this.ended.then(() => {
       throw new Error(`${this.path} is no longer maintained: the PersistentNode was closed`);
     });
@@ -99,11 +99,11 @@ export class PersistentNode implements AsyncDisposable {
     try {
       while (this.#written < wanted || this.#token === 0) {
         const settled = new Promise<void>((resolve) => this.#settled.push(resolve));
-        await patience.wait(Promise.race([over, settled]));
+        await deadline.wait(Promise.race([over, settled]));
       }
       return this;
     } finally {
-      patience.stop();
+      deadline.stop();
     }
   }
 
@@ -120,7 +120,7 @@ export class PersistentNode implements AsyncDisposable {
   /** Sets the node's data, also for later sessions. Resolves and rejects like `ready`. */
   async set(data: Data, options?: WaitOptions): Promise<void> {
     this.#data = data;
-    this.#wanted++;
+    this.#desiredRevision++;
     this.#wakeUp();
     await this.ready(options);
   }
@@ -137,6 +137,7 @@ export class PersistentNode implements AsyncDisposable {
     });
   }
 
+  /** Calls `close`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
@@ -200,8 +201,8 @@ export class PersistentNode implements AsyncDisposable {
       await this.#deleteOld(found.stat);
       return false;
     }
-    if (this.#written < this.#wanted) {
-      const wanted = this.#wanted;
+    if (this.#written < this.#desiredRevision) {
+      const wanted = this.#desiredRevision;
       const data = this.#data;
       await persistUnless(OVERTAKEN, () => this.#zk.setData(this.path, data, { version, ...FOREVER }));
       this.#written = wanted;
@@ -221,7 +222,7 @@ export class PersistentNode implements AsyncDisposable {
       await this.#news(restMs);
       if (this.#isClosing || clock.monotonicMs() < this.#madeAtMs + REST_MS) return;
     }
-    const wanted = this.#wanted;
+    const wanted = this.#desiredRevision;
     const options = { mode: CreateMode.EPHEMERAL, ...this.#acl, ...FOREVER };
     if (zk.session.id !== 0n) this.#sessions.add(zk.session.id);
     // If the response is lost, the node found later may have older data, so it must be written again.

@@ -1,11 +1,11 @@
+import { hash } from "../core/hash.ts";
+
 /**
  * Returns the items assigned to `own`, using rendezvous hashing with bounded loads. All members compute the same
  * assignment independently, and few items move when the membership changes. No member gets more than the average,
  * rounded up.
  * @see https://en.wikipedia.org/wiki/Rendezvous_hashing
  */
-import { hash } from "../core/hash.ts";
-
 export function shareOf(own: string, members: readonly string[], items: readonly string[]): Set<string> {
   const mine = new Set<string>();
   const limit = Math.ceil(items.length / members.length);

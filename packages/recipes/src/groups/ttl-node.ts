@@ -9,8 +9,19 @@ export interface TtlNodeOptions {
   ttlMs: number;
 }
 
-/** TTL nodes are not enabled on the servers. */
+/**
+ * TTL nodes are not enabled on the servers.
+ *
+ * @example
+ * try {
+ *   await new TtlNode(zk, "/jobs/last", "17", { ttlMs: 60_000 }).start();
+ * } catch (error) {
+ *   if (!(error instanceof NoTtlError)) throw error;
+ *   console.error(error.message);
+ * }
+ */
 export class NoTtlError extends RecipeError {
+  /** Creates the error for the node at `path`. */
   constructor(path: string, options: ErrorOptions) {
     super(path, `${path} cannot have a time to live: set extendedTypesEnabled=true on all servers`, options);
   }
@@ -59,7 +70,7 @@ export class TtlNode implements AsyncDisposable {
    * Creates the node if it is missing, and refreshes it until `stopRefreshing` or `close` is called.
    * @throws TtlDisabledError, NoAuthError
    */
-  async keep(): Promise<this> {
+  async start(): Promise<this> {
     if (this.#touching !== undefined || this.#timer !== undefined || this.#isClosed) return this;
     await this.#touchAndGoOn();
     return this;
@@ -107,18 +118,19 @@ export class TtlNode implements AsyncDisposable {
   }
 
   /** Stops refreshing the node, so that it expires after its TTL. */
-  leave(): void {
+  stopRefreshing(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
   }
 
   /** Stops refreshing the node and deletes it immediately. */
   async close(): Promise<void> {
-    this.leave();
+    this.stopRefreshing();
     await this.#touching?.catch(() => undefined);
     await this.#zk.deleteSubtree(this.path, FOREVER);
   }
 
+  /** Calls `close`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

@@ -4,17 +4,17 @@ import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/jobs/report";
 
-recipeTest("a job runs once per tick while processes come and go", async ({ server, connect, pass }) => {
+recipeTest("a job runs once per tick while processes come and go", async ({ server, connect, advance }) => {
   const clients = [await connect(), await connect(), await connect()];
   const ticks: number[] = [];
   const controllers = clients.map(() => new AbortController());
   const runs = clients.map((zk, at) =>
     new ClusterJob(zk, PATH, { everyMs: 60_000 }).run((tick) => void ticks.push(tick.getTime()), controllers[at]),
   );
-  await pass(5 * 60_000);
+  await advance(5 * 60_000);
   controllers[0]?.abort();
   server.dropNextReply("multi");
-  await pass(5 * 60_000);
+  await advance(5 * 60_000);
   for (const controller of controllers) controller.abort();
   await server.advanceUntil(Promise.all(runs));
   assert.deepEqual(
@@ -24,29 +24,32 @@ recipeTest("a job runs once per tick while processes come and go", async ({ serv
   assert.equal((ticks[0] ?? 1) % 60_000, 0);
 });
 
-recipeTest("a long job skips the ticks that it overlaps, and job errors are reported", async ({ server, zk, pass }) => {
-  const controller = new AbortController();
-  const ticks: number[] = [];
-  const errors: unknown[] = [];
-  const job = async (tick: Date): Promise<void> => {
-    ticks.push(tick.getTime());
-    await new Promise<void>((resolve) => void zk.ports.clock.setTimer(2500, resolve));
-    throw new Error("no");
-  };
-  const next = (after: Date): Date => new Date((Math.floor(after.getTime() / 1000) + 1) * 1000);
-  const run = new ClusterJob(zk, PATH, { next }).run(job, {
-    signal: controller.signal,
-    onError: (error) => errors.push(error),
-  });
-  await pass(9500);
-  controller.abort();
-  await server.advanceUntil(run);
-  assert.deepEqual(
-    ticks.map((tick) => tick - (ticks[0] ?? 0)),
-    [0, 3000, 6000].concat(ticks.length > 3 ? [9000] : []),
-  );
-  assert.equal(errors.length, ticks.length);
-  await assert.rejects(server.advanceUntil(new ClusterJob(zk, PATH, { next }).run(job)), /^Error: no$/);
-  const stuck = new ClusterJob(zk, PATH, { next: () => new Date(0) }).run(job);
-  await assert.rejects(server.advanceUntil(stuck), /the schedule returned/);
-});
+recipeTest(
+  "a long job skips the ticks that it overlaps, and job errors are reported",
+  async ({ server, zk, advance }) => {
+    const controller = new AbortController();
+    const ticks: number[] = [];
+    const errors: unknown[] = [];
+    const job = async (tick: Date): Promise<void> => {
+      ticks.push(tick.getTime());
+      await new Promise<void>((resolve) => void zk.ports.clock.setTimer(2500, resolve));
+      throw new Error("no");
+    };
+    const next = (after: Date): Date => new Date((Math.floor(after.getTime() / 1000) + 1) * 1000);
+    const run = new ClusterJob(zk, PATH, { next }).run(job, {
+      signal: controller.signal,
+      onError: (error) => errors.push(error),
+    });
+    await advance(9500);
+    controller.abort();
+    await server.advanceUntil(run);
+    assert.deepEqual(
+      ticks.map((tick) => tick - (ticks[0] ?? 0)),
+      [0, 3000, 6000].concat(ticks.length > 3 ? [9000] : []),
+    );
+    assert.equal(errors.length, ticks.length);
+    await assert.rejects(server.advanceUntil(new ClusterJob(zk, PATH, { next }).run(job)), /^Error: no$/);
+    const stuck = new ClusterJob(zk, PATH, { next: () => new Date(0) }).run(job);
+    await assert.rejects(server.advanceUntil(stuck), /the schedule returned/);
+  },
+);

@@ -4,7 +4,15 @@ import { serverClockOf } from "../core/server-clock.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
 
 /** When a job runs: at a fixed interval, or at times computed by a function, for example from a cron expression. */
-export type Schedule = { readonly everyMs: number } | { readonly next: (after: Date) => Date };
+export type Schedule =
+  | {
+      /** The interval in milliseconds. Ticks fall on its multiples since the Unix epoch. */
+      readonly everyMs: number;
+    }
+  | {
+      /** Returns the first tick after the given time. */
+      readonly next: (after: Date) => Date;
+    };
 
 /** Options for {@link ClusterJob.run}. */
 export interface ClusterJobOptions {
@@ -51,12 +59,12 @@ export class ClusterJob {
    * @throws SessionExpiredError if the session ends and is not renewed
    */
   async run(job: (tick: Date) => unknown, { signal, onError }: ClusterJobOptions = {}): Promise<void> {
-    const wanted = { op: "run", path: this.#taken.path };
-    const running = patiently(this.#zk, { signal }, wanted, async (patience) => {
+    const operation = { op: "run", path: this.#taken.path };
+    const running = patiently(this.#zk, { signal }, operation, async (deadline) => {
       for (let lastMs = 0; signal?.aborted !== true; ) {
-        const tickMs = await this.#nextTick(lastMs, patience);
+        const tickMs = await this.#nextTick(lastMs, deadline);
         lastMs = tickMs;
-        if (!(await this.#take(tickMs, patience))) continue;
+        if (!(await this.#take(tickMs, deadline))) continue;
         try {
           await job(new Date(tickMs));
         } catch (error) {
@@ -71,14 +79,14 @@ export class ClusterJob {
   }
 
   /** Waits for the next tick and returns its time. */
-  async #nextTick(lastMs: number, patience: Patience): Promise<number> {
-    const tickMs = this.#next(Math.max(await patience.wait(this.#now()), lastMs));
+  async #nextTick(lastMs: number, deadline: Patience): Promise<number> {
+    const tickMs = this.#next(Math.max(await deadline.wait(this.#now()), lastMs));
     if (!(tickMs > lastMs))
       throw new TypeError(`the schedule returned ${new Date(tickMs)}; expected a time after ${new Date(lastMs)}`);
     for (;;) {
-      const leftMs = tickMs - (await patience.wait(this.#now()));
+      const leftMs = tickMs - (await deadline.wait(this.#now()));
       if (leftMs <= 0) return tickMs;
-      await patience.sleep(leftMs);
+      await deadline.sleep(leftMs);
     }
   }
 
@@ -89,16 +97,16 @@ export class ClusterJob {
   /**
    * Tries to claim a tick. If the outcome is unknown, returns false, so the tick may be skipped but never runs twice.
    */
-  async #take(tickMs: number, patience: Patience): Promise<boolean> {
-    let isOurs = false;
+  async #take(tickMs: number, deadline: Patience): Promise<boolean> {
+    let isClaimed = false;
     try {
-      await patience.wait(
-        this.#taken.update((lastTaken) => {
-          isOurs = lastTaken < tickMs;
-          return Math.max(lastTaken, tickMs);
+      await deadline.wait(
+        this.#taken.update((lastClaimed) => {
+          isClaimed = lastClaimed < tickMs;
+          return Math.max(lastClaimed, tickMs);
         }),
       );
-      return isOurs;
+      return isClaimed;
     } catch (error) {
       if (isReplaced(this.#zk, error)) return false;
       throw error;

@@ -19,16 +19,16 @@ export type CandidateNames = RecipeNames<"candidate">;
  * for await (const leader of election.leaders()) console.log(leader?.holder);
  */
 export class Election {
-  readonly #contest: Contest<"candidate">;
+  readonly #internals: Contest<"candidate">;
 
   /** Use {@link LeaderSelector} or {@link LeaderLatch.election} to obtain an election. */
   constructor(zk: ZooKeeper, path: string, names: CandidateNames, options: ContestOptions) {
-    this.#contest = new Contest(zk, path, names, options);
+    this.#internals = new Contest(zk, path, names, options);
   }
 
   /** The path of the election. */
   get path(): string {
-    return this.#contest.line.path;
+    return this.#internals.queue.path;
   }
 
   /**
@@ -36,17 +36,17 @@ export class Election {
    * @throws The same errors as {@link Lock.acquire}.
    */
   campaign(options: WaitOptions = {}): Promise<Handle> {
-    return this.#contest.enter({ kind: "candidate", rule: behind(() => true) }, options) as Promise<Handle>;
+    return this.#internals.enter({ kind: "candidate", rule: behind(() => true) }, options) as Promise<Handle>;
   }
 
   /** Returns all candidates in order. The first one is the leader. */
   candidates(): Promise<Contender[]> {
-    return this.#contest.contenders();
+    return this.#internals.contenders();
   }
 
   /** Asks the leader to resign by aborting its `revocationSignal`. Returns false if there is no leader. */
   requestHandOver(): Promise<boolean> {
-    return this.#contest.askFirst();
+    return this.#internals.askFirst();
   }
 
   /**
@@ -54,26 +54,26 @@ export class Election {
    * Ends when `signal` is aborted or the loop exits.
    */
   async *leaders({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<Contender | null, void, undefined> {
-    const { zk } = this.#contest.line;
-    const wanted = { op: "leaders", path: this.path };
+    const { zk } = this.#internals.queue;
+    const operation = { op: "leaders", path: this.path };
     let told: string | null | undefined;
-    for await (const { leader } of following(zk, signal, wanted, (now) => this.#leaderAfter(told, now))) {
+    for await (const { leader } of following(zk, signal, operation, (reader) => this.#leaderAfter(told, reader))) {
       told = leader?.path ?? null;
       yield leader;
     }
   }
 
   /** Returns the current leader, or undefined if it is still the one reported last. */
-  async #leaderAfter(told: string | null | undefined, now: Look): Promise<{ leader: Contender | null } | undefined> {
-    const { line } = this.#contest;
+  async #leaderAfter(told: string | null | undefined, reader: Look): Promise<{ leader: Contender | null } | undefined> {
+    const { queue } = this.#internals;
     for (;;) {
-      let members = await line.members();
-      if (members.length === 0) members = line.membersOf(await now.children(line.path));
+      let members = await queue.members();
+      if (members.length === 0) members = queue.membersOf(await reader.children(queue.path));
       const [first] = members.sort(distance);
-      const node = first === undefined ? null : await now.data(line.pathOf(first));
+      const node = first === undefined ? null : await reader.data(queue.pathOf(first));
       // The node was deleted between the two reads, so retry.
       if (first !== undefined && node === null) continue;
-      const leader = first === undefined || node === null ? null : contenderAt(line, first, node);
+      const leader = first === undefined || node === null ? null : contenderAt(queue, first, node);
       return (leader?.path ?? null) === told ? undefined : { leader };
     }
   }

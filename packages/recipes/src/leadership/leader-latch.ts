@@ -85,10 +85,10 @@ export class LeaderLatch implements AsyncDisposable {
    * Starts the latch and waits until this process is the leader.
    * @throws AbortError, RequestTimeoutError, or the error that `ended` rejects with
    */
-  async leads(options: WaitOptions = {}): Promise<Handle> {
+  async waitForLeadership(options: WaitOptions = {}): Promise<Handle> {
     const { leadership } = this;
     if (leadership !== null) return leadership;
-    const patience = new Patience(this.#zk, options, { op: "leads", path: this.election.path });
+    const deadline = new Patience(this.#zk, options, { op: "waitForLeadership", path: this.election.path });
     let stop = (): void => undefined;
     const begun = new Promise<Handle>((resolve, reject) => {
       stop = this.onChange((next) => next !== null && resolve(next));
@@ -97,10 +97,10 @@ export class LeaderLatch implements AsyncDisposable {
       this.ended.then(ended, reject);
     });
     try {
-      return await patience.wait(begun);
+      return await deadline.wait(begun);
     } finally {
       stop();
-      patience.stop();
+      deadline.stop();
     }
   }
 
@@ -115,6 +115,7 @@ export class LeaderLatch implements AsyncDisposable {
     });
   }
 
+  /** Calls `close`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

@@ -68,7 +68,7 @@ export class LeaderSelector extends Election {
   }
 
   async #lead(leadership: Handle, work: Work, signal: AbortSignal | undefined): Promise<void> {
-    const stop = stopWith([leadership.signal, leadership.wanted, signal]);
+    const stop = stopWith([leadership.signal, leadership.revocationSignal, signal]);
     const stopChecking = this.#gate.whenClosed((reason) => stop.abort(reason));
     try {
       await work(leadership, stop.signal);

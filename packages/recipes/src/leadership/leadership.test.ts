@@ -9,60 +9,60 @@ const PATH = "/leader/report";
 const untilStopped = (_: Handle, stop: AbortSignal): Promise<void> =>
   new Promise((resolve) => stop.addEventListener("abort", () => resolve(), { once: true }));
 
-recipeTest("closing the leading latch passes leadership to the next one", async ({ zk, connect, pass }) => {
+recipeTest("closing the leading latch passes leadership to the next one", async ({ zk, connect, advance }) => {
   const first = new LeaderLatch(zk, PATH);
   const second = new LeaderLatch(await connect(), PATH);
   const changes: string[] = [];
   first.onChange((leadership) => void changes.push(`first ${leadership !== null}`));
   second.onChange((leadership) => void changes.push(`second ${leadership !== null}`));
-  const leadership = await first.leads();
+  const leadership = await first.waitForLeadership();
   second.start();
-  await pass();
+  await advance();
   assert.deepEqual([first.isLeader, second.isLeader], [true, false]);
   await leadership.guard((tx) => tx.create("/by-the-leader"));
   await first.close();
-  const next = await second.leads();
+  const next = await second.waitForLeadership();
   assert.deepEqual([first.isLeader, second.isLeader], [false, true]);
   assert.ok(next.token > leadership.token);
   await second.close();
   assert.deepEqual(changes, ["first true", "first false", "second true", "second false"]);
-  await assert.rejects(second.leads(), /is closed/);
+  await assert.rejects(second.waitForLeadership(), /is closed/);
 });
 
 recipeTest(
   "a latch loses leadership when its session expires, and rejoins in the renewed session",
-  async ({ server, connect, pass }) => {
+  async ({ server, connect, advance }) => {
     const renewing = new LeaderLatch(await connect({ renewSession: true }), PATH);
     const lasting = await connect();
     const finite = new LeaderLatch(lasting, PATH);
-    const { token } = await renewing.leads();
+    const { token } = await renewing.waitForLeadership();
     finite.start();
-    await pass();
+    await advance();
     const [first] = await renewing.election.candidates();
     assert.ok(first);
     await server.expireSession(first.sessionId);
-    const next = await server.advanceUntil(finite.leads());
+    const next = await server.advanceUntil(finite.waitForLeadership());
     assert.ok(next.token > token);
-    await pass(1000);
+    await advance(1000);
     assert.equal(renewing.isLeader, false);
     await server.expireSession(lasting);
     await assert.rejects(server.advanceUntil(finite.ended), SessionExpiredError);
-    const again = await server.advanceUntil(renewing.leads());
+    const again = await server.advanceUntil(renewing.waitForLeadership());
     assert.deepEqual([finite.isLeader, again.token > next.token], [false, true]);
     await renewing.close();
     await finite.close();
   },
 );
 
-recipeTest("the leader resigns when a handover is requested", async ({ zk, connect, pass }) => {
+recipeTest("the leader resigns when a handover is requested", async ({ zk, connect, advance }) => {
   const first = new LeaderLatch(zk, PATH, { holder: "first" });
   const second = new LeaderLatch(await connect(), PATH, { holder: "second" });
-  await first.leads();
+  await first.waitForLeadership();
   second.start();
-  await pass();
+  await advance();
   assert.equal(await second.election.requestHandOver(), true);
-  await second.leads();
-  await pass();
+  await second.waitForLeadership();
+  await advance();
   assert.deepEqual(
     (await first.election.candidates()).map(({ holder }) => holder),
     ["second", "first"],
@@ -71,46 +71,46 @@ recipeTest("the leader resigns when a handover is requested", async ({ zk, conne
   await second.close();
 });
 
-recipeTest("leaders() yields each leader", async ({ zk, connect, pass }) => {
+recipeTest("leaders() yields each leader", async ({ zk, connect, advance }) => {
   const observer = new LeaderSelector(await connect(), PATH);
   const controller = new AbortController();
   const heard: (string | undefined)[] = [];
   const listening = (async () => {
     for await (const leader of observer.leaders({ signal: controller.signal })) heard.push(leader?.holder);
   })();
-  await pass();
+  await advance();
   const first = await new LeaderSelector(zk, PATH, { holder: "first" }).campaign();
   const second = new LeaderSelector(zk, PATH, { holder: "second" }).campaign();
-  await pass();
+  await advance();
   await first.release();
-  await pass();
+  await advance();
   await (await second).release();
-  await pass();
+  await advance();
   controller.abort();
   await listening;
   assert.deepEqual(heard, [undefined, "first", "second", undefined]);
 });
 
-recipeTest("only a healthy process is the leader", async ({ server, zk, connect, pass }) => {
+recipeTest("only a healthy process is the leader", async ({ server, zk, connect, advance }) => {
   let isHealthy = false;
   const sick = new LeaderLatch(zk, PATH, { healthy: () => isHealthy, healthCheckMs: 100 });
   sick.start();
-  await pass(1000);
+  await advance(1000);
   assert.deepEqual(await sick.election.candidates(), []);
   isHealthy = true;
-  await server.advanceUntil(sick.leads());
+  await server.advanceUntil(sick.waitForLeadership());
   const other = new LeaderLatch(await connect(), PATH);
   other.start();
-  await pass(1000);
+  await advance(1000);
   assert.equal(sick.isLeader, true);
   isHealthy = false;
-  await pass(100);
+  await advance(100);
   assert.deepEqual([sick.isLeader, other.isLeader], [false, true]);
   await sick.close();
   await other.close();
 });
 
-recipeTest("a selector runs its task in each term and propagates its errors", async ({ server, zk, pass }) => {
+recipeTest("a selector runs its task in each term and propagates its errors", async ({ server, zk, advance }) => {
   const selector = new LeaderSelector(zk, PATH);
   const controller = new AbortController();
   const terms: number[] = [];
@@ -123,13 +123,13 @@ recipeTest("a selector runs its task in each term and propagates its errors", as
     },
     { signal: controller.signal },
   );
-  await pass();
+  await advance();
   assert.equal(terms.length, 3);
   assert.ok((terms[0] ?? 0) < (terms[1] ?? 0));
   const [leader] = await selector.candidates();
   assert.ok(leader);
   await zk.delete(leader.path);
-  await pass();
+  await advance();
   assert.equal(terms.length, 4);
   controller.abort();
   await running;

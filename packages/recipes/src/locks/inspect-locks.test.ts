@@ -3,13 +3,13 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { inspectLocks, Mutex, ReadWriteLock, TURN_CHANNEL, type TurnTrace } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
-recipeTest("holders and waiters are reported for every format", async ({ zk, connect, pass }) => {
+recipeTest("holders and waiters are reported for every format", async ({ zk, connect, advance }) => {
   const other = await connect();
   const table = new ReadWriteLock(zk, "/l/table", { holder: "reader" });
   const readers = [await table.read.acquire(), await table.read.acquire()];
   const writing = new ReadWriteLock(other, "/l/table", { holder: "writer" }).write.acquire();
   const mutex = await new Mutex(zk, "/l/m", { format: "kazoo", holder: "python" }).acquire();
-  await pass();
+  await advance();
   const { locks, deadlocks } = await inspectLocks(zk, ["/l/table", "/l/m", "/l/none"]);
   assert.deepEqual(
     locks.map(({ holders, waiting }) => [holders.map(({ holder }) => holder), waiting.map(({ holder }) => holder)]),
@@ -24,14 +24,14 @@ recipeTest("holders and waiters are reported for every format", async ({ zk, con
   await (await writing).release();
 });
 
-recipeTest("a deadlock is detected", async ({ server, zk, connect, pass }) => {
+recipeTest("a deadlock is detected", async ({ server, zk, connect, advance }) => {
   const clients = [zk, await connect(), await connect()];
   const paths = ["/l/a", "/l/b", "/l/c"];
   const mutexOf = (at: number, path: number): Mutex =>
     new Mutex(clients[at] as typeof zk, paths[path % 3] as string, { holder: `task ${at}` });
   const held = await Promise.all(clients.map((_, at) => mutexOf(at, at).acquire()));
   const waiting = clients.map((_, at) => mutexOf(at, at + 1).acquire({ timeoutMs: 1000 }));
-  await pass();
+  await advance();
   const { deadlocks } = await inspectLocks(zk, paths);
   assert.deepEqual(
     deadlocks.map((circle) => circle.map(({ holder, waitsFor }) => `${holder} ${waitsFor}`).sort()),
@@ -41,7 +41,7 @@ recipeTest("a deadlock is detected", async ({ server, zk, connect, pass }) => {
   for (const handle of held) await handle.release();
 });
 
-recipeTest("lock events are published on the diagnostics channel", async ({ server, zk, connect, pass }) => {
+recipeTest("lock events are published on the diagnostics channel", async ({ server, zk, connect, advance }) => {
   const heard: string[] = [];
   const listener = (message: unknown): void => {
     const { event, path, kind, tookMs } = message as TurnTrace;
@@ -53,12 +53,12 @@ recipeTest("lock events are published on the diagnostics channel", async ({ serv
     const first = await mutex.acquire();
     await assert.rejects(server.advanceUntil(mutex.acquire({ timeoutMs: 300 })));
     const next = mutex.acquire();
-    await pass(200);
+    await advance(200);
     await first.release();
     const second = await next;
     assert.equal(second.isHeld, true);
     await (await connect()).delete(second.path);
-    await pass();
+    await advance();
     await second.release();
   } finally {
     unsubscribe(TURN_CHANNEL, listener);

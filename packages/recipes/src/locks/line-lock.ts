@@ -19,37 +19,37 @@ export interface AcquireOptions extends WaitOptions {
  * console.log(await lock.contenders());
  */
 export class LineLock<Kind extends string = string> extends Lock<Handle, AcquireOptions> {
-  readonly #contest: Contest<Kind>;
+  readonly #internals: Contest<Kind>;
   readonly #entry: Entry<Kind>;
 
   /** Use {@link Mutex} or {@link ReadWriteLock} to create a lock. */
-  constructor(contest: Contest<Kind>, entry: Entry<Kind>) {
+  constructor(internals: Contest<Kind>, entry: Entry<Kind>) {
     super();
-    this.#contest = contest;
+    this.#internals = internals;
     this.#entry = entry;
   }
 
   /** The path of the lock. */
   get path(): string {
-    return this.#contest.line.path;
+    return this.#internals.queue.path;
   }
 
   protected async take({ within, ...options }: AcquireOptions = {}, waits: boolean): Promise<Handle | null> {
-    if (within === undefined) return this.#contest.enter(this.#entry, options, waits);
-    const { line } = this.#contest;
-    const name = within.path.startsWith(`${line.path}/`) ? within.path.slice(line.path.length + 1) : "";
-    if (line.names.parse(name)?.kind !== this.#entry.kind)
+    if (within === undefined) return this.#internals.enter(this.#entry, options, waits);
+    const { queue } = this.#internals;
+    const name = within.path.startsWith(`${queue.path}/`) ? within.path.slice(queue.path.length + 1) : "";
+    if (queue.names.parse(name)?.kind !== this.#entry.kind)
       throw new TypeError(`within holds ${within.path}, not this lock`);
     return within.share();
   }
 
   /** Returns the holders and waiters in queue order. The first one holds the lock. */
   contenders(): Promise<Contender<Kind>[]> {
-    return this.#contest.contenders();
+    return this.#internals.contenders();
   }
 
   /** Asks the holder to release the lock by aborting its `revocationSignal`. Returns false if the lock is free. */
   revoke(): Promise<boolean> {
-    return this.#contest.askFirst();
+    return this.#internals.askFirst();
   }
 }

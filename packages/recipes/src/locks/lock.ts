@@ -1,3 +1,6 @@
+import type { WaitOptions } from "@vivarium/client";
+import type { Handle } from "../core/handle.ts";
+
 /**
  * The base class of {@link Mutex}, {@link Semaphore}, {@link MultiLock} and the halves of a {@link ReadWriteLock}.
  *
@@ -5,9 +8,6 @@
  * const lock: Lock = new Mutex(zk, "/locks/report");
  * await lock.run((held) => console.log("fencing token", held.token));
  */
-import type { WaitOptions } from "@vivarium/client";
-import type { Handle } from "../core/handle.ts";
-
 export abstract class Lock<
   Held extends { release(): Promise<void> } = Handle,
   Options extends WaitOptions = WaitOptions,

@@ -47,6 +47,7 @@ export class MultiHandle implements AsyncDisposable {
     await Promise.all(this.handles.map((handle) => handle.release()));
   }
 
+  /** Calls `release`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
   }

@@ -12,7 +12,7 @@ import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/locks/report";
 
-recipeTest("a mutex has one holder at a time, in FIFO order", async ({ connect, pass }) => {
+recipeTest("a mutex has one holder at a time, in FIFO order", async ({ connect, advance }) => {
   const order: number[] = [];
   const clients = [await connect(), await connect()];
   let inside = 0;
@@ -25,7 +25,7 @@ recipeTest("a mutex has one holder at a time, in FIFO order", async ({ connect, 
       inside--;
     });
   });
-  await pass();
+  await advance();
   await Promise.all(all);
   assert.deepEqual(
     order,
@@ -34,15 +34,15 @@ recipeTest("a mutex has one holder at a time, in FIFO order", async ({ connect, 
   assert.equal(new Set(order).size, 10);
 });
 
-recipeTest("a release wakes only one waiter", async ({ server, zk, pass }) => {
+recipeTest("a release wakes only one waiter", async ({ server, zk, advance }) => {
   const mutex = new Mutex(zk, PATH);
   const lock = await mutex.acquire();
   const waiting = Array.from({ length: 20 }, () => mutex.acquire());
-  await pass();
+  await advance();
   const before = zk.counters.requests;
   await lock.release();
   const next = (await waiting[0]) as Handle;
-  await pass();
+  await advance();
   // The requests are the delete, the next waiter's listing, and the read of its node.
   assert.ok(zk.counters.requests - before <= 4, `${zk.counters.requests - before} requests`);
   assert.equal(server.leaks().ephemerals.length, 20);
@@ -60,7 +60,7 @@ recipeTest("tryAcquire returns null if the lock is held, and leaves no node", as
   assert.equal(lock.isHeld, false);
 });
 
-recipeTest("acquire times out", async ({ server, zk, pass }) => {
+recipeTest("acquire times out", async ({ server, zk, advance }) => {
   const mutex = new Mutex(zk, PATH);
   const lock = await mutex.acquire();
   await assert.rejects(server.advanceUntil(mutex.acquire({ timeoutMs: 3000 })), (error) => {
@@ -69,12 +69,12 @@ recipeTest("acquire times out", async ({ server, zk, pass }) => {
     return true;
   });
   assert.equal(server.clientOptions.clock.monotonicMs(), 3000);
-  await pass();
+  await advance();
   assert.deepEqual(server.leaks().ephemerals, [lock.path]);
   await lock.release();
 });
 
-recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async ({ server, zk, pass }) => {
+recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async ({ server, zk, advance }) => {
   const mutex = new Mutex(zk, PATH);
   const { clock } = server.clientOptions;
   const outcomes = new Set<string>();
@@ -89,7 +89,7 @@ recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async
       if (outcome instanceof Error) assert.ok(outcome instanceof AbortError, String(outcome));
       else await outcome.release();
       outcomes.add(`${isFree ? "free" : "held"}: ${outcome instanceof Error ? "cancelled" : "acquired"}`);
-      await pass();
+      await advance();
       assert.deepEqual(server.leaks().ephemerals, holder === null ? [] : [holder.path], `after ${steps} steps`);
       await holder?.release();
     }
@@ -109,42 +109,48 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
     await server.advanceUntil(lock.release());
   });
 
-  recipeTest(`${fault}: an acquire cancelled before the create's response leaves no node`, async ({ server, zk, pass }) => {
-    const mutex = new Mutex(zk, PATH);
-    await mutex.run(async () => undefined);
-    server[fault]("create");
-    await assert.rejects(server.advanceUntil(mutex.acquire({ timeoutMs: 1 })), RequestTimeoutError);
-    await pass(5000);
-    assert.deepEqual(server.leaks().ephemerals, []);
-  });
+  recipeTest(
+    `${fault}: an acquire cancelled before the create's response leaves no node`,
+    async ({ server, zk, advance }) => {
+      const mutex = new Mutex(zk, PATH);
+      await mutex.run(async () => undefined);
+      server[fault]("create");
+      await assert.rejects(server.advanceUntil(mutex.acquire({ timeoutMs: 1 })), RequestTimeoutError);
+      await advance(5000);
+      assert.deepEqual(server.leaks().ephemerals, []);
+    },
+  );
 }
 
-recipeTest("a lock is lost when its session expires, and the next holder has a higher fencing token", async ({ server, zk, connect }) => {
-  const lock = await new Mutex(zk, PATH).acquire();
-  const next = new Mutex(await connect(), PATH).acquire();
-  await server.expireSession(zk);
-  const taken = await server.advanceUntil(next);
-  await server.advance(1000);
-  assert.equal((lock.signal.reason as NotHeldError).reason, "session");
-  assert.equal(lock.isHeld, false);
-  await assert.rejects(
-    lock.guard((tx) => tx.create("/written")),
-    NotHeldError,
-  );
-  assert.ok(taken.token > lock.token);
-  await lock.release();
-  await taken.release();
-});
+recipeTest(
+  "a lock is lost when its session expires, and the next holder has a higher fencing token",
+  async ({ server, zk, connect }) => {
+    const lock = await new Mutex(zk, PATH).acquire();
+    const next = new Mutex(await connect(), PATH).acquire();
+    await server.expireSession(zk);
+    const taken = await server.advanceUntil(next);
+    await server.advance(1000);
+    assert.equal((lock.signal.reason as NotHeldError).reason, "session");
+    assert.equal(lock.isHeld, false);
+    await assert.rejects(
+      lock.guard((tx) => tx.create("/written")),
+      NotHeldError,
+    );
+    assert.ok(taken.token > lock.token);
+    await lock.release();
+    await taken.release();
+  },
+);
 
-recipeTest("a disconnected holder loses the lock before its session can expire", async ({ server, zk, pass }) => {
+recipeTest("a disconnected holder loses the lock before its session can expire", async ({ server, zk, advance }) => {
   const lock = await new Mutex(zk, PATH).acquire();
   const careful = await new Mutex(zk, "/locks/careful", { stopAt: "suspicion" }).acquire();
   await zk.sync();
   server.pause();
-  await pass(8000);
+  await advance(8000);
   assert.deepEqual([lock.isHeld, careful.isHeld], [true, false]);
   assert.equal((careful.signal.reason as NotHeldError).reason, "suspended");
-  await pass(1500);
+  await advance(1500);
   assert.equal((lock.signal.reason as NotHeldError).reason, "session");
   assert.deepEqual(server.leaks().ephemerals, [careful.path, lock.path].sort());
   server.resume();
@@ -175,18 +181,18 @@ recipeTest("a guarded write fails after the lock is lost", async ({ server, zk, 
   );
 });
 
-recipeTest("the holder is notified when its node is deleted", async ({ zk, connect, pass }) => {
+recipeTest("the holder is notified when its node is deleted", async ({ zk, connect, advance }) => {
   const lock = await new Mutex(zk, PATH).acquire();
   const { signal } = lock;
   await (await connect()).delete(lock.path);
-  await pass();
+  await advance();
   assert.equal((signal.reason as NotHeldError).reason, "deleted");
   await lock.release();
   // This also works if the holder first checks after the deletion.
   const late = await new Mutex(zk, PATH).acquire();
   await zk.delete(late.path);
   assert.equal(late.isHeld, true);
-  await pass();
+  await advance();
   assert.equal(late.isHeld, false);
 });
 
@@ -198,7 +204,7 @@ recipeTest("an uncontended acquire and release take three requests", async ({ zk
   assert.equal(zk.counters.requests - before, 3);
 });
 
-recipeTest("handles share a node until the last one is released", async ({ server, zk, pass, waits }) => {
+recipeTest("handles share a node until the last one is released", async ({ server, zk, advance, assertPending }) => {
   const mutex = new Mutex(zk, PATH);
   const outer = await mutex.acquire();
   const inner = await mutex.acquire({ within: outer });
@@ -206,41 +212,44 @@ recipeTest("handles share a node until the last one is released", async ({ serve
   const next = mutex.acquire();
   await outer.release();
   await outer.release();
-  await waits(next);
+  await assertPending(next);
   assert.equal(inner.isHeld, true);
   await assert.rejects(mutex.acquire({ within: outer }), NotHeldError);
   await assert.rejects(new Mutex(zk, "/locks/other").acquire({ within: inner }), TypeError);
   await inner.release();
   await (await next).release();
-  await pass();
+  await advance();
   assert.deepEqual(server.leaks().ephemerals, []);
 });
 
-recipeTest("a waiter whose session expires keeps waiting in the renewed session", async ({ server, zk, connect, pass }) => {
-  const holder = await new Mutex(zk, PATH).acquire();
-  const renewing = await connect({ renewSession: true });
-  const lasting = await connect();
-  const waiting = new Mutex(renewing, PATH).acquire();
-  const failing = new Mutex(lasting, PATH).acquire();
-  await pass();
-  const { id } = renewing.session;
-  await server.expireSession(renewing);
-  await server.expireSession(lasting);
-  await assert.rejects(server.advanceUntil(failing), SessionExpiredError);
-  await pass(1000);
-  assert.equal(server.leaks().ephemerals.length, 2);
-  await holder.release();
-  const lock = await server.advanceUntil(waiting);
-  assert.notEqual(renewing.session.id, id);
-  assert.equal(server.node(lock.path)?.stat.ephemeralOwner, renewing.session.id);
-  await lock.release();
-});
+recipeTest(
+  "a waiter whose session expires keeps waiting in the renewed session",
+  async ({ server, zk, connect, advance }) => {
+    const holder = await new Mutex(zk, PATH).acquire();
+    const renewing = await connect({ renewSession: true });
+    const lasting = await connect();
+    const waiting = new Mutex(renewing, PATH).acquire();
+    const failing = new Mutex(lasting, PATH).acquire();
+    await advance();
+    const { id } = renewing.session;
+    await server.expireSession(renewing);
+    await server.expireSession(lasting);
+    await assert.rejects(server.advanceUntil(failing), SessionExpiredError);
+    await advance(1000);
+    assert.equal(server.leaks().ephemerals.length, 2);
+    await holder.release();
+    const lock = await server.advanceUntil(waiting);
+    assert.notEqual(renewing.session.id, id);
+    assert.equal(server.node(lock.path)?.stat.ephemeralOwner, renewing.session.id);
+    await lock.release();
+  },
+);
 
-recipeTest("a waiter fails with EvictedError when the lock's path is deleted", async ({ zk, connect, pass }) => {
+recipeTest("a waiter fails with EvictedError when the lock's path is deleted", async ({ zk, connect, advance }) => {
   const mutex = new Mutex(zk, PATH);
   const lock = await mutex.acquire();
   const waiting = assert.rejects(mutex.acquire(), EvictedError);
-  await pass();
+  await advance();
   await (await connect()).deleteSubtree("/locks");
   await waiting;
   await lock.release();
@@ -249,33 +258,36 @@ recipeTest("a waiter fails with EvictedError when the lock's path is deleted", a
 
 recipeTest(
   "nodes of another format are rejected, and non-sequential nodes are ignored",
-  async ({ server, zk, pass }) => {
+  async ({ server, zk, advance }) => {
     const ours = new Mutex(zk, PATH);
     const theirs = new Mutex(zk, PATH, { format: "kazoo" });
     await ours.run(async () => undefined);
     await zk.create(`${PATH}/readme`, "what this lock is for");
     const lock = await theirs.acquire();
     await assert.rejects(ours.acquire(), (error) => error instanceof ForeignNodeError && error.path === lock.path);
-    await pass();
+    await advance();
     assert.deepEqual(server.leaks().ephemerals, [lock.path]);
     await lock.release();
   },
 );
 
-recipeTest("nodes are ordered by sequence number, regardless of their prefix", async ({ server, zk, waits }) => {
-  await zk.ensurePath(PATH);
-  const first = await zk.create(`${PATH}/zzz-lock-`, null, { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
-  const next = new Mutex(zk, PATH).acquire();
-  await waits(next);
-  await zk.delete(first.path);
-  await (await server.advanceUntil(next)).release();
-});
+recipeTest(
+  "nodes are ordered by sequence number, regardless of their prefix",
+  async ({ server, zk, assertPending }) => {
+    await zk.ensurePath(PATH);
+    const first = await zk.create(`${PATH}/zzz-lock-`, null, { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
+    const next = new Mutex(zk, PATH).acquire();
+    await assertPending(next);
+    await zk.delete(first.path);
+    await (await server.advanceUntil(next)).release();
+  },
+);
 
-recipeTest("contenders() lists the contenders in order with their holder ids", async ({ zk, connect, pass }) => {
+recipeTest("contenders() lists the contenders in order with their holder ids", async ({ zk, connect, advance }) => {
   const other = await connect();
   const lock = await new Mutex(zk, PATH, { holder: "a" }).acquire();
   const next = new Mutex(other, PATH, { holder: "b" }).acquire();
-  await pass();
+  await advance();
   const contenders = await new Mutex(zk, PATH).contenders();
   assert.deepEqual(
     contenders.map(({ holder, sessionId }) => [holder, sessionId]),
@@ -290,29 +302,29 @@ recipeTest("contenders() lists the contenders in order with their holder ids", a
   assert.deepEqual(await new Mutex(zk, PATH).contenders(), []);
 });
 
-recipeTest("revoke() signals the holder but does not release the lock", async ({ zk, connect, pass }) => {
+recipeTest("revoke() signals the holder but does not release the lock", async ({ zk, connect, advance }) => {
   const lock = await new Mutex(zk, PATH).acquire();
   const mutex = new Mutex(await connect(), PATH);
-  assert.equal(lock.wanted.aborted, false);
+  assert.equal(lock.revocationSignal.aborted, false);
   assert.equal(await mutex.revoke(), true);
-  await pass();
-  assert.deepEqual([lock.wanted.aborted, lock.isHeld], [true, true]);
+  await advance();
+  assert.deepEqual([lock.revocationSignal.aborted, lock.isHeld], [true, true]);
   await lock.release();
   assert.equal(await mutex.revoke(), false);
 });
 
 recipeTest(
   "a waiter does not reuse the node of an abandoned session that is still alive on the server",
-  async ({ server, connect, pass }) => {
+  async ({ server, connect, advance }) => {
     const holder = await new Mutex(await connect({ sessionTimeoutMs: 40_000 }), PATH).acquire();
     const renewing = await connect({ renewSession: true });
     const waiting = new Mutex(renewing, PATH).acquire();
-    await pass();
+    await advance();
     // The client abandons its session, but the restarted server resets the session's timeout.
     await server.kill();
-    await pass(14_000);
+    await advance(14_000);
     await server.restart();
-    await pass(1000);
+    await advance(1000);
     await server.advanceUntil(holder.release());
     const lock = await server.advanceUntil(waiting, { limitMs: 5000 });
     assert.equal(server.node(lock.path)?.stat.ephemeralOwner, renewing.session.id);
@@ -320,11 +332,11 @@ recipeTest(
   },
 );
 
-recipeTest("waiters fail with ClosedError when their client closes", async ({ server, zk, connect, pass }) => {
+recipeTest("waiters fail with ClosedError when their client closes", async ({ server, zk, connect, advance }) => {
   const lock = await new Mutex(zk, PATH).acquire();
   const closing = await connect();
   const waiting = new Mutex(closing, PATH).acquire();
-  await pass();
+  await advance();
   const closed = closing.close();
   const asking = new Mutex(closing, PATH).acquire();
   await Promise.all([assert.rejects(waiting, ClosedError), assert.rejects(asking, ClosedError)]);
@@ -333,14 +345,14 @@ recipeTest("waiters fail with ClosedError when their client closes", async ({ se
   await lock.release();
 });
 
-recipeTest("a holder receives a revocation even if the connection was lost while it set its watch", async (stage) => {
-  const { server, zk, pass } = stage;
-  const lock = await new Mutex(await stage.connect({ readRetries: 0 }), "/lock").acquire();
+recipeTest("a holder receives a revocation even if the connection was lost while it set its watch", async (context) => {
+  const { server, zk, advance } = context;
+  const lock = await new Mutex(await context.connect({ readRetries: 0 }), "/lock").acquire();
   server.dropNextReply("getData");
-  const { wanted } = lock;
-  await pass(5000);
+  const { revocationSignal } = lock;
+  await advance(5000);
   assert.equal(await new Mutex(zk, "/lock").revoke(), true);
-  await pass();
-  assert.equal(wanted.aborted, true);
+  await advance();
+  assert.equal(revocationSignal.aborted, true);
   await lock.release();
 });

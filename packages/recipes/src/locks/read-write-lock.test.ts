@@ -5,37 +5,40 @@ import { recipeTest } from "../testing/recipe-test.ts";
 const PATH = "/locks/table";
 
 for (const format of ["curator", "kazoo"] as const) {
-  recipeTest(`${format}: many readers or one writer hold the lock, in FIFO order`, async ({ zk, connect, waits }) => {
-    const lock = new ReadWriteLock(zk, PATH, { format });
-    const other = new ReadWriteLock(await connect(), PATH, { format });
-    const readers = [await lock.read.acquire(), await other.read.acquire()];
-    const writing = other.write.acquire();
-    await waits(writing);
-    // This reader arrives after the writer and must not overtake it.
-    const late = lock.read.acquire();
-    await waits(late);
-    assert.equal(await lock.read.tryAcquire(), null);
-    await readers[0]?.release();
-    await waits(writing);
-    await readers[1]?.release();
-    const writer = await writing;
-    await waits(late);
-    await writer.release();
-    await (await late).release();
-  });
+  recipeTest(
+    `${format}: many readers or one writer hold the lock, in FIFO order`,
+    async ({ zk, connect, assertPending }) => {
+      const lock = new ReadWriteLock(zk, PATH, { format });
+      const other = new ReadWriteLock(await connect(), PATH, { format });
+      const readers = [await lock.read.acquire(), await other.read.acquire()];
+      const writing = other.write.acquire();
+      await assertPending(writing);
+      // This reader arrives after the writer and must not overtake it.
+      const late = lock.read.acquire();
+      await assertPending(late);
+      assert.equal(await lock.read.tryAcquire(), null);
+      await readers[0]?.release();
+      await assertPending(writing);
+      await readers[1]?.release();
+      const writer = await writing;
+      await assertPending(late);
+      await writer.release();
+      await (await late).release();
+    },
+  );
 }
 
-recipeTest("a downgrade lets no other writer in between", async ({ zk, connect, waits }) => {
+recipeTest("a downgrade lets no other writer in between", async ({ zk, connect, assertPending }) => {
   const lock = new ReadWriteLock(zk, PATH);
   const other = new ReadWriteLock(await connect(), PATH);
   const writer = await lock.write.acquire();
   const nextWriter = other.write.acquire();
-  await waits(nextWriter);
+  await assertPending(nextWriter);
   const reader = await lock.downgrade(writer);
   assert.deepEqual([writer.isHeld, reader.isHeld, reader.signal.aborted], [false, true, false]);
   assert.equal(reader.token, writer.token);
   await writer.release();
-  await waits(nextWriter);
+  await assertPending(nextWriter);
   await reader.guard((tx) => tx.create("/read"));
   await reader.release();
   const next = await nextWriter;
@@ -53,7 +56,7 @@ recipeTest("a downgrade whose response is lost is applied once", async ({ server
   await reader.release();
 });
 
-recipeTest("a failed downgrade changes nothing", async ({ zk, connect, pass }) => {
+recipeTest("a failed downgrade changes nothing", async ({ zk, connect, advance }) => {
   const lock = new ReadWriteLock(zk, PATH);
   const writer = await lock.write.acquire();
   const shared = await lock.write.acquire({ within: writer });
@@ -66,19 +69,19 @@ recipeTest("a failed downgrade changes nothing", async ({ zk, connect, pass }) =
   await foreign.release();
   await (await connect()).delete(writer.path);
   await assert.rejects(lock.downgrade(writer), NotHeldError);
-  await pass();
+  await advance();
   await writer.release();
 });
 
-recipeTest("a waiting writer is woken only by the last reader ahead of it", async ({ zk, pass }) => {
+recipeTest("a waiting writer is woken only by the last reader ahead of it", async ({ zk, advance }) => {
   const lock = new ReadWriteLock(zk, PATH);
   const readers: Handle[] = [];
   for (let left = 10; left > 0; left--) readers.push(await lock.read.acquire());
   const writing = lock.write.acquire();
-  await pass();
+  await advance();
   const before = zk.counters.requests;
   for (const reader of readers.slice(0, 9)) await reader.release();
-  await pass();
+  await advance();
   assert.equal(zk.counters.requests - before, 9);
   await readers[9]?.release();
   await (await writing).release();

@@ -35,16 +35,16 @@ export class ReadWriteLock {
   readonly read: LineLock<Kind>;
   /** The exclusive lock. */
   readonly write: LineLock<Kind>;
-  readonly #contest: Contest<Kind>;
+  readonly #internals: Contest<Kind>;
 
   /**
    * Sends no request.
    * @throws TypeError if the format is neither "curator" nor "kazoo"
    */
   constructor(zk: ZooKeeper, path: string, options: ContestOptions = {}) {
-    this.#contest = new Contest(zk, path, NAMES, options);
-    this.read = new LineLock(this.#contest, { kind: "read", rule: behind(({ kind }) => kind === "write") });
-    this.write = new LineLock(this.#contest, { kind: "write", rule: behind(() => true) });
+    this.#internals = new Contest(zk, path, NAMES, options);
+    this.read = new LineLock(this.#internals, { kind: "read", rule: behind(({ kind }) => kind === "write") });
+    this.write = new LineLock(this.#internals, { kind: "write", rule: behind(() => true) });
   }
 
   /**
@@ -55,7 +55,7 @@ export class ReadWriteLock {
    * @throws TypeError if `writer` is not a handle of `write`, or other handles share its node
    */
   downgrade(writer: Handle): Promise<Handle> {
-    return writer.exchange((place) => this.#replace(place));
+    return writer.exchange((ownNode) => this.#replace(ownNode));
   }
 
   /**
@@ -63,13 +63,13 @@ export class ReadWriteLock {
    * writer's, because a new token would exceed those of the writers already waiting.
    */
   async #replace(writer: Place): Promise<Place> {
-    const { line, holder } = this.#contest;
-    const { zk, names } = line;
+    const { queue, holder } = this.#internals;
+    const { zk, names } = queue;
     const own = names.parse(writer.name);
-    if (own?.kind !== "write") throw new TypeError(`${writer.path} is not a write lock of ${line.path}`);
+    if (own?.kind !== "write") throw new TypeError(`${writer.path} is not a write lock of ${queue.path}`);
     const name = names.marker(zk.ports.random, writer.sessionId) + names.textOf("read") + digitsOf(own);
-    const path = `${line.path}/${name}`;
-    const options = { mode: CreateMode.EPHEMERAL, ...line.acl };
+    const path = `${queue.path}/${name}`;
+    const options = { mode: CreateMode.EPHEMERAL, ...queue.acl };
     try {
       await persist(() => zk.multi().create(path, holder, options).delete(writer.path).commit(FOREVER));
     } catch (error) {

@@ -22,7 +22,7 @@ recipeTest(
   },
 );
 
-recipeTest("a lease is freed when its holder's session expires", async ({ server, zk, connect, waits }) => {
+recipeTest("a lease is freed when its holder's session expires", async ({ server, zk, connect, assertPending }) => {
   const other = await connect();
   const leases = [
     await new Semaphore(zk, PATH, { limit: 2 }).acquire(),
@@ -31,7 +31,7 @@ recipeTest("a lease is freed when its holder's session expires", async ({ server
   const pool = new Semaphore(zk, PATH, { limit: 2, holder: "third" });
   assert.equal(await pool.tryAcquire(), null);
   const third = pool.acquire();
-  await waits(third);
+  await assertPending(third);
   await server.expireSession(other);
   const lease = await server.advanceUntil(third);
   assert.deepEqual(
@@ -42,7 +42,7 @@ recipeTest("a lease is freed when its holder's session expires", async ({ server
   await leases[0]?.release();
 });
 
-recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async ({ server, zk, pass }) => {
+recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async ({ server, zk, advance }) => {
   const pool = new Semaphore(zk, PATH, { limit: 1 });
   const { clock } = server.clientOptions;
   const outcomes = new Set<string>();
@@ -55,7 +55,7 @@ recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async
     outcomes.add(outcome instanceof AbortError ? "cancelled" : "acquired");
     if (outcome instanceof Error) assert.ok(outcome instanceof AbortError, String(outcome));
     else await outcome.release();
-    await pass();
+    await advance();
     assert.deepEqual(server.leaks().ephemerals, [], `after ${steps} steps`);
   }
   assert.deepEqual([...outcomes].sort(), ["acquired", "cancelled"]);

@@ -16,7 +16,17 @@ export interface SemaphoreOptions extends ContestOptions {
   limit: number;
 }
 
-/** The semaphore's limit differs from the limit stored in ZooKeeper. */
+/**
+ * The semaphore's limit differs from the limit stored in ZooKeeper.
+ *
+ * @example
+ * try {
+ *   await new Semaphore(zk, "/pool", { limit: 3 }).run(() => console.log("acquired"));
+ * } catch (error) {
+ *   if (!(error instanceof LimitMismatchError)) throw error;
+ *   console.error(error.message);
+ * }
+ */
 export class LimitMismatchError extends RecipeError {}
 
 /**
@@ -56,14 +66,14 @@ export class Semaphore extends Lock {
 
   /** Acquires a lease. `tryAcquire` also returns null while another client is in the middle of acquiring one. */
   protected async take(options: WaitOptions = {}, waits: boolean): Promise<Handle | null> {
-    const { clock } = this.#leases.line.zk.ports;
+    const { clock } = this.#leases.queue.zk.ports;
     const endMs = clock.monotonicMs() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
     const turn = await (waits ? this.#turns.acquire(options) : this.#turns.tryAcquire(options));
     if (turn === null) return null;
     try {
       await this.#checkLimit();
       const rule = (members: readonly Member<"lease">[], own: Member<"lease">) =>
-        members.filter((member) => distance(member, own) < 0).length < this.limit ? null : "anybody";
+        members.filter((member) => distance(member, own) < 0).length < this.limit ? null : "anyChange";
       const left = { ...options, timeoutMs: endMs - clock.monotonicMs() };
       return await this.#leases.enter({ kind: "lease", rule }, left, waits);
     } finally {
@@ -73,7 +83,7 @@ export class Semaphore extends Lock {
 
   /** Checks the stored limit. Curator stores none, so an empty node is accepted. */
   async #checkLimit(): Promise<void> {
-    const { zk, path } = this.#leases.line;
+    const { zk, path } = this.#leases.queue;
     const data = (await persistIfThere(() => zk.getData(path, FOREVER)))?.data?.toString() ?? "";
     if (!/^\d+$/.test(data) || Number(data) === this.limit) return;
     const remedy = `use the same limit everywhere, or write "${this.limit}" into ${path} to change it for all clients`;

@@ -5,7 +5,7 @@ import { Together } from "../core/together.ts";
 import { type Look, until } from "../core/until.ts";
 import { type Entry, type EntryNames, inOrder } from "./entry-names.ts";
 import { EntryStore, type NewEntry, type StoreOptions } from "./entry-store.ts";
-import type { Item } from "./item.ts";
+import type { QueueItem } from "./item.ts";
 import { type ProcessOptions, processItems } from "./process-items.ts";
 
 /** Options common to all queues. */
@@ -39,6 +39,7 @@ export abstract class BaseQueue<T> {
   /** Entries that could not be decoded. Each is reported once and then skipped by this instance. */
   readonly #unreadable = new Set<string>();
 
+  /** Sends no request. @throws TypeError if `maxItems` is not positive */
   constructor(zk: ZooKeeper, path: string, names: EntryNames, options: QueueOptions<T>) {
     const { maxItems = 10_000 } = options;
     if (!(maxItems > 0)) throw new TypeError(`maxItems is ${maxItems}; it must be 1 or more`);
@@ -46,8 +47,8 @@ export abstract class BaseQueue<T> {
     this.store = new EntryStore(zk, path, names, options);
     this.#maxItems = maxItems;
     this.#look = new Shared((signal) =>
-      patiently(zk, { signal }, { op: "take", path }, (patience) =>
-        until(zk, patience, async (now) => ((await this.look(now)) ? true : undefined)),
+      patiently(zk, { signal }, { op: "take", path }, (deadline) =>
+        until(zk, deadline, async (reader) => ((await this.look(reader)) ? true : undefined)),
       ),
     );
     this.#puts = new Together({
@@ -61,17 +62,17 @@ export abstract class BaseQueue<T> {
 
   protected add(value: T, entry: Omit<NewEntry, "body">, options: WaitOptions): Promise<void> {
     const body = this.store.bodyOf(value);
-    const wanted = { op: "put", path: this.path };
-    return patiently(this.store.zk, options, wanted, (patience) => this.#puts.add({ ...entry, body }, patience));
+    const operation = { op: "put", path: this.path };
+    return patiently(this.store.zk, options, operation, (deadline) => this.#puts.add({ ...entry, body }, deadline));
   }
 
   /** Waits for free capacity, and returns how many entries fit into both the queue and one transaction. */
   async #choose(asks: () => readonly NewEntry[]): Promise<number> {
     const { zk, path } = this.store;
-    const room = await until(zk, new Patience(zk, {}, { op: "put", path }), async (now) => {
-      const room = this.#maxItems - ((await now.stat(path))?.numChildren ?? 0);
+    const room = await until(zk, new Patience(zk, {}, { op: "put", path }), async (reader) => {
+      const room = this.#maxItems - ((await reader.stat(path))?.numChildren ?? 0);
       if (room > 0) return room;
-      return (await now.children(path)).length < this.#maxItems ? 1 : undefined;
+      return (await reader.children(path)).length < this.#maxItems ? 1 : undefined;
     });
     let sizeBytes = 0;
     const fitting = asks().findIndex(({ body }, at) => {
@@ -92,12 +93,12 @@ export abstract class BaseQueue<T> {
    * @throws CodecError once for each entry that cannot be decoded; later calls skip that entry
    * @throws ForeignNodeError, AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError
    */
-  take(options: WaitOptions = {}): Promise<Item<T>> {
-    return patiently(this.store.zk, options, { op: "take", path: this.path }, async (patience) => {
+  take(options: WaitOptions = {}): Promise<QueueItem<T>> {
+    return patiently(this.store.zk, options, { op: "take", path: this.path }, async (deadline) => {
       for (;;) {
-        const item = await this.takeSeen(patience);
+        const item = await this.takeSeen(deadline);
         if (item !== null) return item;
-        await this.#look.get(patience);
+        await this.#look.get(deadline);
       }
     });
   }
@@ -106,28 +107,28 @@ export abstract class BaseQueue<T> {
    * Takes the next item if one is available, and otherwise returns null.
    * @throws The same errors as `take`.
    */
-  tryTake(options: WaitOptions = {}): Promise<Item<T> | null> {
+  tryTake(options: WaitOptions = {}): Promise<QueueItem<T> | null> {
     const { zk } = this.store;
-    return patiently(zk, options, { op: "take", path: this.path }, async (patience) => {
-      const item = await this.takeSeen(patience);
+    return patiently(zk, options, { op: "take", path: this.path }, async (deadline) => {
+      const item = await this.takeSeen(deadline);
       if (item !== null) return item;
-      await until(zk, patience, (now) => this.look(now));
-      return this.takeSeen(patience);
+      await until(zk, deadline, (reader) => this.look(reader));
+      return this.takeSeen(deadline);
     });
   }
 
   /** Lists the available entries. Returns false if there are none. @internal */
-  async look(now: Look): Promise<boolean> {
-    this.#candidates = (await this.#free(now)).slice(0, MOST_FROM_ONE_LIST);
+  async look(reader: Look): Promise<boolean> {
+    this.#candidates = (await this.#free(reader)).slice(0, MOST_FROM_ONE_LIST);
     return this.#candidates.length > 0;
   }
 
   /** Takes an entry from the last listing. Returns null if none of them is still available. @internal */
-  async takeSeen(patience: Patience): Promise<Item<T> | null> {
+  async takeSeen(deadline: Patience): Promise<QueueItem<T> | null> {
     for (let misses = 0; this.#candidates.length > 0; misses++) {
       const spread = this.isStrict ? 1 : Math.min(misses + 1, SPREAD, this.#candidates.length);
       const [entry] = this.#candidates.splice(this.store.zk.ports.random.int(spread), 1);
-      const item = entry === undefined ? null : await this.#takeOne(entry, patience);
+      const item = entry === undefined ? null : await this.#takeOne(entry, deadline);
       // An entry with a higher priority may have arrived since the listing.
       if (item !== null && this.isStrict) this.#candidates = [];
       if (item !== null) return item;
@@ -135,10 +136,10 @@ export abstract class BaseQueue<T> {
     return null;
   }
 
-  async #takeOne(entry: Entry, patience: Patience): Promise<Item<T> | null> {
+  async #takeOne(entry: Entry, deadline: Patience): Promise<QueueItem<T> | null> {
     const taking = this.store.take(entry);
     try {
-      return await patience.wait(taking);
+      return await deadline.wait(taking);
     } catch (error) {
       taking
         .then(
@@ -151,18 +152,20 @@ export abstract class BaseQueue<T> {
   }
 
   /** Returns the available entries in order, and sets watches that fire when there may be more. */
-  async #free(now: Look): Promise<Entry[]> {
-    const entries = this.store.entriesOf(await now.children(this.store.path));
+  async #free(reader: Look): Promise<Entry[]> {
+    const entries = this.store.entriesOf(await reader.children(this.store.path));
     if (entries.length === 0) return [];
-    const taken = new Set(await now.children(this.store.locksPath));
+    const taken = new Set(await reader.children(this.store.locksPath));
     const free = entries.filter(({ name }) => !taken.has(name) && !this.#unreadable.has(name));
-    return this.ready(free.sort(inOrder), now);
+    return this.ready(free.sort(inOrder), reader);
   }
 
   /** Removes the matching entries that are not taken, and returns their number. */
   protected async removeAll(isMeant: (entry: Entry) => boolean): Promise<number> {
     const { zk } = this.store;
-    const free = await until(zk, new Patience(zk, {}, { op: "remove", path: this.path }), (now) => this.#free(now));
+    const free = await until(zk, new Patience(zk, {}, { op: "remove", path: this.path }), (reader) =>
+      this.#free(reader),
+    );
     let removed = 0;
     for (const entry of free.filter(isMeant)) {
       const item = await this.store.take(entry);
@@ -179,7 +182,7 @@ export abstract class BaseQueue<T> {
   }
 
   /** Filters the entries down to those that may be taken now. */
-  protected ready(entries: Entry[], _now: Look): Entry[] | Promise<Entry[]> {
+  protected ready(entries: Entry[], _reader: Look): Entry[] | Promise<Entry[]> {
     return entries;
   }
 
@@ -189,7 +192,7 @@ export abstract class BaseQueue<T> {
    * @throws The error of `work`, unless `onError` is set.
    * @throws The same errors as `take`.
    */
-  process(work: (value: T, item: Item<T>) => unknown, options: ProcessOptions<T> = {}): Promise<void> {
+  process(work: (value: T, item: QueueItem<T>) => unknown, options: ProcessOptions<T> = {}): Promise<void> {
     return processItems(this.store.zk, (waiting) => this.take(waiting), work, options);
   }
 }

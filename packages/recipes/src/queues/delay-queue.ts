@@ -42,12 +42,12 @@ export class DelayQueue<T> extends BaseQueue<T> {
     await this.add(value, { rank: Math.round(dueMs) }, options);
   }
 
-  protected override async ready(entries: Entry[], now: Look): Promise<Entry[]> {
+  protected override async ready(entries: Entry[], reader: Look): Promise<Entry[]> {
     const nowMs = await this.#clock.nowMs();
     const next = entries.findIndex(({ rank }) => rank > nowMs);
     const first = entries[next];
     if (first === undefined) return entries;
-    now.again(first.rank - nowMs);
+    reader.again(first.rank - nowMs);
     return entries.slice(0, next);
   }
 }

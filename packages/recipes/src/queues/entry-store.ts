@@ -10,8 +10,9 @@ import { Line } from "../core/line.ts";
 import { NodeNames } from "../core/node-names.ts";
 import { unwrap, wrap } from "./entry-body.ts";
 import { type Entry, type EntryNames, parseEntry, type QueueFormat } from "./entry-names.ts";
-import { Item } from "./item.ts";
+import { QueueItem } from "./item.ts";
 
+/** Options for how a queue stores its entries and locks. */
 export interface StoreOptions<T> extends HandleOptions {
   /** Encodes the values: the client's `text`, `json()` or `schema(…)`, or a custom codec. */
   codec: DataCodec<T>;
@@ -111,7 +112,7 @@ export class EntryStore<T> {
    * the result.
    * @throws CodecError if the value cannot be decoded; the entry stays in the queue
    */
-  async take(entry: Entry): Promise<Item<T> | null> {
+  async take(entry: Entry): Promise<QueueItem<T> | null> {
     try {
       const lock = await this.#lock(entry);
       if (lock === null) return null;
@@ -138,8 +139,8 @@ export class EntryStore<T> {
     const options = { mode: CreateMode.EPHEMERAL, idempotent: true, ...this.#acl, ...FOREVER };
     try {
       const { stat } = await withParent(this.zk, this.locksPath, () => zk.create(path, data, options));
-      const place = { path, name, kind: "entry", sequence: 0, token: stat.czxid, sessionId: stat.ephemeralOwner };
-      const handle = Handle.take(this.#locks, place, this.#options);
+      const ownNode = { path, name, kind: "entry", sequence: 0, token: stat.czxid, sessionId: stat.ephemeralOwner };
+      const handle = Handle.take(this.#locks, ownNode, this.#options);
       if (handle === null) await this.#locks.leave(path);
       return handle;
     } catch (error) {
@@ -148,13 +149,13 @@ export class EntryStore<T> {
     }
   }
 
-  async #read(entry: Entry, lock: Handle): Promise<Item<T> | null> {
+  async #read(entry: Entry, lock: Handle): Promise<QueueItem<T> | null> {
     const { zk } = this;
     const path = `${this.path}/${entry.name}`;
     const found = await persistIfThere(() => zk.getData(path, FOREVER));
     if (found === null) return null;
     const body = found.data;
     const value = await this.#options.codec.decode(this.#isWrapped ? unwrap(body, path) : body, path);
-    return new Item(value, { zk, path, entry, body, again: this.#pathBefore(entry) }, lock);
+    return new QueueItem(value, { zk, path, entry, body, again: this.#pathBefore(entry) }, lock);
   }
 }

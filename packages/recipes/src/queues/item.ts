@@ -30,7 +30,7 @@ export interface ItemSource {
  * const item = await new Queue(zk, "/queues/mail", { codec: text }).take();
  * await item.done((tx) => tx.setData("/last-mail", item.value));
  */
-export class Item<T> implements AsyncDisposable {
+export class QueueItem<T> implements AsyncDisposable {
   /** The decoded value. */
   readonly value: T;
   /** The id given to {@link Queue.put}, if any. */
@@ -85,6 +85,7 @@ export class Item<T> implements AsyncDisposable {
     return this.#lock.release();
   }
 
+  /** Calls `release`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
   }

@@ -1,3 +1,7 @@
+import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { BaseQueue, type QueueOptions } from "./base-queue.ts";
+import { PRIORITY } from "./entry-names.ts";
+
 /**
  * A queue that delivers the item with the lowest priority number first.
  *
@@ -9,10 +13,6 @@
  * await jobs.put("urgent", { priority: 1 });
  * await jobs.process((value) => console.log(value));
  */
-import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { BaseQueue, type QueueOptions } from "./base-queue.ts";
-import { PRIORITY } from "./entry-names.ts";
-
 export class PriorityQueue<T> extends BaseQueue<T> {
   readonly #lowest: number;
   readonly #highest: number;
@@ -38,9 +38,7 @@ export class PriorityQueue<T> extends BaseQueue<T> {
    */
   async put(value: T, { priority, ...options }: WaitOptions & { priority: number }): Promise<void> {
     if (!(Number.isInteger(priority) && priority >= this.#lowest && priority <= this.#highest)) {
-      throw new TypeError(
-        `priority is ${priority}; it must be an integer from ${this.#lowest} to ${this.#highest}`,
-      );
+      throw new TypeError(`priority is ${priority}; it must be an integer from ${this.#lowest} to ${this.#highest}`);
     }
     await this.add(value, { rank: priority }, options);
   }

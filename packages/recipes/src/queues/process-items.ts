@@ -2,7 +2,7 @@ import { AbortError, CodecError, type WaitOptions, type ZooKeeper } from "@vivar
 import { isReplaced } from "@vivarium/client/internal";
 import { NotHeldError } from "../core/errors.ts";
 import { pause, stopWith } from "../core/stop.ts";
-import type { Item } from "./item.ts";
+import type { QueueItem } from "./item.ts";
 
 /** Options for the `process` method of a queue. */
 export interface ProcessOptions<T> {
@@ -14,7 +14,7 @@ export interface ProcessOptions<T> {
    * Receives each error, after which processing continues. `item` is null if it could not be decoded. By default,
    * `process` rejects.
    */
-  onError?: ((error: unknown, item: Item<T> | null) => void) | undefined;
+  onError?: ((error: unknown, item: QueueItem<T> | null) => void) | undefined;
   /** How long a worker pauses after an error, in milliseconds. Default 1000. */
   pauseMs?: number | undefined;
 }
@@ -22,14 +22,14 @@ export interface ProcessOptions<T> {
 /** Runs the consumer loop with `concurrency` workers. A failed item is requeued, so that it cannot block the others. */
 export async function processItems<T>(
   zk: ZooKeeper,
-  take: (options: WaitOptions) => Promise<Item<T>>,
-  work: (value: T, item: Item<T>) => unknown,
+  take: (options: WaitOptions) => Promise<QueueItem<T>>,
+  work: (value: T, item: QueueItem<T>) => unknown,
   { signal, concurrency = 1, onError, pauseMs = 1000 }: ProcessOptions<T>,
 ): Promise<void> {
   const stop = stopWith([signal]);
   const workOn = async (): Promise<void> => {
     while (!stop.signal.aborted) {
-      let item: Item<T> | null = null;
+      let item: QueueItem<T> | null = null;
       try {
         item = await take({ signal: stop.signal });
         await work(item.value, item);

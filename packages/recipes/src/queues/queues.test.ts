@@ -8,14 +8,22 @@ import {
   text,
   type ZooKeeper,
 } from "@vivarium/client";
-import { DelayQueue, ForeignNodeError, type Item, NotHeldError, PriorityQueue, Queue, ShardedQueue } from "../index.ts";
+import {
+  DelayQueue,
+  ForeignNodeError,
+  NotHeldError,
+  PriorityQueue,
+  Queue,
+  type QueueItem,
+  ShardedQueue,
+} from "../index.ts";
 import { leftIn, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/queues/mail";
 const codec = text;
 
 /** Consumes `count` items and returns their values in order. */
-async function drain(queue: { take(): Promise<Item<string>> }, count: number): Promise<string[]> {
+async function drain(queue: { take(): Promise<QueueItem<string>> }, count: number): Promise<string[]> {
   const values: string[] = [];
   for (let left = count; left > 0; left--) {
     const item = await queue.take();
@@ -25,7 +33,7 @@ async function drain(queue: { take(): Promise<Item<string>> }, count: number): P
   return values;
 }
 
-recipeTest("first in, first out; an item stays until it is done", async ({ server, zk, connect, waits }) => {
+recipeTest("first in, first out; an item stays until it is done", async ({ server, zk, connect, assertPending }) => {
   const queue = new Queue(zk, PATH, { codec });
   for (const value of ["a", "b", "c"]) await queue.put(value);
   const a = await queue.take();
@@ -36,26 +44,29 @@ recipeTest("first in, first out; an item stays until it is done", async ({ serve
   assert.deepEqual([a.isHeld, b.isHeld, b.signal.aborted], [false, false, false]);
   assert.deepEqual(await server.advanceUntil(drain(queue, 2)), ["c", "a"]);
   const next = queue.take();
-  await waits(next);
+  await assertPending(next);
   await queue.put("d");
   await (await next).done();
   assert.equal(await queue.size(), 0);
 });
 
 // kazoo's LockingQueue blocked although items were available, because stale locks held them (kazoo#501, #523).
-recipeTest("an item is delivered again after its consumer's session expires", async ({ server, zk, connect, waits }) => {
-  const gone = await connect();
-  const queue = new Queue(zk, PATH, { codec });
-  await queue.put("a");
-  const lost = await new Queue(gone, PATH, { codec }).take();
-  const next = queue.take();
-  await waits(next);
-  await server.expireSession(gone);
-  const item = await server.advanceUntil(next);
-  await assert.rejects(server.advanceUntil(lost.done()), NotHeldError);
-  assert.equal(item.value, "a");
-  await item.done();
-});
+recipeTest(
+  "an item is delivered again after its consumer's session expires",
+  async ({ server, zk, connect, assertPending }) => {
+    const gone = await connect();
+    const queue = new Queue(zk, PATH, { codec });
+    await queue.put("a");
+    const lost = await new Queue(gone, PATH, { codec }).take();
+    const next = queue.take();
+    await assertPending(next);
+    await server.expireSession(gone);
+    const item = await server.advanceUntil(next);
+    await assert.rejects(server.advanceUntil(lost.done()), NotHeldError);
+    assert.equal(item.value, "a");
+    await item.done();
+  },
+);
 
 recipeTest("writes passed to done() are atomic with the item's removal", async ({ zk }) => {
   const queue = new Queue(zk, PATH, { codec });
@@ -84,7 +95,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
   });
 }
 
-recipeTest("a cancelled take leaves no lock, whenever it is cancelled", async ({ server, zk, pass }) => {
+recipeTest("a cancelled take leaves no lock, whenever it is cancelled", async ({ server, zk, advance }) => {
   const { clock } = server.clientOptions;
   const outcomes = new Set<string>();
   await new Queue(zk, PATH, { codec }).put("a");
@@ -96,10 +107,10 @@ recipeTest("a cancelled take leaves no lock, whenever it is cancelled", async ({
     const outcome = await taking.catch((error) => error);
     outcomes.add(outcome.constructor.name);
     if (!(outcome instanceof Error)) await outcome.release();
-    await pass();
+    await advance();
     assert.deepEqual(leftIn(server), [], `after ${steps} steps`);
   }
-  assert.deepEqual([...outcomes].sort(), ["AbortError", "Item"]);
+  assert.deepEqual([...outcomes].sort(), ["AbortError", "QueueItem"]);
 });
 
 recipeTest("concurrent puts are batched and keep their order", async ({ server, zk }) => {
@@ -111,11 +122,11 @@ recipeTest("concurrent puts are batched and keep their order", async ({ server, 
   assert.deepEqual(await server.advanceUntil(drain(queue, 12)), ["first", ..."0123456789", "10"]);
 });
 
-recipeTest("put waits while the queue is full", async ({ server, zk, waits }) => {
+recipeTest("put waits while the queue is full", async ({ server, zk, assertPending }) => {
   const queue = new Queue(zk, PATH, { codec, maxItems: 2 });
   await Promise.all([queue.put("a"), queue.put("b")]);
   const third = queue.put("c");
-  await waits(third);
+  await assertPending(third);
   await assert.rejects(server.advanceUntil(queue.put("d", { timeoutMs: 100 })), RequestTimeoutError);
   assert.deepEqual(await drain(queue, 1), ["a"]);
   await third;
@@ -148,21 +159,24 @@ recipeTest("the lowest priority number is taken first, even if it was added late
   assert.deepEqual(await drain(queue, 4), ["-2147483648", "-1", "0", "1"]);
 });
 
-recipeTest("a delayed item becomes available when it is due on the server's clock", async ({ server, zk, waits, pass }) => {
-  const queue = new DelayQueue(zk, PATH, { codec });
-  await queue.put("late", { delay: 5000 });
-  await queue.put("soon", { delay: 1000 });
-  const first = queue.take();
-  await pass(900);
-  await waits(first);
-  const item = await server.advanceUntil(first);
-  assert.equal(item.value, "soon");
-  await item.done();
-  const startMs = server.clientOptions.clock.monotonicMs();
-  assert.deepEqual(await server.advanceUntil(drain(queue, 1)), ["late"]);
-  const waitedMs = server.clientOptions.clock.monotonicMs() - startMs;
-  assert.ok(waitedMs > 3900 && waitedMs < 4100, `${waitedMs} ms`);
-});
+recipeTest(
+  "a delayed item becomes available when it is due on the server's clock",
+  async ({ server, zk, assertPending, advance }) => {
+    const queue = new DelayQueue(zk, PATH, { codec });
+    await queue.put("late", { delay: 5000 });
+    await queue.put("soon", { delay: 1000 });
+    const first = queue.take();
+    await advance(900);
+    await assertPending(first);
+    const item = await server.advanceUntil(first);
+    assert.equal(item.value, "soon");
+    await item.done();
+    const startMs = server.clientOptions.clock.monotonicMs();
+    assert.deepEqual(await server.advanceUntil(drain(queue, 1)), ["late"]);
+    const waitedMs = server.clientOptions.clock.monotonicMs() - startMs;
+    assert.ok(waitedMs > 3900 && waitedMs < 4100, `${waitedMs} ms`);
+  },
+);
 
 // Curator's delay queue uses each process's local clock.
 recipeTest("a client's clock skew does not affect the delay", async ({ server, zk, connect }) => {
@@ -182,13 +196,13 @@ recipeTest("a client's clock skew does not affect the delay", async ({ server, z
 });
 
 // kazoo's queue was reported to leak (kazoo#175).
-recipeTest("consumed items leak no watches", async ({ server, zk, pass }) => {
+recipeTest("consumed items leak no watches", async ({ server, zk, advance }) => {
   const queue = new Queue(zk, PATH, { codec });
   const watches: number[] = [];
   for (let round = 0; round < 4; round++) {
     for (let at = 0; at < 25; at++) await queue.put("a");
     await server.advanceUntil(drain(queue, 25));
-    await pass();
+    await advance();
     watches.push(server.leaks().watches.length);
   }
   assert.ok((watches.at(-1) ?? 0) <= Math.max(3, watches[0] ?? 0), `${watches}`);
@@ -213,35 +227,38 @@ recipeTest("the order is preserved when sequence numbers overflow", async ({ zk 
   assert.deepEqual(await drain(queue, 4), ["qn-2147483646", "qn-2147483647", "qn--2147483648", "qn--2147483647"]);
 });
 
-recipeTest("an invalid entry is reported once, stays in the queue, and does not block consumers", async ({ server, zk, waits }) => {
-  const queue = new Queue(zk, PATH, { codec: json<string>() });
-  await queue.put("good");
-  await zk.create(`${PATH}/queue-0000000000x`);
-  await zk.create(`${PATH}/queue--000000001`, "rubbish");
-  await assert.rejects(
-    queue.take(),
-    (error) => error instanceof CodecError && /queue--000000001: not a queue entry/.test(error.message),
-  );
-  const item = await queue.take();
-  assert.equal(item.value, "good");
-  await item.done();
-  const before = zk.counters.requests;
-  const next = queue.take().catch((error) => error);
-  await waits(next);
-  assert.ok(zk.counters.requests - before < 6);
-  await zk.create(`${PATH}/qn-0000000009`);
-  const error = await server.advanceUntil(next);
-  assert.ok(error instanceof ForeignNodeError && error.path === `${PATH}/qn-0000000009`, String(error));
-});
+recipeTest(
+  "an invalid entry is reported once, stays in the queue, and does not block consumers",
+  async ({ server, zk, assertPending }) => {
+    const queue = new Queue(zk, PATH, { codec: json<string>() });
+    await queue.put("good");
+    await zk.create(`${PATH}/queue-0000000000x`);
+    await zk.create(`${PATH}/queue--000000001`, "rubbish");
+    await assert.rejects(
+      queue.take(),
+      (error) => error instanceof CodecError && /queue--000000001: not a queue entry/.test(error.message),
+    );
+    const item = await queue.take();
+    assert.equal(item.value, "good");
+    await item.done();
+    const before = zk.counters.requests;
+    const next = queue.take().catch((error) => error);
+    await assertPending(next);
+    assert.ok(zk.counters.requests - before < 6);
+    await zk.create(`${PATH}/qn-0000000009`);
+    const error = await server.advanceUntil(next);
+    assert.ok(error instanceof ForeignNodeError && error.path === `${PATH}/qn-0000000009`, String(error));
+  },
+);
 
-recipeTest("a queue keeps working after its nodes are deleted", async ({ zk, waits }) => {
+recipeTest("a queue keeps working after its nodes are deleted", async ({ zk, assertPending }) => {
   const queue = new Queue(zk, PATH, { codec });
   await queue.put("a");
   const item = await queue.take();
   await zk.deleteSubtree("/queues");
   await assert.rejects(item.done(), NotHeldError);
   const next = queue.take();
-  await waits(next);
+  await assertPending(next);
   await queue.put("b");
   await (await next).done();
 });
@@ -257,7 +274,7 @@ recipeTest("a failed item is retried later and does not block the others", async
     done.push(value);
     if (done.length === 3) controller.abort();
   };
-  const onError = (_: unknown, item: Item<string> | null): void => void errors.push(item?.value ?? "");
+  const onError = (_: unknown, item: QueueItem<string> | null): void => void errors.push(item?.value ?? "");
   await server.advanceUntil(queue.process(work, { signal: controller.signal, onError }));
   assert.deepEqual(
     [done, errors],
@@ -294,30 +311,27 @@ recipeTest("a sharded queue adds shards as it grows and deletes empty ones", asy
   assert.ok((await zk.getChildren(PATH)).children.length <= 2);
 });
 
-recipeTest(
-  "take survives a connection loss while it scans the shards",
-  async ({ server, connect }) => {
-    const queue = new ShardedQueue(await connect({ readRetries: 0 }), PATH, { codec, shardItems: 1 });
-    for (const value of ["a", "b"]) await queue.put(value);
-    await (await queue.take()).done();
-    server.dropNextReply("exists");
-    const item = await server.advanceUntil(queue.take());
-    assert.equal(item.value, "b");
-    await item.done();
-  },
-);
+recipeTest("take survives a connection loss while it scans the shards", async ({ server, connect }) => {
+  const queue = new ShardedQueue(await connect({ readRetries: 0 }), PATH, { codec, shardItems: 1 });
+  for (const value of ["a", "b"]) await queue.put(value);
+  await (await queue.take()).done();
+  server.dropNextReply("exists");
+  const item = await server.advanceUntil(queue.take());
+  assert.equal(item.value, "b");
+  await item.done();
+});
 
-recipeTest("an item is reported lost if its lock is deleted during done()", async (stage) => {
-  const { server, zk, pass } = stage;
-  const queue = new Queue(await stage.connect(), PATH, { codec });
+recipeTest("an item is reported lost if its lock is deleted during done()", async (context) => {
+  const { server, zk, advance } = context;
+  const queue = new Queue(await context.connect(), PATH, { codec });
   await queue.put("a");
   const item = await queue.take();
   assert.equal(item.signal.aborted, false);
-  await pass();
+  await advance();
   const [lock = ""] = (await zk.getChildren(`${PATH}-locks`)).children;
   const deleted = zk.delete(`${PATH}-locks/${lock}`);
   await assert.rejects(server.advanceUntil(item.done()), NotHeldError);
   await deleted;
-  await pass();
+  await advance();
   assert.deepEqual([item.signal.aborted, item.isHeld], [true, false]);
 });

@@ -3,7 +3,7 @@ import { FOREVER, patiently, persist, persistIfThere } from "@vivarium/client/in
 import { Shared } from "../core/shared.ts";
 import { type Look, until } from "../core/until.ts";
 import type { QueueOptions } from "./base-queue.ts";
-import type { Item } from "./item.ts";
+import type { QueueItem } from "./item.ts";
 import { type ProcessOptions, processItems } from "./process-items.ts";
 import { Queue } from "./queue.ts";
 
@@ -61,8 +61,8 @@ export class ShardedQueue<T> {
     this.#options = options;
     this.#shardItems = shardItems;
     this.#newSource = new Shared((signal) =>
-      patiently(zk, { signal }, { op: "take", path }, (patience) =>
-        until(zk, patience, (now) => this.#findSource(now)),
+      patiently(zk, { signal }, { op: "take", path }, (deadline) =>
+        until(zk, deadline, (reader) => this.#findSource(reader)),
       ),
     );
   }
@@ -87,10 +87,10 @@ export class ShardedQueue<T> {
    * @throws The same errors as {@link Queue.put}.
    */
   put(value: T, options: WaitOptions = {}): Promise<void> {
-    return patiently(this.#zk, options, { op: "put", path: this.path }, async (patience) => {
-      while (this.#target.left <= 0) await this.#newTarget.get(patience);
+    return patiently(this.#zk, options, { op: "put", path: this.path }, async (deadline) => {
+      while (this.#target.left <= 0) await this.#newTarget.get(deadline);
       this.#target.left--;
-      await patience.wait(this.#shard(this.#target.number).put(value));
+      await deadline.wait(this.#shard(this.#target.number).put(value));
     });
   }
 
@@ -121,21 +121,21 @@ export class ShardedQueue<T> {
    * Waits for an item and takes it from the oldest shard that has one.
    * @throws The same errors as {@link Queue.take}.
    */
-  take(options: WaitOptions = {}): Promise<Item<T>> {
-    return patiently(this.#zk, options, { op: "take", path: this.path }, async (patience) => {
+  take(options: WaitOptions = {}): Promise<QueueItem<T>> {
+    return patiently(this.#zk, options, { op: "take", path: this.path }, async (deadline) => {
       for (;;) {
-        const item = await this.#source?.takeSeen(patience);
+        const item = await this.#source?.takeSeen(deadline);
         if (item !== null && item !== undefined) return item;
-        this.#source = await this.#newSource.get(patience);
+        this.#source = await this.#newSource.get(deadline);
       }
     });
   }
 
-  async #findSource(now: Look): Promise<Queue<T> | undefined> {
-    const numbers = numbersIn(await now.children(this.path));
+  async #findSource(reader: Look): Promise<Queue<T> | undefined> {
+    const numbers = numbersIn(await reader.children(this.path));
     for (const number of numbers) {
       const shard = this.#shard(number);
-      if (await shard.look(now)) return shard;
+      if (await shard.look(reader)) return shard;
       if (number !== numbers.at(-1)) await this.#removeIfEmpty(number);
     }
     return undefined;
@@ -156,7 +156,7 @@ export class ShardedQueue<T> {
   }
 
   /** Takes items and runs `work` on each; see {@link Queue.process}. */
-  process(work: (value: T, item: Item<T>) => unknown, options: ProcessOptions<T> = {}): Promise<void> {
+  process(work: (value: T, item: QueueItem<T>) => unknown, options: ProcessOptions<T> = {}): Promise<void> {
     return processItems(this.#zk, (waiting) => this.take(waiting), work, options);
   }
 }

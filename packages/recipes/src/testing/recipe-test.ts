@@ -4,15 +4,15 @@ import type { ClientOptions, ZooKeeper } from "@vivarium/client";
 import { TestServer, type TestServerOptions } from "@vivarium/testkit";
 import { JOURNAL_PATH } from "../core/journal.ts";
 
-export interface Stage {
+export interface TestContext {
   readonly server: TestServer;
   readonly zk: ZooKeeper;
   /** Connects another client with a separate session. */
   connect(options?: ClientOptions): Promise<ZooKeeper>;
   /** Runs all pending work and advances virtual time by `ms`. */
-  pass(ms?: number): Promise<void>;
+  advance(ms?: number): Promise<void>;
   /** Fails if the promise settles without time advancing. */
-  waits(promise: Promise<unknown>): Promise<void>;
+  assertPending(promise: Promise<unknown>): Promise<void>;
 }
 
 /** Returns the existing ephemeral nodes, except journal markers, which live as long as their session. */
@@ -24,22 +24,26 @@ export function leftIn(server: TestServer): string[] {
  * Defines a test with a dedicated server in virtual time, and checks afterwards that no ephemeral nodes leaked. Time
  * advances only when the test advances it, so a test can assert that a call blocks without sleeping.
  */
-export function recipeTest(name: string, run: (stage: Stage) => Promise<void>, options: TestServerOptions = {}): void {
+export function recipeTest(
+  name: string,
+  run: (context: TestContext) => Promise<void>,
+  options: TestServerOptions = {},
+): void {
   test(name, async () => {
     const server = await TestServer.start({ time: "virtual", ...options });
     const connect = (more?: ClientOptions): Promise<ZooKeeper> => server.connect({ sessionTimeoutMs: 10_000, ...more });
-    const pass = (ms = 0): Promise<void> => server.advance(ms);
-    const waits = async (promise: Promise<unknown>): Promise<void> => {
+    const advance = (ms = 0): Promise<void> => server.advance(ms);
+    const assertPending = async (promise: Promise<unknown>): Promise<void> => {
       const outcome = promise.then(
         () => "settled",
         () => "settled",
       );
-      await pass();
+      await advance();
       assert.equal(await Promise.race([outcome, Promise.resolve("waits")]), "waits");
     };
     try {
-      await run({ server, zk: await connect(), connect, pass, waits });
-      await pass();
+      await run({ server, zk: await connect(), connect, advance, assertPending });
+      await advance();
       assert.deepEqual(server.isUp ? leftIn(server) : [], []);
     } finally {
       await server.stop();

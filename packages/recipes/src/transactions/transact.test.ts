@@ -33,23 +33,26 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
   });
 }
 
-recipeTest("a transaction is retried if a node that it read has changed or been created", async ({ server, zk, connect }) => {
-  await zk.create("/a", "1");
-  const client = await connect();
-  const runs: string[] = [];
-  const work = transact(client, async (tx) => {
-    const [a, b] = await Promise.all([tx.get("/a"), tx.get("/x/y/b")]);
-    runs.push(`${a?.data} ${b?.data}`);
-    if (runs.length === 1) await zk.setData("/a", "2");
-    if (runs.length === 2) await zk.ensurePath("/x/y/b");
-    tx.create("/seen", runs.at(-1) ?? "");
-    return runs.length;
-  });
-  assert.equal(await server.advanceUntil(work), 3);
-  assert.deepEqual(runs, ["1 undefined", "2 undefined", "2 null"]);
-  assert.equal(String(server.node("/seen")?.data), "2 null");
-  await closed(client);
-});
+recipeTest(
+  "a transaction is retried if a node that it read has changed or been created",
+  async ({ server, zk, connect }) => {
+    await zk.create("/a", "1");
+    const client = await connect();
+    const runs: string[] = [];
+    const work = transact(client, async (tx) => {
+      const [a, b] = await Promise.all([tx.get("/a"), tx.get("/x/y/b")]);
+      runs.push(`${a?.data} ${b?.data}`);
+      if (runs.length === 1) await zk.setData("/a", "2");
+      if (runs.length === 2) await zk.ensurePath("/x/y/b");
+      tx.create("/seen", runs.at(-1) ?? "");
+      return runs.length;
+    });
+    assert.equal(await server.advanceUntil(work), 3);
+    assert.deepEqual(runs, ["1 undefined", "2 undefined", "2 null"]);
+    assert.equal(String(server.node("/seen")?.data), "2 null");
+    await closed(client);
+  },
+);
 
 recipeTest("a re-created node is a conflict, even with the same version", async ({ server, zk, connect }) => {
   await zk.create("/a", "old");

@@ -34,7 +34,7 @@ interface Step {
  */
 export class OptimisticTransaction {
   readonly #zk: ZooKeeper;
-  readonly #patience: Patience;
+  readonly #deadline: Patience;
   readonly #reads = new Map<string, Promise<GetDataResult | null>>();
   readonly #checks: Step[] = [];
   readonly #writes: Step[] = [];
@@ -43,9 +43,9 @@ export class OptimisticTransaction {
   #seenAtMs = 0;
 
   /** @internal */
-  constructor(zk: ZooKeeper, patience: Patience) {
+  constructor(zk: ZooKeeper, deadline: Patience) {
     this.#zk = zk;
-    this.#patience = patience;
+    this.#deadline = deadline;
   }
 
   /**
@@ -55,7 +55,7 @@ export class OptimisticTransaction {
   get(path: string): Promise<GetDataResult | null> {
     let reading = this.#reads.get(path);
     if (reading === undefined) {
-      reading = this.#patience.wait(this.#read(path));
+      reading = this.#deadline.wait(this.#read(path));
       this.#reads.set(path, reading);
     }
     return reading;
@@ -125,13 +125,13 @@ export class OptimisticTransaction {
     await Promise.all(this.#reads.values());
     const steps = [...this.#checks, ...this.#writes];
     if (steps.length === 0) return true;
-    if (await this.#patience.wait(this.#wereMadeAgain())) return false;
+    if (await this.#deadline.wait(this.#wereMadeAgain())) return false;
     const made = journalOf(this.#zk).commit((tx) => {
       for (const { add } of steps) add(tx);
       return tx;
     });
     try {
-      await this.#patience.wait(made);
+      await this.#deadline.wait(made);
       return true;
     } catch (error) {
       const hasChanged =
@@ -168,15 +168,15 @@ export function transact<T>(
   work: (tx: OptimisticTransaction) => T | Promise<T>,
   options: WaitOptions = {},
 ): Promise<T> {
-  return patiently(zk, options, { op: "transact", path: "/" }, async (patience) => {
+  return patiently(zk, options, { op: "transact", path: "/" }, async (deadline) => {
     for (let conflicts = 0; ; conflicts++) {
-      patience.check();
-      const tx = new OptimisticTransaction(zk, patience);
+      deadline.check();
+      const tx = new OptimisticTransaction(zk, deadline);
       const result = await work(tx);
       if (await tx.commit()) return result;
       // The connected server may lag behind the one that detected the conflict.
-      await patience.wait(persist(() => zk.sync("/", FOREVER)));
-      await patience.sleep(zk.ports.random.int(Math.min(LONGEST_PAUSE_MS, 2 ** Math.min(conflicts, 10))));
+      await deadline.wait(persist(() => zk.sync("/", FOREVER)));
+      await deadline.sleep(zk.ports.random.int(Math.min(LONGEST_PAUSE_MS, 2 ** Math.min(conflicts, 10))));
     }
   });
 }

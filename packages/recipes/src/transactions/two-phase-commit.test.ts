@@ -6,15 +6,15 @@ import { recipeTest } from "../testing/recipe-test.ts";
 const PATH = "/commits/order-17";
 const SITES = ["billing", "stock"];
 
-recipeTest("all commit when all have voted yes", async ({ server, zk, connect, waits }) => {
+recipeTest("all commit when all have voted yes", async ({ server, zk, connect, assertPending }) => {
   const site = new TwoPhaseCommit<{ amount: number }>(await connect(), PATH);
   const asked = site.proposal();
-  await waits(asked);
+  await assertPending(asked);
   const commit = new TwoPhaseCommit<{ amount: number }>(zk, PATH);
   const decided = [commit.propose(SITES, { amount: 3 })];
   assert.deepEqual(await asked, { amount: 3 });
   decided.push(site.vote("billing"));
-  await waits(Promise.race(decided));
+  await assertPending(Promise.race(decided));
   server.dropNextReply("create");
   decided.push(site.vote("stock"));
   assert.deepEqual(await server.advanceUntil(Promise.all(decided)), ["commit", "commit", "commit"]);

@@ -14,7 +14,17 @@ import { type Look, until } from "../core/until.ts";
 /** The outcome of a {@link TwoPhaseCommit}. */
 export type Decision = "commit" | "abort";
 
-/** The site is not a participant of the proposal, or the proposal does not exist. */
+/**
+ * The site is not a participant of the proposal, or the proposal does not exist.
+ *
+ * @example
+ * try {
+ *   await new TwoPhaseCommit(zk, "/commits/order-17").vote("billing");
+ * } catch (error) {
+ *   if (!(error instanceof NotAskedError)) throw error;
+ *   console.warn("nothing to vote on at", error.path);
+ * }
+ */
 export class NotAskedError extends RecipeError {}
 
 interface Proposal {
@@ -89,9 +99,9 @@ export class TwoPhaseCommit<T = unknown> {
    * @throws CodecError, AbortError, RequestTimeoutError
    */
   async proposal(options: WaitOptions = {}): Promise<T> {
-    const { data } = await patiently(this.#zk, options, { op: "proposal", path: this.path }, (patience) =>
-      until(this.#zk, patience, async (now) =>
-        (await now.stat(this.path)) === null ? undefined : ((await this.#read(now)) ?? undefined),
+    const { data } = await patiently(this.#zk, options, { op: "proposal", path: this.path }, (deadline) =>
+      until(this.#zk, deadline, async (reader) =>
+        (await reader.stat(this.path)) === null ? undefined : ((await this.#read(reader)) ?? undefined),
       ),
     );
     return data as T;
@@ -106,7 +116,9 @@ export class TwoPhaseCommit<T = unknown> {
     const proposal = await this.#read({ data: (path) => persistIfThere(() => this.#zk.getData(path, FOREVER)) });
     if (proposal?.sites.includes(site) !== true) {
       const problem =
-        proposal === null ? "nothing is proposed there: wait for `proposal()`" : `the participants are ${proposal.sites.join(", ")}`;
+        proposal === null
+          ? "nothing is proposed there: wait for `proposal()`"
+          : `the participants are ${proposal.sites.join(", ")}`;
       throw new NotAskedError(this.path, `${site} cannot vote on ${this.path}: ${problem}`);
     }
     await this.#make(`yes-${site}`, null);
@@ -123,8 +135,8 @@ export class TwoPhaseCommit<T = unknown> {
     return this.#zk.deleteSubtree(this.path, FOREVER);
   }
 
-  async #read(now: Pick<Look, "data">): Promise<Proposal | null> {
-    const found = await now.data(this.path);
+  async #read(reader: Pick<Look, "data">): Promise<Proposal | null> {
+    const found = await reader.data(this.path);
     if (found === null) return null;
     const proposal = (await json<Proposal>().decode(found.data, this.path)) as Partial<Proposal> | null;
     if (!Array.isArray(proposal?.sites))
@@ -133,16 +145,16 @@ export class TwoPhaseCommit<T = unknown> {
   }
 
   async #decide(options: WaitOptions): Promise<Decision> {
-    const look = async (now: Look): Promise<Decision | undefined> => {
-      const proposal = await this.#read(now);
+    const look = async (reader: Look): Promise<Decision | undefined> => {
+      const proposal = await this.#read(reader);
       if (proposal === null)
         throw new NotAskedError(this.path, `${this.path} was deleted before all participants learned the decision`);
-      const made = new Set(await now.children(this.path));
+      const made = new Set(await reader.children(this.path));
       if (made.has("decision")) return "abort";
       return proposal.sites.every((site) => made.has(`yes-${site}`)) ? "commit" : undefined;
     };
-    const wanted = { op: "decide", path: this.path };
-    const decision = await patiently(this.#zk, options, wanted, (patience) => until(this.#zk, patience, look)).catch(
+    const operation = { op: "decide", path: this.path };
+    const decision = await patiently(this.#zk, options, operation, (deadline) => until(this.#zk, deadline, look)).catch(
       (error): Decision => {
         if (error instanceof AbortError || error instanceof RequestTimeoutError) return "abort";
         throw error;

@@ -1,7 +1,7 @@
 /** What processes say of themselves, and what they are told: nothing old comes back. */
 import { json } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
-import { Configuration, Discovery } from "@vivarium/recipes";
+import { Configuration, ServiceDiscovery } from "@vivarium/recipes";
 import type { Truth } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
 import { someTimeout } from "./holders.ts";
@@ -15,7 +15,10 @@ export const discovery: Play = {
     const { zk, dice, name, note, sleep } = player;
     const id = `${name}-${dice.int(2 ** 31)}`;
     const options = { timeoutMs: someTimeout(player) };
-    const registration = await new Discovery<number>(zk, SERVICES).register({ name: "api", id, payload: 0 }, options);
+    const registration = await new ServiceDiscovery<number>(zk, SERVICES).register(
+      { name: "api", id, payload: 0 },
+      options,
+    );
     try {
       for (let payload = dice.between(0, 3); payload > 0; payload--) {
         await sleep(dice.ms(0, 200));

@@ -30,7 +30,7 @@ export const leaderLatch: Play = {
     const latch = new LeaderLatch(zk, "/play/latch", { holder: name });
     if (dice.chance(0.15)) return evict(zk, await latch.election.candidates());
     try {
-      await writeAsHolder(await latch.leads({ timeoutMs: someTimeout(player) }), [LATCH_WRITTEN], player);
+      await writeAsHolder(await latch.waitForLeadership({ timeoutMs: someTimeout(player) }), [LATCH_WRITTEN], player);
       // Whoever has lost it stands as a candidate again, in the background.
       if (dice.chance(0.2)) await sleep(dice.ms(0, LONGEST_MS));
     } finally {

@@ -26,12 +26,12 @@ const LEFT_BEHIND = /recipes leave nothing behind|every client has its answers/;
 /** Whoever has lost what it held writes on, as everybody's holders do who only lock. */
 const UNGUARDED = {
   file: "recipes/core/guarded.ts",
-  from: "front.check(path)",
-  to: 'front.check("/")',
+  from: "prefix.check(path)",
+  to: 'prefix.check("/")',
   also: [
     {
       file: "recipes/core/handle.ts",
-      from: "if (this.#holding.lost !== undefined) throw this.#holding.lost;",
+      from: "if (this.#node.lost !== undefined) throw this.#node.lost;",
       to: "",
     },
   ],
@@ -53,7 +53,7 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "whoever is cancelled while the node is made forgets it",
         file: "recipes/core/turn.ts",
-        from: "joining.then(({ place }) => line.leave(place.path))",
+        from: "joining.then(({ ownNode }) => queue.leave(ownNode.path))",
         to: "joining",
         fails: LEFT_BEHIND,
       },
@@ -114,7 +114,7 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "who gives up waiting for a lease stays in line for it",
         file: "recipes/core/turn.ts",
-        from: "void line.leave(place.path).catch(() => undefined);",
+        from: "void queue.leave(ownNode.path).catch(() => undefined);",
         to: "undefined;",
         fails: LEFT_BEHIND,
       },
@@ -178,7 +178,7 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "one without an answer is taken for one that was not made",
         file: "recipes/core/journal.ts",
-        from: "if (error.mayHaveHappened) return this.#findOut(mark, error);",
+        from: "if (error.mayHaveHappened) return this.#determineOutcome(marker, error);",
         to: 'if (error.mayHaveHappened) return "markGone";',
         fails: /nothing is counted twice/,
       },
@@ -213,7 +213,7 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "what is read late is taken for what was there at the event",
         file: "caches/timeline.ts",
-        from: "const step = exact ?? (isToldLater ? undefined : before);",
+        from: "const step = exact ?? (isDeletedLater ? undefined : before);",
         to: "const step = before;",
         fails: /a cache is the tree at its zxid/,
       },
@@ -227,14 +227,14 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "an item is deleted before it is done",
         file: "recipes/queues/entry-store.ts",
-        from: "return new Item(",
-        to: "await persistIfThere(() => zk.delete(path, FOREVER)); return new Item(",
+        from: "return new QueueItem(",
+        to: "await persistIfThere(() => zk.delete(path, FOREVER)); return new QueueItem(",
         fails: /nothing is lost by a queue/,
       },
       {
         broken: "what was put without an answer is put again",
         file: "recipes/core/journal.ts",
-        from: "if (error.mayHaveHappened) return this.#findOut(mark, error);",
+        from: "if (error.mayHaveHappened) return this.#determineOutcome(marker, error);",
         to: 'if (error.mayHaveHappened) return "markGone";',
         fails: /nothing is (put|done) twice/,
       },
@@ -255,14 +255,14 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "those who begin need not be there any more",
         file: "recipes/barriers/double-barrier.ts",
-        from: "tx.check(this.#line.pathOf(member));",
+        from: "tx.check(this.#queue.pathOf(member));",
         to: "void member;",
         fails: /no barrier is passed early/,
       },
       {
         broken: "who gives up waiting stays inside",
         file: "recipes/barriers/double-barrier.ts",
-        from: "line.leave(place.path).catch(() => undefined); throw error;",
+        from: "queue.leave(ownNode.path).catch(() => undefined); throw error;",
         to: "throw error;",
         fails: LEFT_BEHIND,
       },
@@ -283,8 +283,8 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "who comes second runs the job, too",
         file: "recipes/leadership/cluster-job.ts",
-        from: "isOurs = lastTaken < tickMs",
-        to: "isOurs = lastTaken <= tickMs",
+        from: "isClaimed = lastClaimed < tickMs",
+        to: "isClaimed = lastClaimed <= tickMs",
         fails: /a job runs once per tick/,
       },
     ],
@@ -311,8 +311,8 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "what is said later is written into the node, and forgotten with the session",
         file: "recipes/groups/persistent-node.ts",
-        from: "this.#data = data; this.#wanted++;",
-        to: "if (this.#token > 0) return void (await this.#zk.setData(this.path, data)); this.#wanted++;",
+        from: "this.#data = data; this.#desiredRevision++;",
+        to: "if (this.#token > 0) return void (await this.#zk.setData(this.path, data)); this.#desiredRevision++;",
         fails: /nothing old is said again/,
       },
     ],

@@ -20,16 +20,16 @@ function collect(source: AsyncIterable<Change>): { heard: Change[]; ended: Promi
 
 cacheTest(
   "changes are reported live, and those missed during a disconnection are detected afterwards",
-  async ({ server, zk, connect, pass }) => {
+  async ({ server, zk, connect, advance }) => {
     await zk.create("/c");
     for (const name of ["kept", "set", "gone", "again"]) await zk.create(`/c/${name}`);
     const listener = await connect();
     const controller = new AbortController();
     const { heard, ended } = collect(changes(listener, "/c", { signal: controller.signal }));
-    await pass();
+    await advance();
     await zk.setData("/c/kept", "1");
     await zk.create("/c/live");
-    await pass();
+    await advance();
     assert.deepEqual(heard.splice(0).map(text), ["caughtUp", "dataChanged /c/kept", "created /c/live"]);
     server.disconnect(listener);
     await zk.setData("/c/set", "1");
@@ -37,7 +37,7 @@ cacheTest(
     await zk.delete("/c/again");
     await zk.create("/c/again");
     await zk.create("/c/new");
-    await pass(2000);
+    await advance(2000);
     assert.deepEqual(heard.map(text).slice(0, 2).sort(), ["deleted /c/again ?", "deleted /c/gone ?"]);
     assert.deepEqual(heard.splice(0).map(text).slice(2), [
       "dataChanged /c/set ?",
@@ -46,33 +46,33 @@ cacheTest(
       "caughtUp",
     ]);
     await zk.delete("/c/new");
-    await pass();
+    await advance();
     assert.deepEqual(heard.map(text), ["deleted /c/new"]);
     controller.abort();
     await ended;
-    await pass();
+    await advance();
     assert.deepEqual(server.leaks().watches, []);
   },
 );
 
-cacheTest("iteration resumes after session renewal and from a saved zxid", async ({ server, zk, connect, pass }) => {
+cacheTest("iteration resumes after session renewal and from a saved zxid", async ({ server, zk, connect, advance }) => {
   const first = await connect({ renewSession: true });
   const { heard, ended } = collect(changes(first, "/c", { since: 0 }));
-  await pass();
+  await advance();
   await zk.create("/c");
   await zk.create("/c/a");
-  await pass();
+  await advance();
   assert.deepEqual(heard.splice(0).map(text), ["caughtUp", "created /c", "created /c/a"]);
   await server.expireSession(first);
   await zk.delete("/c/a");
-  await pass(5000);
+  await advance(5000);
   assert.deepEqual(heard.map(text), ["deleted /c/a ?", "caughtUp"]);
   const since = heard.at(-1)?.zxid ?? 0;
   await first.close();
   await ended;
   await zk.create("/c/b");
   const second = collect(changes(zk, "/c", { since }));
-  await pass();
+  await advance();
   assert.deepEqual(second.heard.map(text), ["gap /c", "created /c/b ?", "caughtUp"]);
   await server.expireSession(zk);
   await assert.rejects(server.advanceUntil(second.ended), SessionExpiredError);

@@ -1,7 +1,7 @@
-import { AbortError, type WatchEvent, type ZooKeeper } from "@vivarium/client";
+import { AbortError, childPath, type Stat, type WatchEvent, type ZooKeeper } from "@vivarium/client";
+import { FOREVER, persistIfThere } from "@vivarium/client/internal";
 import { ChangeTracker, type Gap } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
-import { readSubtree } from "./subtree.ts";
 
 /** Reports that all changes up to `zxid` have been delivered. */
 export interface CaughtUp {
@@ -91,4 +91,31 @@ export async function* changes(
 /** Whether the event has a zxid. Servers before 3.9 send none, which requires a rescan, as a gap does. */
 function isExact(event: WatchEvent): event is Exclude<WatchEvent, { type: "gap" }> & { zxid: number } {
   return event.type !== "gap" && event.zxid !== null;
+}
+
+/** The maximum number of concurrent requests. Equals the client's default limit on requests in flight. */
+const MAX_IN_FLIGHT = 1000;
+
+/**
+ * Returns the Stat of every node in a subtree, parents first, or an empty map if `path` does not exist. Each node takes
+ * one request, so the result is not an atomic snapshot.
+ * @throws NoAuthError
+ */
+async function readSubtree(zk: ZooKeeper, path: string): Promise<Map<string, Stat>> {
+  const found = new Map<string, Stat>();
+  for (let level = [path]; level.length > 0; ) {
+    const below: string[] = [];
+    for (let at = 0; at < level.length; at += MAX_IN_FLIGHT) {
+      const some = level.slice(at, at + MAX_IN_FLIGHT);
+      const nodes = await Promise.all(some.map((each) => persistIfThere(() => zk.getChildren(each, FOREVER))));
+      for (const [index, node] of nodes.entries()) {
+        if (node === null) continue;
+        const each = some[index] as string;
+        found.set(each, node.stat);
+        for (const name of node.children) below.push(childPath(each, name));
+      }
+    }
+    level = below;
+  }
+  return found;
 }

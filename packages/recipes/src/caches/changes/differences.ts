@@ -1,4 +1,3 @@
-
 /** A change to one node. */
 export interface NodeChange {
   /** The kind of change. */
