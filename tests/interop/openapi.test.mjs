@@ -2,13 +2,14 @@
 // sequences, and reports responses that the document does not allow. Event streams are excluded because they never end.
 
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { must, needPrograms, run } from "./lib/command.mjs";
+import { run } from "./lib/command.mjs";
 import { startGateway } from "./lib/gateway.mjs";
 import { freePort } from "./lib/net.mjs";
 import { cached } from "./lib/paths.mjs";
+import { pipProgram } from "./lib/python.mjs";
 import { long } from "./lib/suite.mjs";
 import { startVivarium } from "./lib/vivarium.mjs";
 
@@ -25,25 +26,10 @@ expected-statuses = ["4xx"]
 `;
 
 async function schemathesis() {
-  await needPrograms(["python3"], ["python3", "python3-venv"]);
-  const venv = cached("schemathesis");
-  const stamp = join(venv, "installed");
-  const isInstalled = () => {
-    try {
-      return readFileSync(stamp, "utf8") === VERSION;
-    } catch {
-      return false;
-    }
-  };
-  if (!isInstalled()) {
-    console.log("interop: fetching schemathesis with pip");
-    await must("python3", ["-m", "venv", venv]);
-    await must(join(venv, "bin", "python"), ["-m", "pip", "install", "-q", `schemathesis==${VERSION}`]);
-    writeFileSync(stamp, VERSION);
-  }
-  const config = join(venv, "schemathesis.toml");
+  const program = await pipProgram("schemathesis", VERSION);
+  const config = join(cached("schemathesis"), "schemathesis.toml");
   writeFileSync(config, settings);
-  return { program: join(venv, "bin", "schemathesis"), config };
+  return { program, config };
 }
 
 test("the gateway conforms to its OpenAPI document", async (t) => {

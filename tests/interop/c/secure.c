@@ -52,7 +52,7 @@ static void print_owner(zhandle_t *zh, const char *path) {
     } else if ((rc = zoo_get_acl(zh, path, &acl, &stat)) != ZOK) {
         puts(zerror(rc));
     } else {
-        for (int i = 0; i < acl.argc; i++) printf("%s:%s\n", acl.data[i].id.scheme, acl.data[i].id.id);
+        for (int i = 0; i < acl.count; i++) printf("%s:%s\n", acl.data[i].id.scheme, acl.data[i].id.id);
     }
 }
 

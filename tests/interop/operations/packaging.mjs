@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { must, needPrograms, which } from "../lib/command.mjs";
 import { fourLetterWord, freePort } from "../lib/net.mjs";
 import { cached, repoDir } from "../lib/paths.mjs";
+import { pipProgram } from "../lib/python.mjs";
 
 const deploy = join(repoDir, "deploy");
 const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
@@ -55,20 +56,13 @@ export async function entrypoint(dir) {
 }
 
 async function chartTools() {
-  const [helm, venv] = [join(cached(), "helm"), cached("kubernetes-validate")];
-  const tools = {
-    helm: which("helm") ?? join(helm, "bin", "helm"),
-    validate: join(venv, "bin", "kubernetes-validate"),
-  };
-  if (!existsSync(tools.helm)) {
+  const prefix = join(cached(), "helm");
+  const helm = which("helm") ?? join(prefix, "bin", "helm");
+  if (!existsSync(helm)) {
     assert.ok(which("micromamba"), "helm is missing: install it, or micromamba");
-    await must("micromamba", ["create", "-y", "-p", helm, "-c", "conda-forge", "kubernetes-helm"]);
+    await must("micromamba", ["create", "-y", "-p", prefix, "-c", "conda-forge", "kubernetes-helm"]);
   }
-  if (!existsSync(tools.validate)) {
-    await must("python3", ["-m", "venv", venv]);
-    await must(join(venv, "bin", "pip"), ["install", "-q", "kubernetes-validate==1.37.0"]);
-  }
-  return tools;
+  return { helm, validate: await pipProgram("kubernetes-validate", "1.37.0") };
 }
 
 export async function chart(dir) {

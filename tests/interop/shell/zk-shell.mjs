@@ -1,26 +1,16 @@
 // Types the same commands into zk-shell (installed with pip) and `vivarium shell`. zk-shell prints everything to one
 // stream, so stdout and stderr are merged for both.
 
-import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { must, needPrograms, run } from "../lib/command.mjs";
-import { cached, repoDir } from "../lib/paths.mjs";
+import { run } from "../lib/command.mjs";
+import { repoDir } from "../lib/paths.mjs";
+import { pipProgram } from "../lib/python.mjs";
 import { lines } from "./zk-shell-lines.mjs";
 
 /** Echoed after each command to separate the results. */
 const MARK = "next line";
 
-export async function zkShellProgram() {
-  await needPrograms(["python3"], ["python3", "python3-venv"]);
-  const venv = cached("zk-shell");
-  const file = join(venv, "bin", "zk-shell");
-  if (!existsSync(file)) {
-    console.log("interop: fetching zk-shell with pip");
-    await must("python3", ["-m", "venv", venv]);
-    await must(join(venv, "bin", "python"), ["-m", "pip", "install", "-q", "zk-shell==1.3.4"]);
-  }
-  return file;
-}
+export const zkShellProgram = () => pipProgram("zk-shell", "1.3.4");
 
 const vivarium = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 

@@ -1,0 +1,20 @@
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { must, needPrograms } from "./command.mjs";
+import { cached } from "./paths.mjs";
+
+/** Installs a command-line tool from PyPI into its own virtual environment in the cache, and returns the program's path. */
+export async function pipProgram(name, version) {
+  await needPrograms(["python3"], ["python3", "python3-venv"]);
+  const venv = cached(name);
+  const stamp = join(venv, "installed");
+  // A virtual environment contains absolute paths, so it must be reinstalled if the cache has moved.
+  const expected = `${version} ${venv}`;
+  if (!existsSync(stamp) || readFileSync(stamp, "utf8") !== expected) {
+    console.log(`interop: fetching ${name} with pip`);
+    await must("python3", ["-m", "venv", "--clear", venv]);
+    await must(join(venv, "bin", "python"), ["-m", "pip", "install", "-q", `${name}==${version}`]);
+    writeFileSync(stamp, expected);
+  }
+  return join(venv, "bin", name);
+}
