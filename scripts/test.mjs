@@ -82,14 +82,17 @@ const options = { cwd: root, stdio: "inherit" };
 if (values.watch) {
   // tsc recompiles changed sources, and the test runner reruns the tests that import a changed output file.
   const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
-  const children = [[tsc, "-b", "--watch", "--preserveWatchOutput"], testArgs].map((args) =>
-    spawn(process.execPath, args, options),
-  );
-  const stop = () => {
-    for (const child of children) child.kill();
-  };
-  for (const child of children) child.on("exit", stop);
-  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, stop);
+  // The tsc script does not forward signals to the native compiler that it starts, so stop its entire process group.
+  const detached = process.platform !== "win32";
+  const compiler = spawn(process.execPath, [tsc, "-b", "--watch", "--preserveWatchOutput"], { ...options, detached });
+  const runner = spawn(process.execPath, testArgs, options);
+  process.on("exit", () => {
+    if (compiler.exitCode === null && compiler.signalCode === null)
+      process.kill(detached ? -compiler.pid : compiler.pid);
+    runner.kill();
+  });
+  for (const child of [compiler, runner]) child.on("exit", (code) => process.exit(code ?? 1));
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(0));
 } else {
   const args = values.coverage ? [...c8Args, process.execPath, ...testArgs] : testArgs;
   const { status, error } = spawnSync(process.execPath, args, options);
