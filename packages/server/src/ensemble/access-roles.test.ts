@@ -1,4 +1,7 @@
-/** Roles are data of the tree: each member judges its clients' reads, and the leader all writes, by the same ones. */
+/**
+ * Access roles are stored in the tree, so every member authorizes reads, and the leader authorizes writes, with the
+ * same roles.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { auth, create, getData, setData } from "@vivarium/test-support";
@@ -6,7 +9,7 @@ import { Ensemble } from "./testing/ensemble.ts";
 
 const SUPER = { "DigestAuthenticationProvider.superDigest": "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=" };
 
-test("roles hold on every member, also on one that comes later", async () => {
+test("access roles are enforced on every member, including one that was down when they were created", async () => {
   const ensemble = await Ensemble.start({ servers: 3, settings: SUPER });
   const [one, two, three] = ensemble.members;
   assert.ok(one && two && three);

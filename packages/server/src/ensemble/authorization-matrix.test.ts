@@ -42,7 +42,7 @@ const { READ, WRITE, CREATE, DELETE, ADMIN } = Perms;
 const DATA = "classified-data";
 const CHILD = "classified-name";
 
-/** The permissions of each user on the protected nodes. The last five tell the permissions apart. */
+/** The permissions of each user on the protected nodes. The last five users test individual permissions. */
 const USERS = {
   wrong: "",
   reader: "r",
@@ -63,7 +63,10 @@ interface Expectation {
   readonly name?: string;
   /** `node` is protected, holds DATA, and has the ephemeral child CHILD of another session. */
   request(node: string): Request;
-  /** One of these permissions is needed. "session": none is. "nothing": the request is part of authenticating. */
+  /**
+   * The caller needs one of these permissions. "session" means that any session may send the request, and "nothing"
+   * that the request is part of authentication.
+   */
   readonly needs: number | "session" | "nothing";
   /** The error code for a caller with the permission. Default OK. */
   readonly allowed?: string;
@@ -86,7 +89,7 @@ const lists = (given: Partial<SetWatches2>): SetWatches2 => ({
   ...given,
 });
 const write = (needs: number, request: Expectation["request"]): Expectation => ({ needs, request, changesTree: true });
-/** A multi reports NOAUTH in its results, and the header says OK. */
+/** A multi reports NOAUTH in its results, while the reply header has OK. */
 const inMulti = (name: string, needs: number, op: (node: string) => MultiOp): Expectation => ({
   name,
   needs,
@@ -189,7 +192,7 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
   auth: [{ needs: "nothing", request: () => probe.auth("digest", "owner:guessed") }],
   sasl: [{ needs: "nothing", request: () => of(OpCode.sasl, SaslToken, { token: new Uint8Array(0) }) }],
 
-  // The leader deletes containers without an ACL check, so a client must not be able to ask for it.
+  // The leader deletes containers without an ACL check, so a client must not be able to send this request.
   deleteContainer: notForClients((node) => probe.deleteContainer(`${node}/container`)),
   check: notForClients(probe.check),
   createSession: notForClients(() => of(OpCode.createSession, int, 10_000)),
@@ -304,7 +307,7 @@ function expected(expectation: Expectation, caller: Caller, { requiredScheme }: 
 const stateOf = ({ tree }: Member) => `${tree.digest()} ${tree.nodes.mzxid(tree.nodes.findPath(CONFIG_PATH))}`;
 const bytesOf = (packet: Packet) => Buffer.from(packet.kind === "event" ? packet.path : packet.body);
 
-/** Sends one request as `caller`, on nodes of its own, and reports everything that the caller achieved. */
+/** Sends one request as `caller` against fresh nodes, and returns every observable effect of the request. */
 async function observe(
   { ensemble, root, member, acl }: { ensemble: Ensemble; root: RawClient; member: Member; acl: ACL[] },
   node: string,

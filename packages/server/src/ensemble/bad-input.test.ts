@@ -1,4 +1,7 @@
-/** What nobody should send to an ensemble's ports: it is refused with a line that says who and what, and all goes on. */
+/**
+ * Invalid input on the quorum and election ports is rejected and logged with its source, and the ensemble keeps
+ * serving.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Writer } from "@vivarium/core/jute";
@@ -55,7 +58,7 @@ for (const { name, bytes, election } of garbage) {
   });
 }
 
-test("a learner in service whose data makes no sense is turned out; an unknown request is answered by a transaction", async () => {
+test("the leader disconnects a learner that sends malformed data, and turns an unknown request into an error transaction", async () => {
   const ensemble = await Ensemble.start();
   const { leader } = ensemble;
   const lastZxid = leader.tree.lastProcessedZxid;
@@ -66,28 +69,28 @@ test("a learner in service whose data makes no sense is turned out; an unknown r
     quorumPacket(QuorumPacketType.REVALIDATE, -1, new Uint8Array(2)),
   ]) {
     const impostor = new Impostor(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid, currentEpoch: 0 });
-    await ensemble.until("it is in service", () => impostor.isActive);
+    await ensemble.until("the fake learner is active", () => impostor.isActive);
     let isClosed = false;
     impostor.connection.onClose = () => {
       isClosed = true;
     };
     impostor.send(bad);
-    await ensemble.until("it is turned out", () => isClosed);
+    await ensemble.until("the leader disconnects the fake learner", () => isClosed);
   }
   const impostor = new Impostor(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid, currentEpoch: 0 });
-  await ensemble.until("it is in service", () => impostor.isActive);
+  await ensemble.until("the fake learner is active", () => impostor.isActive);
   const writer = new Writer();
   writer.number(1234);
   writer.int(1);
   writer.int(4711);
   impostor.send(quorumPacket(QuorumPacketType.REQUEST, -1, writer.copy()));
   await ensemble.settle();
-  assert.equal(leader.tree.lastProcessedZxid % 2 ** 32, 1, "one transaction, which says that it cannot be done");
+  assert.equal(leader.tree.lastProcessedZxid % 2 ** 32, 1, "exactly one transaction, the error transaction, is committed");
   assert.match(warnings(leader), /closed the connection of a learner/);
   await goesOn(ensemble, "/n");
 });
 
-test("a stranger with a longer history is refused, and so is one with the leader's id", async () => {
+test("the leader refuses a non-member with a longer history, and a learner with the leader's ID", async () => {
   const ensemble = await Ensemble.start();
   const { leader } = ensemble;
   const far = makeZxid(7, 7);
@@ -99,7 +102,7 @@ test("a stranger with a longer history is refused, and so is one with the leader
   await goesOn(ensemble, "/n");
 });
 
-test("who comes second with an id is refused, and the first goes on serving", async () => {
+test("a second server with the same ID is refused, and the first keeps serving", async () => {
   const ensemble = await Ensemble.start();
   const twin = ensemble.followers[0] as Member;
   const impostor = new Member({
@@ -127,7 +130,7 @@ test("who comes second with an id is refused, and the first goes on serving", as
   await goesOn(ensemble, "/n");
 });
 
-test("a server that only its own configuration lists counts for nothing, and the others say so", async () => {
+test("a server that only its own configuration lists does not count towards a quorum, and the members log a warning", async () => {
   const ensemble = await Ensemble.start();
   const lines = ensemble.members.map(({ id, host }) => [`server.${id}`, `${host}:2888:3888`] as const);
   const settings = { ...Object.fromEntries(lines), "server.8": "10.0.0.8:2888:3888" };
@@ -136,7 +139,7 @@ test("a server that only its own configuration lists counts for nothing, and the
   await ensemble.run(500);
   for (const member of ensemble.members) assert.match(warnings(member), /no server.N line lists .* 8$/m);
   for (const member of ensemble.followers) await member.kill();
-  await ensemble.until("two of three are no quorum, with or without it", () =>
+  await ensemble.until("the leader loses its quorum although the unlisted server is running", () =>
     ensemble.members.every(({ role }) => role === null),
   );
   await stranger.kill();
@@ -145,7 +148,7 @@ test("a server that only its own configuration lists counts for nothing, and the
   await goesOn(ensemble, "/n");
 });
 
-test("a server without its id, or with one that is not listed, does not start, and says what to do", async () => {
+test("a server with an invalid or unlisted myid fails to start, and the error explains the fix", async () => {
   const ensemble = new Ensemble();
   const member = ensemble.member(1);
   member.settings = { myid: "nonsense" };

@@ -26,7 +26,7 @@ const paths = (prefix: string, count: number): string[] => Array.from({ length: 
 const idOf = (member: Member) => member.peer.facts().clusterId;
 const isRefused = (member: Member): boolean => /has refused this server/.test(member.peer.facts().outOfService ?? "");
 const matching = (files: Files, name: RegExp): Files => new Map([...files].filter(([path]) => name.test(path)));
-/** What Apache, or a Vivarium from before cluster IDs, would have written. */
+/** The files that Apache ZooKeeper, or a Vivarium version without cluster IDs, would have written. */
 const APACHE_FILES = /\/(log\.|snapshot\.|acceptedEpoch|currentEpoch)[^/]*$/;
 
 function putFiles(member: Member, files: Files): void {
@@ -66,8 +66,8 @@ async function assertStaysRefused(ensemble: Ensemble, forked: Member): Promise<v
   await write(ensemble, ["/last"]);
   await ensemble.run(3000);
   assert.deepEqual([forked.role, isRefused(forked)], [null, true]);
-  assert.deepEqual(matching(dataFiles(forked), APACHE_FILES), before, "its data is untouched");
-  assert.ok(zxidEpoch(ensemble.leader.tree.lastProcessedZxid) <= epoch + 3, "it causes no elections");
+  assert.deepEqual(matching(dataFiles(forked), APACHE_FILES), before, "the forked member's data is unchanged");
+  assert.ok(zxidEpoch(ensemble.leader.tree.lastProcessedZxid) <= epoch + 3, "the forked member causes no elections");
   for (const member of healthy) await assertServes(ensemble, member, ["/later0", "/later69"]);
 }
 
@@ -125,7 +125,7 @@ for (const hasId of [true, false]) {
 }
 
 for (const end of ["stop", "kill"] as const) {
-  test(`committed writes that the others lack are not truncated like a tail, after a ${end}`, async () => {
+  test(`committed writes that the other members lack are not truncated like an uncommitted tail, after a ${end}`, async () => {
     const ensemble = await Ensemble.start();
     const [first, second, forked] = ensemble.members as [Member, Member, Member];
     await write(ensemble, paths("common", 10));
@@ -189,7 +189,7 @@ test("an uncommitted tail is still truncated", async () => {
   const client = await ensemble.client(old);
   ensemble.isolate(old);
   client.send(create("/tail"));
-  await ensemble.until("it steps down", () => old.role === null);
+  await ensemble.until("the old leader steps down", () => old.role === null);
   await old.stop();
   await ensemble.serving();
   await write(ensemble, ["/later"]);
@@ -200,7 +200,7 @@ test("an uncommitted tail is still truncated", async () => {
   await ensemble.end();
 });
 
-test("a refusal ends, and the member votes again, once a leader proves to have all its transactions", async () => {
+test("a refused member votes again once it has verified that a leader has all its transactions", async () => {
   const ensemble = await Ensemble.start();
   const [first, second, refused] = ensemble.members as [Member, Member, Member];
   await write(ensemble, ["/right"]);
@@ -211,7 +211,7 @@ test("a refusal ends, and the member votes again, once a leader proves to have a
   for (const member of [first, second]) await member.start();
   await ensemble.serving();
   await refused.start();
-  await ensemble.until("it is refused", () => isRefused(refused));
+  await ensemble.until("the member is refused", () => isRefused(refused));
   for (const member of [first, second]) await member.kill();
   for (const member of [first, second]) {
     putFiles(member, right.shift() as Files);
@@ -241,7 +241,7 @@ test("a new cluster has one confirmed ID, which a wiped member and an observer a
 
 async function untilOneConfirmedId(ensemble: Ensemble): Promise<string | undefined> {
   await ensemble.agree();
-  await ensemble.until("all have a confirmed ID", () => ensemble.up.every((member) => idOf(member)?.isConfirmed));
+  await ensemble.until("all members have a confirmed ID", () => ensemble.up.every((member) => idOf(member)?.isConfirmed));
   assert.equal(new Set(ensemble.up.map((member) => idOf(member)?.id)).size, 1);
   return idOf(ensemble.leader)?.id;
 }
@@ -257,7 +257,7 @@ test("an existing cluster acquires one ID online, even if an earlier leader gave
   await ensemble.serving();
   await ensemble.run(1000);
   const early = idOf(first);
-  assert.equal(early?.isConfirmed, false, "a voter has not stored it");
+  assert.equal(early?.isConfirmed, false, "one voter has not stored the ID yet");
   await ensemble.end();
   remove(second, /^clusterId$/);
   for (const member of [second, third]) await member.start();
@@ -341,7 +341,7 @@ async function recover(ensemble: Ensemble, member: Member, options: { keepSessio
 const RECONFIG = { settings: { reconfigEnabled: true } };
 
 for (const keepSessions of [false, true]) {
-  test(`recover ${keepSessions ? "keeps" : "expires"} the old sessions, raises the epoch and renews the ID`, async () => {
+  test(`recover ${keepSessions ? "keeps" : "expires"} the old sessions, raises the epoch and generates a new ID`, async () => {
     const ensemble = await Ensemble.start(RECONFIG);
     const member = ensemble.member(1);
     const owner = await ensemble.client(member);
@@ -378,14 +378,14 @@ for (const hasId of [true, false]) {
     await old.start();
     await ensemble.run(10_000);
     assert.deepEqual([recovered.role, old.role], ["leader", null]);
-    assert.equal(old.peer.facts().ensemble?.membership.voters.length, 3, "it keeps its own membership");
-    assert.match(old.peer.facts().outOfService ?? "", /server 1 leads another history/);
+    assert.equal(old.peer.facts().ensemble?.membership.voters.length, 3, "the old member keeps its membership");
+    assert.match(old.peer.facts().outOfService ?? "", /server 1 leads a cluster with a different history/);
     assert.deepEqual(matching(dataFiles(old), APACHE_FILES), before);
     await ensemble.end();
   });
 }
 
-test("old members without a cluster ID take neither the epoch nor the ID of a recovered member", async () => {
+test("old members without a cluster ID adopt neither the epoch nor the ID of a recovered member", async () => {
   const ensemble = await Ensemble.start(RECONFIG);
   const [recovered, ...old] = ensemble.members as [Member, Member, Member];
   await write(ensemble, ["/common"]);
@@ -440,7 +440,7 @@ test("a member restored with a larger epoch increment gets the writes of the epo
   await ensemble.end();
 });
 
-test("a healthy member does not lend its vote to a foreign leader, which would then refuse it", async () => {
+test("a healthy member does not vote for the leader of another cluster, which would then refuse it", async () => {
   const ensemble = await Ensemble.start(RECONFIG);
   const [recovered, ...others] = ensemble.members as [Member, Member, Member];
   await write(ensemble, ["/common"]);

@@ -1,4 +1,3 @@
-/** The membership that a server starts with. */
 
 import { broken } from "@vivarium/core/base";
 import { CONFIG_PATH, parseMembership } from "@vivarium/core/protocol";
@@ -6,17 +5,22 @@ import { ConfigError, CUT_SHORT, isAlone, type ServerConfig } from "../config/in
 import type { DataTree } from "../tree/index.ts";
 import { Membership } from "../zab/index.ts";
 
-/** @param config one that says `isDistributed`, and so has an id */
+/**
+ * Builds the membership that a server starts with.
+ *
+ * @param config must have `isDistributed` set, which guarantees a server ID
+ */
 export function configuredMembership(config: ServerConfig): Membership {
   const { id, joiner, membership: inForce } = config;
   const { nextMembership: next, reconfigEnabled: mayChange } = config;
-  if (id === undefined) broken("a member of an ensemble has an id: the configuration was checked");
+  if (id === undefined) broken("a validated ensemble configuration has a server ID");
   return new Membership({ id, inForce, joiner, next, mayChange, hasOracle: config.oraclePath !== undefined });
 }
 
 /**
- * The transaction that made this membership is in the data: a file of which only this server's own line is left must not have it
- * go on alone.
+ * Detects a truncated dynamic configuration file. If the file lists only this server, but `/zookeeper/config` lists
+ * other servers for the same version, the server must not start as a single-server cluster.
+ *
  * @throws ConfigError
  */
 export function checkAgainstData({ file, id, membership }: ServerConfig, { nodes }: DataTree): void {

@@ -18,7 +18,7 @@ type Files = ReadonlyMap<string, Uint8Array>;
 interface Fault {
   readonly title: string;
   readonly path: string;
-  /** Null: the file is gone. */
+  /** The damaged content, or null to remove the file. */
   readonly content: Uint8Array | null;
 }
 
@@ -70,7 +70,7 @@ test("one of three members serves every acknowledged write after any block or fi
       assertQuarantined(member, damaged, title);
       assert.match(member.peer.facts().outOfService ?? "", /under repair/, title);
     } else {
-      // It may vote, so it must have every write before any other member could send it one.
+      // The member is allowed to vote, so it must already have every write before the other members start.
       outcomes.unaffected++;
       const lost = paths.filter((each) => member.tree.nodes.findPath(each) < 0);
       assert.deepEqual(lost, [], title);

@@ -1,4 +1,4 @@
-/** Members die, come back, and find the others' history: by the difference, a cut, or a snapshot. */
+/** Members crash, restart, and sync with the leader by DIFF, TRUNC or SNAP. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, dataOf, getData, type RawClient, setData, sync } from "@vivarium/test-support";
@@ -11,7 +11,7 @@ async function write(client: RawClient, count: number, prefix: string): Promise<
 
 const follower = (ensemble: Ensemble, index = 0): Member => ensemble.followers[index] as Member;
 
-test("the leader dies: another one leads, nothing is lost, and the old one comes back as a follower", async () => {
+test("leader failover loses no writes, and the old leader rejoins as a follower", async () => {
   const ensemble = await Ensemble.start();
   const old = ensemble.leader;
   const client = await ensemble.client(old);
@@ -30,7 +30,7 @@ test("the leader dies: another one leads, nothing is lost, and the old one comes
   await ensemble.end();
 });
 
-test("all lose power at once: what was acknowledged is there afterwards", async () => {
+test("acknowledged writes survive a simultaneous power failure of all members", async () => {
   const ensemble = await Ensemble.start();
   await write(await ensemble.client(ensemble.leader), 30, "n");
   for (const member of ensemble.members) await member.powerFailure();
@@ -42,12 +42,12 @@ test("all lose power at once: what was acknowledged is there afterwards", async 
   await ensemble.end();
 });
 
-/** How a follower that slept through `writes` writes is brought up to date. */
+/** The source from which a follower catches up after it has missed `writes` writes. */
 const sleeps = [
   { writes: 50, how: "the committed log in memory", settings: {}, restartLeader: false },
   { writes: 700, how: "the log on disk", settings: {}, restartLeader: false },
   { writes: 700, how: "a snapshot", settings: { snapshotSizeFactor: -1 }, restartLeader: false },
-  { writes: 50, how: "the log that a restarted leader recalls", settings: {}, restartLeader: true },
+  { writes: 50, how: "the committed log that a restarted leader has reloaded", settings: {}, restartLeader: true },
 ] as const;
 
 for (const { writes, how, settings, restartLeader } of sleeps) {
@@ -76,7 +76,7 @@ for (const { writes, how, settings, restartLeader } of sleeps) {
 const snapshotsOf = (member: Member): number =>
   member.said("info").filter((message) => message === "snapshot written").length;
 
-test("a server that lost its disk gets everything, and survives a power failure with it", async () => {
+test("a member with a wiped disk receives all data, and keeps it across a power failure", async () => {
   const ensemble = await Ensemble.start();
   const victim = follower(ensemble);
   await write(await ensemble.client(ensemble.leader), 600, "n");
@@ -90,7 +90,7 @@ test("a server that lost its disk gets everything, and survives a power failure 
   await ensemble.end();
 });
 
-test("what a leader logged alone is cut off when it joins those who went on without it", async () => {
+test("proposals that only the old leader logged are truncated when it joins the new leader", async () => {
   const ensemble = await Ensemble.start();
   const old = ensemble.leader;
   const client = await ensemble.client(old);
@@ -98,7 +98,7 @@ test("what a leader logged alone is cut off when it joins those who went on with
   ensemble.isolate(old);
   for (let i = 0; i < 5; i++) client.send(create(`/alone${i}`));
   await ensemble.run(50);
-  assert.ok(old.peer.database.storage.lastFlushed > old.tree.lastProcessedZxid, "it has logged what it cannot commit");
+  assert.ok(old.peer.database.storage.lastFlushed > old.tree.lastProcessedZxid, "the isolated leader has logged proposals that it cannot commit");
   await old.kill();
   ensemble.heal();
   await ensemble.until("a new leader", () => ensemble.members.some(({ role }) => role === "leader"));
@@ -114,7 +114,7 @@ test("what a leader logged alone is cut off when it joins those who went on with
   await ensemble.end();
 });
 
-test("the same without a restart: the process that led replays what it logged, votes by it, and is cut back", async () => {
+test("a deposed leader that keeps running applies its uncommitted proposals, and truncates them when it joins the new leader", async () => {
   const ensemble = await Ensemble.start();
   const old = ensemble.leader;
   const client = await ensemble.client(old);
@@ -133,7 +133,7 @@ test("the same without a restart: the process that led replays what it logged, v
   await ensemble.end();
 });
 
-test("a member whose disk fails ends, the others go on, and it comes back with a good disk", async () => {
+test("a member whose disk fails shuts down, the others keep serving, and it rejoins with a working disk", async () => {
   for (const which of ["leader", "follower"] as const) {
     const ensemble = await Ensemble.start();
     const victim = which === "leader" ? ensemble.leader : follower(ensemble);
@@ -155,7 +155,7 @@ test("a member whose disk fails ends, the others go on, and it comes back with a
   }
 });
 
-test("a member whose disk hangs is left behind, and gets what it missed once it can write again", async () => {
+test("the leader disconnects a follower whose disk hangs, and the follower catches up once it can write again", async () => {
   const ensemble = await Ensemble.start();
   const victim = follower(ensemble);
   const client = await ensemble.client(ensemble.leader);
@@ -175,14 +175,14 @@ test("a member whose disk hangs is left behind, and gets what it missed once it 
   await ensemble.end();
 });
 
-/** The reasons given with those lines. */
+/** Waits until the member logs a matching message, and returns the `reason` fields of the matching records. */
 async function untilSaid(ensemble: Ensemble, member: Member, pattern: RegExp): Promise<string[]> {
   const lines = () => member.logs.records.filter(({ message }) => pattern.test(message));
-  await ensemble.until(`server ${member.id} says ${pattern}`, () => lines().length > 0);
+  await ensemble.until(`server ${member.id} logs ${pattern}`, () => lines().length > 0);
   return lines().map(({ fields }) => String(fields["reason"]));
 }
 
-test("killed at every moment of a leader change, one after the other, the ensemble comes back", async () => {
+test("the ensemble recovers from repeated leader power failures, whenever the old leader restarts", async () => {
   const ensemble = await Ensemble.start();
   for (let round = 0; round < 12; round++) {
     await write(await ensemble.client(ensemble.leader), 3, `r${round}-`);

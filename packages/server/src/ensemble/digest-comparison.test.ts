@@ -1,4 +1,4 @@
-// What an ensemble does after a digest mismatch: who stops, who goes on, and what survives a restart.
+// After a digest mismatch: which members are quarantined, which keep serving, and which state survives a restart.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -27,7 +27,7 @@ async function write(ensemble: Ensemble, path: string): Promise<void> {
   await ensemble.settle();
 }
 
-/** Changes a node behind the log's back, as a bug in applying a transaction would. */
+/** Changes a node without logging the change, as a bug in applying a transaction would. */
 function diverge({ tree }: Member, data = "wrong"): void {
   tree.apply({
     header: { clientId: 0n, cxid: 0, zxid: tree.lastProcessedZxid, time: 1, type: OpCode.setData },
@@ -36,7 +36,7 @@ function diverge({ tree }: Member, data = "wrong"): void {
   });
 }
 
-/** The leader stamps a wrong digest on one transaction, and its tree stays right. */
+/** Makes the leader put a wrong digest on one transaction, while its tree stays correct. */
 async function sendOneWrongDigest(ensemble: Ensemble): Promise<void> {
   const client = await ensemble.client(ensemble.leader);
   const { treeDigest } = ensemble.leader.tree.nodes;
@@ -78,7 +78,7 @@ for (const [about, options, pick] of victims) {
     await victim.start();
     await ensemble.run(5 * INTERVAL_MS);
     assert.deepEqual(states(ensemble), expected);
-    assert.equal(victim.peer.facts().server, null, "it does not serve read-only clients either");
+    assert.equal(victim.peer.facts().server, null, "the quarantined member does not serve read-only clients either");
     assert.match(await ensemble.word(victim, "srvr"), /not currently serving requests\nReason: it is quarantined/);
     await assert.rejects(ensemble.clock.runUntil(victim.peer.database.storage.purge()), /a digest alarm is open/);
     await victim.stop();
@@ -98,7 +98,7 @@ test("one wrong digest from the leader stops no member, and the alarms close", a
     assert.equal(await follower.read(ALARM_FILE), null);
   }
 
-  // The wrong digest is in every log now, so every member meets it again in its replay.
+  // The wrong digest is in every log now, so every member detects it again during log replay.
   for (const member of ensemble.members) await member.kill();
   for (const member of ensemble.members) await member.start();
   await ensemble.run(5 * INTERVAL_MS);
@@ -164,7 +164,7 @@ test("members compare at one zxid while writes are in flight", async (t) => {
   await ensemble.agree();
 });
 
-test("a member without digests is no witness against another", async (t) => {
+test("a member with digests disabled does not count in a comparison", async (t) => {
   const ensemble = await start(t);
   const [silent, victim] = ensemble.followers as [Member, Member];
   silent.settings = { "digest.enabled": false };
@@ -204,7 +204,7 @@ test("digest.onMismatch=log only logs, and releases a quarantined member", async
   diverge(victim);
   await ensemble.clock.runUntil(victim.peer.database.takeSnapshot());
   await write(ensemble, "/b");
-  await ensemble.until("it is quarantined", () => alarmOf(victim) === "quarantined");
+  await ensemble.until("the member is quarantined", () => alarmOf(victim) === "quarantined");
   await victim.stop();
   victim.settings = { "digest.onMismatch": "log" };
   await victim.start();
@@ -221,7 +221,7 @@ test("recover refuses a quarantined member, and the operator's repair ends the q
   const [victim] = ensemble.followers as [Member];
   diverge(victim);
   await write(ensemble, "/b");
-  await ensemble.until("it is quarantined", () => alarmOf(victim) === "quarantined");
+  await ensemble.until("the member is quarantined", () => alarmOf(victim) === "quarantined");
   const { config } = victim.peer.facts();
   await victim.stop();
   const ports = { clock: ensemble.clock, disk: victim.disk };
@@ -246,7 +246,7 @@ test("a member whose replay crossed a gap that only the digests reveal is quaran
   await write(ensemble, "/next-epoch");
   for (const member of ensemble.members) await member.stop();
 
-  // What remains is what Apache would have written, without the end of the first epoch.
+  // Leave only the files that Apache would have written, and drop the end of the first epoch from the log.
   remove(victim, /^(?!log\.|snapshot\.|.*Epoch$)/);
   victim.disk.setContent(firstLog, shorter);
   await victim.start();

@@ -1,18 +1,17 @@
-/** The part of a digest comparison that is the same on leaders and learners; see docs/digests.md. */
 import { type DigestReport, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import type { Timer } from "@vivarium/core/runtime";
 import type { DigestScan, RecomputedDigest } from "../tree/index.ts";
 import { digestVerdict } from "../zab/index.ts";
 import type { PeerContext } from "./peer-context.ts";
 
-/** How a member reaches the leader's part of the comparison. */
+/** Carries a member's requests and reports to the leader, which coordinates the comparison. */
 export interface DigestChannel {
   request(): void;
-  /** `digest` is null if this member has none at that zxid. */
+  /** Reports the recomputed digest. `digest` is null if this member cannot compute a digest at that zxid. */
   report(zxid: Zxid, digest: bigint | null): void;
 }
 
-/** The comparison that this member takes part in. Its own result and the leader's results arrive in either order. */
+/** The comparison in progress. The local result and the leader's results can arrive in either order. */
 interface Comparison {
   readonly zxid: Zxid;
   scan: DigestScan | null;
@@ -20,12 +19,13 @@ interface Comparison {
   reports: readonly DigestReport[] | null;
 }
 
-/** How much of the tree one turn of the event loop scans: about a millisecond of work. */
+/** The number of tree bytes scanned per event-loop turn, which takes about a millisecond. */
 const SLICE_BYTES = 512 << 10;
 
 /**
- * A member's part in digest comparisons, for one term in which it serves: asks for one while its alarm is open,
- * recomputes its digest when the leader says so, and acts on the verdict.
+ * Takes part in digest comparisons for one term, on leaders and learners alike. It requests a comparison while the
+ * digest alarm is open, recomputes the digest when the leader starts a comparison, and acts on the verdict. See
+ * docs/digests.md.
  */
 export class DigestWitness {
   readonly #peer: PeerContext;
@@ -44,7 +44,7 @@ export class DigestWitness {
     if (digestAlarm.state !== "closed") this.#askAfter(0);
   }
 
-  /** Recomputes the digest at `zxid`. The leader sends this before it commits any later transaction. */
+  /** Recomputes the digest at `zxid`. The leader sends the start message before it commits any later transaction. */
   start(zxid: Zxid): void {
     this.#abandon();
     const { tree } = this.#peer.database;
@@ -56,7 +56,7 @@ export class DigestWitness {
     else tree.digests.whenApplied(zxid, () => this.#beginScan(comparison));
   }
 
-  /** The leader has collected these reports. */
+  /** Handles the reports that the leader has collected from all participants. */
   results(zxid: Zxid, reports: readonly DigestReport[]): void {
     const comparison = this.#comparison;
     if (comparison?.zxid !== zxid) return;
@@ -90,7 +90,7 @@ export class DigestWitness {
       // A new comparison would abandon a scan that is still running.
       if ((this.#comparison?.scan ?? null) === null) this.#channel.request();
     } else if (zxidEpoch(tree.digests.matchedZxid) === this.#epoch) {
-      digestAlarm.confirm(tree.digests.matchedZxid, "a later transaction of the leader has this server's digest");
+      digestAlarm.confirm(tree.digests.matchedZxid, "the digest of a later transaction from the leader matches this server's tree");
     }
   }
 
@@ -134,7 +134,7 @@ export class DigestWitness {
     };
     if (verdict === "outvoted") {
       log.error("a quorum agrees on a digest that differs from this server's; run vivarium repair on it", fields);
-      // The peer sees the quarantine when the term has ended, and does not look for a leader again.
+      // QuorumPeer checks for the quarantine after the term ends, and does not start another election.
       if (digestAlarm.quarantine("quorum", zxid)) this.#peer.lookAgain({ reason: "it is quarantined", reload: false });
     } else if (verdict === "disputed") {
       log.error("the members' digests differ and no quorum agrees on one; still serving; run vivarium doctor", fields);

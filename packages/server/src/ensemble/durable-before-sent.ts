@@ -3,8 +3,9 @@ import { type QuorumPacket, QuorumPacketType, zxidCounter } from "@vivarium/core
 import type { PeerContext } from "./peer-context.ts";
 
 /**
- * Asserts that what a packet promises is durable, just before the packet is sent. The Zab state machines already order
- * their outputs that way. This asks the storage itself, so it also covers the code between the two.
+ * Asserts that the state that a packet announces or acknowledges is durable, just before the packet is sent. The ZAB
+ * state machines already order their outputs that way. This check queries the storage directly, so it also covers the
+ * code between the state machines and the storage.
  *
  * @param epoch the epoch of the current term
  */
@@ -24,7 +25,7 @@ export function assertDurableBeforeSent({ type, zxid }: QuorumPacket, peer: Peer
         const isFlushed = zxid <= storage.lastFlushed;
         return invariant(isFlushed || !rules.ackAfterFlush, "a proposal is durable before it is acknowledged");
       }
-      // A member under repair acknowledges under an alias, which promises nothing.
+      // A member under repair acknowledges under an alias ID, which counts towards no quorum.
       if (!rules.newLeaderAckAfterFlush || peer.repair !== null) return;
       return invariant(
         storage.epochs.currentEpoch === epoch,

@@ -1,8 +1,3 @@
-/**
- * Runs the election machine for as long as the server lives: also who has a leader answers those who look for one.
- *
- *   ElectionTransport ⇄ notifications ⇄ FastLeaderElection ─ elected ─► QuorumPeer
- */
 
 import { ProtocolError } from "@vivarium/core/jute";
 import {
@@ -32,7 +27,7 @@ import { MachineDriver } from "./machine-driver.ts";
 import { OracleFile } from "./oracle-file.ts";
 import type { PeerHandshakes } from "./peer-handshakes.ts";
 
-/** Tries to listen. */
+/** The number of bind attempts that means "retry forever". */
 const WITHOUT_END = 0;
 
 export interface ElectionDriverOptions {
@@ -42,11 +37,17 @@ export interface ElectionDriverOptions {
   readonly logger: Logger;
   readonly settings: EnsembleSettings;
   readonly membership: Membership;
-  /** What this server compares other servers' votes with, at this moment. */
+  /** Returns this server's current state, against which incoming votes are screened. */
   voter(): Voter;
   elected(state: Exclude<ServerState, 0>, vote: Vote): void;
 }
 
+/**
+ * Connects the leader election state machine to the election port. It runs for the lifetime of the server, because a
+ * server that already has a leader must still respond to notifications from LOOKING servers.
+ *
+ *   ElectionTransport ⇄ notifications ⇄ FastLeaderElection ─ elected ─► QuorumPeer
+ */
 export class ElectionDriver {
   readonly #transport: ElectionTransport;
   readonly #machine: FastLeaderElection;
@@ -87,7 +88,7 @@ export class ElectionDriver {
     });
     this.#machine = new FastLeaderElection({
       id: membership.id,
-      // Asked for each time, as the membership may change.
+      // A getter, because a reconfiguration can change the role.
       get participant() {
         return membership.role !== Role.observer;
       },
@@ -107,7 +108,7 @@ export class ElectionDriver {
     this.#oracle = OracleFile.of({ ...ports, path: config.oraclePath, logger, membership, changed });
   }
 
-  /** What a voter said of its own history when it last looked for a leader. */
+  /** Returns the history that a voter reported in its latest LOOKING notification. */
   historyOf(serverId: number): History | undefined {
     return this.#machine.historyOf(serverId);
   }
@@ -117,38 +118,41 @@ export class ElectionDriver {
     return this.#machine.isUnanimous(leader);
   }
 
-  /** Opens the election port. @throws the error of listening */
+  /** Opens the election port. @throws Error if the port cannot be bound */
   async listen(): Promise<void> {
     await this.#transport.listen();
     this.#oracle?.start();
   }
 
-  /** Begins an election; `zxid` is the last on this server's disk. */
+  /** Enters LOOKING and starts an election. `zxid` is the last zxid on this server's disk. */
   look(basis: { zxid: number; peerEpoch: number; abstains?: boolean }): void {
     this.#driver.input({ type: "look", ...basis });
   }
 
-  /** Why this server does not follow a leader that it has heard of in this election; undefined if there is none. */
+  /**
+   * The reason why this server ignores a leader of another cluster in the current election; undefined if there is no
+   * such leader.
+   */
   get foreignLeader(): string | undefined {
     return this.#foreignLeader;
   }
 
-  /** Ignores this vote for a while, because this server could not follow the leader that it elected. */
+  /** Ignores this vote for twice initLimit, because this server could not follow the elected leader. */
   decline(vote: Vote): void {
     this.#screen.decline(vote, this.#now() + this.#declineMs);
   }
 
-  /** A change of the membership has named the leader, and nobody needs an election. */
+  /** Accepts the leader that a reconfiguration has designated, without an election. */
   appoint(leader: number, basis: { zxid: number; peerEpoch: number }): void {
     this.#driver.input({ type: "appointed", leader, ...basis });
   }
 
-  /** This server's own address has changed: it listens there as soon as it can. */
+  /** Rebinds the election port after this server's address has changed, and retries until that succeeds. */
   async move(): Promise<void> {
     await this.#transport.listen(WITHOUT_END);
   }
 
-  /** The elected leader leads: latecomers are told its epoch. */
+  /** Records the epoch of the established leader, which is reported to servers that start an election later. */
   established(epoch: number): void {
     this.#driver.input({ type: "established", epoch });
   }
@@ -159,12 +163,12 @@ export class ElectionDriver {
     await this.#transport.close();
   }
 
-  /** A notification that makes no sense is dropped, and its sender heard again next time. */
+  /** Handles a notification from another server. A malformed notification is dropped, and the connection stays open. */
   #heard(from: number, payload: Uint8Array, log: LogThrottle): void {
-    // Observers of old, which have no id, are given negative ones.
+    // Observers of old ZooKeeper versions have no server ID, and are assigned a negative one.
     if (from >= 0 && !this.#membership.members.has(from)) {
       log.warn(
-        "a server that no server.N line lists takes part in an election, and counts for nothing: correct its myid, add its line, or join it with reconfig",
+        "ignored an election notification from a server that no server.N line lists; correct its myid, add a server.N line for it, or add it with reconfig",
         { server: from },
       );
     }
@@ -173,17 +177,17 @@ export class ElectionDriver {
       notification = decodeNotification(payload);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      log.warn("dropped a notification that makes no sense", { server: from, problem: error.message });
+      log.warn("dropped a malformed election notification", { server: from, problem: error.message });
       return;
     }
     const { problem, ...screened } = this.#screen.screen(from, notification, this.#voter(), this.#now());
     if (problem !== null) {
-      log.warn("ignored the vote of a server whose data is not this server's; see docs/cluster-identity.md", {
+      log.warn("ignored the vote of a server whose history is incompatible with this server's; see docs/cluster-identity.md", {
         problem,
       });
     }
     if (problem !== null && notification.state === ServerState.LEADING && this.#machine.state === ServerState.LOOKING) {
-      this.#foreignLeader = `server ${from} leads another history (${problem}); see docs/cluster-identity.md`;
+      this.#foreignLeader = `server ${from} leads a cluster with a different history (${problem}); see docs/cluster-identity.md`;
     }
     this.#driver.input({ type: "notification", from, ...screened });
   }

@@ -1,4 +1,4 @@
-/** Ensembles form, serve, and stay of one mind. */
+/** Leader election in complete ensembles: startup, rejoining and failover time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, dataOf, getData, setData, sync } from "@vivarium/test-support";
@@ -12,7 +12,7 @@ for (const servers of [3, 5]) {
       const client = await ensemble.client(member);
       assert.equal(await client.outcome(create(`/n${index}`)), "OK");
       assert.equal(await client.outcome(setData(`/n${index}`, "mine")), "OK");
-      assert.equal(dataOf(await client.call(getData(`/n${index}`))), "mine", "its own write is read");
+      assert.equal(dataOf(await client.call(getData(`/n${index}`))), "mine", "the client reads its own write");
     }
     const reader = await ensemble.client(ensemble.member(1));
     await reader.call(sync("/"));
@@ -22,7 +22,7 @@ for (const servers of [3, 5]) {
   });
 }
 
-test("whoever starts when, nobody is elected while a better vote is about to be heard", async () => {
+test("an election finishes within a second for any start order and delay between starts", async () => {
   for (const latencyMs of [1, 5]) {
     for (const order of [
       [1, 3, 2],
@@ -35,30 +35,30 @@ test("whoever starts when, nobody is elected while a better vote is about to be 
           await ensemble.member(id).start();
           await ensemble.clock.run(pauseMs);
         }
-        await ensemble.until("all serve", () => ensemble.members.every(({ role }) => role !== null), 1000);
+        await ensemble.until("all members serve", () => ensemble.members.every(({ role }) => role !== null), 1000);
         await ensemble.end();
       }
     }
   }
 });
 
-test("a member that comes back finds the leader at once, whatever was said when that was elected", async () => {
+test("a restarted follower finds the established leader without delay", async () => {
   const ensemble = await Ensemble.start({ servers: 5, latencyMs: 1 });
   for (const member of ensemble.followers) {
     await ensemble.restart(member);
-    await ensemble.until("it serves", () => member.role === "follower", 300);
+    await ensemble.until("the restarted member follows", () => member.role === "follower", 300);
   }
   await ensemble.agree();
   await ensemble.end();
 });
 
-test("how long nobody can write when the leader dies", async () => {
+test("failover after a leader crash takes at most 250 ms", async () => {
   const ensemble = await Ensemble.start({ latencyMs: 1 });
   const client = await ensemble.client(ensemble.leader);
   await client.call(create("/n"));
   await ensemble.leader.kill();
   await ensemble.until(
-    "the others go on",
+    "the remaining members serve",
     () => ensemble.up.every(({ role }) => role !== null) && leads(ensemble),
     250,
   );

@@ -1,38 +1,41 @@
-/** How a member takes part in its ensemble, from its configuration, in the form in which its machines need it. */
 import type { ServerConfig } from "../config/index.ts";
 import type { Rules } from "../zab/index.ts";
 
 /**
- * One session's end lists all its ephemerals, and so can be far larger than any request (jute.maxbuffer). It must reach
- * everyone, or nobody can follow.
+ * A closeSession transaction lists all ephemeral nodes of the session, so it can be far larger than any request
+ * (jute.maxbuffer). A learner that rejected such a packet could never follow the leader.
  */
 const MAX_PACKET_BYTES = 64 << 20;
 const PACKET_HEADER_BYTES = 4096;
 
+/** The ensemble settings of a member, converted to the form that the state machines and transports use. */
 export interface EnsembleSettings {
-  /** All of them, but for tests that show what each one prevents. */
+  /** The ZAB safety rules. All are enabled, except in tests that show which failure each rule prevents. */
   readonly rules: Rules;
   /** In ticks. */
   readonly initLimit: number;
   readonly syncLimit: number;
   readonly leaderServes: boolean;
-  /** Listens for other servers on every address of the machine. */
+  /** Whether the quorum and election ports are bound on all local addresses (quorumListenOnAllIPs). */
   readonly listenOnAllAddresses: boolean;
-  /** Followers serve observers there; undefined: the leader does, on its quorum port. */
+  /** The port on which followers serve observers. If undefined, the leader serves them on its quorum port. */
   readonly observerMasterPort: number | undefined;
-  /** An observer waits up to so long, by chance, before it connects again, and before it takes part in an election. */
+  /** The upper bounds of an observer's random delays before it reconnects and before it joins an election. */
   readonly observerReconnectDelayMs: number;
   readonly observerElectionDelayMs: number;
   readonly keepAlive: boolean;
-  /** In an election, a server with several addresses that is silent for longer is dialled at all of them; Infinity: never. */
+  /**
+   * If a multi-address server is silent for this long during an election, all its addresses are dialed again. Infinity
+   * disables this.
+   */
   readonly redialAfterMs: number;
-  /** Tries to listen for elections; 0 for no end. */
+  /** The number of attempts to bind the election port; 0 means unlimited. */
   readonly bindAttempts: number;
   readonly minNotificationIntervalMs: number;
   readonly maxNotificationIntervalMs: number;
-  /** A learner is served from the log while that is smaller than this part of the tree. */
+  /** A learner is synced from the log on disk if the missing entries are smaller than this fraction of the tree. */
   readonly snapshotSizeFactor: number;
-  /** So many learners at a time may be sent a snapshot or a difference; observers beyond that come again. */
+  /** The maximum numbers of concurrent SNAP and DIFF syncs. Observers above a limit are disconnected and retry. */
   readonly concurrentSyncs: { readonly snap: number; readonly diff: number };
   /** The largest packet accepted from another server. */
   readonly maxPacketBytes: number;
@@ -40,14 +43,14 @@ export interface EnsembleSettings {
     readonly initTimeoutMs: number;
     readonly syncTimeoutMs: number;
     readonly cnxTimeoutMs: number;
-    /** For a learner to reach its leader's port. */
+    /** The time that a learner has to connect to the leader's quorum port. */
     readonly dialTimeoutMs: number;
-    /** Between connection attempts while that port does not answer at all. */
+    /** The interval between connection attempts while the quorum port does not respond at all. */
     readonly redialMs: number;
   };
 }
 
-/** @param config one that says `isDistributed`, and so has initLimit and syncLimit */
+/** @param config must have `isDistributed` set, which guarantees initLimit and syncLimit */
 export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSettings {
   const { initLimit = 0, syncLimit = 0, tickTimeMs } = config;
   return {

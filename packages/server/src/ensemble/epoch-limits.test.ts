@@ -20,12 +20,12 @@ async function restartAll(ensemble: Ensemble, members: readonly Member[]): Promi
 
 for (const files of [["acceptedEpoch"], ["acceptedEpoch", "currentEpoch"]]) {
   for (const epoch of [MAX_EPOCH, MAX_EPOCH - 1, 1_000_000, 25_000]) {
-    test(`${files.join(" and ")} ${epoch} on one member reaches no other disk`, async () => {
+    test(`${files.join(" and ")} ${epoch} on one member does not spread to the other members`, async () => {
       const ensemble = await ensembleWithData();
       const [first, second, wrong] = ensemble.members as [Member, Member, Member];
       await wrong.stop();
       await setEpochs(wrong, files, epoch);
-      // It has the best vote in the election after a restart of all, and then meets an established leader.
+      // After a full restart, the member with the wrong epoch has the best vote. Later it finds an established leader.
       await restartAll(ensemble, [wrong, first, second]);
       await ensemble.serving([first, second]);
       await ensemble.run(5000);
@@ -53,7 +53,7 @@ for (const files of [["acceptedEpoch"], ["acceptedEpoch", "currentEpoch"]]) {
   });
 }
 
-test("an epoch within maxEpochJump is followed by a new election, as after a failed leader", async () => {
+test("a higher epoch within maxEpochJump triggers a new election, as after a failed leader", async () => {
   const ensemble = await ensembleWithData({ settings: { maxEpochJump: 100 } });
   const [near, far] = ensemble.followers as [Member, Member];
   for (const [member, jump] of [
@@ -88,7 +88,7 @@ for (const isWiped of [false, true]) {
 }
 
 for (const epoch of [-1, MAX_EPOCH + 1]) {
-  test(`an epoch file with ${epoch} is damaged`, async () => {
+  test(`an epoch file that contains ${epoch} is reported as damaged`, async () => {
     const ensemble = await ensembleWithData({ settings: { "repair.automatic": false } });
     const member = ensemble.member(1);
     await member.stop();

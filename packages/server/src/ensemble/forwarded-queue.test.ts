@@ -7,7 +7,9 @@ import { TurnSlice } from "./turn-slice.ts";
 
 const REQUEST_BYTES = 20_000;
 
-/** Five requests, of links 1 and 2 in turn, arrive in one borrowed buffer. Each takes a whole slice. */
+/**
+ * Pushes five requests, alternating between links 1 and 2, from one borrowed buffer. Each request uses up a time slice.
+ */
 function burst(limitBytes = Number.POSITIVE_INFINITY) {
   const time = new VirtualClock();
   const clock = new LifeClock(time);
@@ -53,7 +55,7 @@ const cases: readonly {
     now: [1],
     later: [1, 2, 4],
   },
-  { title: "nothing is handled after the term", act: ({ queue }) => queue.stop(), now: [1], later: [1] },
+  { title: "no request is handled after the term has ended", act: ({ queue }) => queue.stop(), now: [1], later: [1] },
 ];
 
 for (const { title, limitBytes, act, now, later } of cases) {

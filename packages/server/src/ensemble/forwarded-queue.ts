@@ -1,38 +1,41 @@
-/** Spreads a burst of forwarded requests over several turns of the leader's event loop. */
 import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
 import type { LeaderOutput } from "../zab/index.ts";
 import type { TurnSlice } from "./turn-slice.ts";
 
-/** What a learner asks on behalf of a client. The order matters: a revalidation changes who may write in a session. */
+/**
+ * A message that a learner sends on behalf of a client. Order matters, because a revalidation changes which server owns
+ * the session.
+ */
 export type Forwarded = LeaderOutput & { type: "request" | "revalidate" };
 
-/** The approximate memory of a waiting request besides its data. */
+/** The approximate memory used by a queued request, excluding its data. */
 const OVERHEAD_BYTES = 256;
 
 export interface ForwardedQueueOptions {
   readonly clock: Pick<Clock, "defer">;
   readonly slice: TurnSlice;
-  /** Beyond this many waiting bytes, requests are handled at once however long the turn becomes. */
+  /** Above this many queued bytes, requests are handled immediately, however long the event-loop turn takes. */
   readonly limitBytes: number;
   handle(forwarded: Forwarded): void;
-  /** Whether its connection is still open. The rest of a closed connection's requests are dropped. */
+  /** Whether the learner's connection is still open. Queued requests from a closed connection are dropped. */
   isConnected(forwarded: Forwarded): boolean;
-  /** Called after a later turn has handled waiting requests: their output must leave. */
+  /** Called after a later turn has handled queued requests, to flush their output. */
   endOfTurn(): void;
 }
 
 /**
- * The requests of learners that a leader has had no time for yet, in their order of arrival. It is nearly always empty.
+ * Spreads a burst of forwarded requests over several turns of the leader's event loop, in order of arrival. The queue
+ * is nearly always empty.
  *
- * The leader goes on reading its learners meanwhile. Pausing their connections instead would hold back the
- * acknowledgements and ping replies behind those requests, and the leader would drop healthy followers.
+ * The leader keeps reading from its learners while requests are queued. Pausing their connections would delay the ACKs
+ * and ping responses behind those requests, and the leader would drop healthy followers.
  */
 export class ForwardedQueue {
   readonly #options: ForwardedQueueOptions;
   readonly #waiting = new Fifo<Forwarded>();
   #waitingBytes = 0;
-  /** This turn has had its slice, and a later one will go on. */
+  /** True if the current turn has used up its time slice, and processing resumes in a later turn. */
   #isDeferred = false;
   #isStopped = false;
 
@@ -44,7 +47,10 @@ export class ForwardedQueue {
     return this.#waitingBytes;
   }
 
-  /** Handles a request now if the turn has time, and otherwise later. Its data is borrowed for this call only. */
+  /**
+   * Handles a request now if the time slice allows, and otherwise queues a copy. Its data is borrowed for this call
+   * only.
+   */
   push(forwarded: Forwarded): void {
     if (!this.#isDeferred) return this.#handle(forwarded);
     this.#waiting.push(copyOf(forwarded));
@@ -52,7 +58,7 @@ export class ForwardedQueue {
     while (this.#waitingBytes > this.#options.limitBytes) this.#handleNext();
   }
 
-  /** The term is over: waiting requests are dropped. */
+  /** Drops the queued requests at the end of the term. */
   stop(): void {
     this.#isStopped = true;
   }

@@ -2,22 +2,22 @@ import { Role } from "@vivarium/core/protocol";
 import type { PeerContext, Term } from "./peer-context.ts";
 
 /**
- * Falls back to an election if a term that began with a handover has no epoch after about one tick.
+ * Falls back to an election if a term that began with a leadership handover has no epoch after about one tick.
  *
- * The successor was alive when it acknowledged the change, but may have stopped since. Its followers would wait initLimit
- * for it, and a successor that resumes late would wait as long for followers that have left. Falling back too early costs
- * little: a successor that is only slow answers the election as leader.
+ * The successor was alive when it acknowledged the reconfiguration, but may have stopped since. Its followers would
+ * wait initLimit for it, and a successor that resumes late would wait as long for followers that have left. Falling
+ * back too early costs little: a successor that is only slow responds to the election as LEADING.
  */
 export function watchHandover(term: Term, peer: PeerContext): void {
   const { clock } = peer.ports;
   const { tickTimeMs, observerReconnectDelayMs } = peer.config;
   const reconnectMs = peer.role === Role.observer ? observerReconnectDelayMs : 0;
-  // The previous leader may take a tick to leave, and the successor may need it for a quorum.
+  // The previous leader may take a tick to step down, and the successor may need it for a quorum.
   const limitMs = term.name === "leader" ? 2 * tickTimeMs : tickTimeMs + reconnectMs;
   const check = (): void => {
     if (term.epoch !== 0) return;
     const reason = `server ${term.leaderId} did not take over as leader within ${limitMs} ms`;
-    // This does nothing if the term is over.
+    // This does nothing if the term has already ended.
     peer.lookAgain({ reason, reload: false });
   };
   // Deferred, so that packets that arrived while this server was busy are read first.

@@ -24,10 +24,10 @@ async function takesWrites(ensemble: Ensemble, leader: Member): Promise<void> {
 }
 
 for (const { what, request } of [
-  { what: "names it as the leader", request: (silent: Member) => ({ joiningServers: `leader=${silent.id}` }) },
-  { what: "needs it for a quorum", request: (_: Member, other: Member) => ({ leavingServers: `${other.id}` }) },
+  { what: "names that follower as the leader", request: (silent: Member) => ({ joiningServers: `leader=${silent.id}` }) },
+  { what: "needs that follower for a quorum", request: (_: Member, other: Member) => ({ leavingServers: `${other.id}` }) },
 ]) {
-  test(`a follower has stopped answering pings: a change that ${what} is refused`, async () => {
+  test(`a reconfig that ${what} is refused when a follower has stopped responding to pings`, async () => {
     const { ensemble, leader, first, second, admin } = await start();
     ensemble.isolate(first);
     await ensemble.run(1.6 * TICK_MS);
@@ -36,7 +36,7 @@ for (const { what, request } of [
   });
 }
 
-test("a follower that answers pings but logs nothing is not made the leader", async () => {
+test("a follower that responds to pings but logs no proposals is not made the leader", async () => {
   const { ensemble, leader, first, admin } = await start();
   first.disk.syncDelayMs = 3 * TICK_MS;
   await admin.call(create("/unlogged"));
@@ -46,12 +46,12 @@ test("a follower that answers pings but logs nothing is not made the leader", as
   await takesWrites(ensemble, leader);
 });
 
-test("the leader stays if the named follower does not acknowledge the change within a tick", async () => {
+test("the leader keeps its role if the named follower does not acknowledge the reconfig within a tick", async () => {
   const { ensemble, leader, first, admin } = await start();
   ensemble.isolate(first);
   admin.send(reconfig({ joiningServers: `leader=${first.id}` }));
   await ensemble.run(1.1 * TICK_MS);
-  assert.equal(await admin.outcome(create("/n")), "OK", "its clients stay connected");
+  assert.equal(await admin.outcome(create("/n")), "OK", "the leader's clients stay connected");
   await takesWrites(ensemble, leader);
 });
 
@@ -65,7 +65,7 @@ test("the named follower takes over although a quorum acknowledged the change be
   await takesWrites(ensemble, first);
 });
 
-test("a leader that is removed passes over a named follower that is silent", async () => {
+test("a leader that is removed skips the named follower if that follower is unresponsive", async () => {
   const { ensemble, leader, first, admin } = await start(5);
   ensemble.isolate(first);
   admin.send(reconfig({ joiningServers: `leader=${first.id}`, leavingServers: `${leader.id}` }));
@@ -74,7 +74,7 @@ test("a leader that is removed passes over a named follower that is silent", asy
   await takesWrites(ensemble, successor() as Member);
 });
 
-test("a silent follower does not delay a handover to another one", async () => {
+test("an unresponsive follower does not delay a handover to another follower", async () => {
   const { ensemble, first, second, admin } = await start();
   ensemble.isolate(second);
   admin.send(reconfig({ joiningServers: `leader=${first.id}` }));
@@ -82,7 +82,7 @@ test("a silent follower does not delay a handover to another one", async () => {
   await takesWrites(ensemble, first);
 });
 
-test("the others elect a leader if the successor falls silent after it acknowledged the change", async () => {
+test("the other members elect a leader if the successor stops responding after it acknowledged the reconfig", async () => {
   const { ensemble, leader, first, second, admin } = await start();
   // The commit reaches every member except the successor.
   leader.onApplied = () => {
@@ -90,7 +90,7 @@ test("the others elect a leader if the successor falls silent after it acknowled
     ensemble.isolate(first);
   };
   admin.send(reconfig({ joiningServers: `leader=${first.id}` }));
-  await ensemble.until("the leader has left", () => leader.role === null && second.role === null);
+  await ensemble.until("the leader has stepped down", () => leader.role === null && second.role === null);
   await ensemble.until("two of three serve", () => leader.role !== null && second.role !== null, 1.5 * TICK_MS);
   await takesWrites(ensemble, leader);
 });

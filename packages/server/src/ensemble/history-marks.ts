@@ -1,26 +1,33 @@
-/** Looks up points of this member's history: in the committed log if it has them, and otherwise in the log on disk. */
 import { ProtocolError } from "@vivarium/core/jute";
 import { type CommonPoint, type TxnMark, type Zxid, zxidCounter } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { findCommonPoint, findEpochEnd, type Storage, StorageError, txnMarkOf } from "../storage/index.ts";
 import type { CommittedLog } from "../zab/index.ts";
 
-/** A refused member asks for the same zxid every second, so this many results from the disk are remembered. */
+/** The number of disk lookups to cache. A refused member requests the same zxid every second. */
 const REMEMBERED_LOOKUPS = 16;
 
-/** The mark of a transaction in the committed log; null if it is not there. */
+/**
+ * Returns the mark (zxid and checksum) of a transaction in the committed log, or null if the log does not contain it.
+ */
 export function recentMark(log: CommittedLog, zxid: Zxid): TxnMark | null {
   const entry = log.entryAt(zxid);
   return entry === undefined ? null : txnMarkOf(entry);
 }
 
-/** Old log files may be purged, damaged or end in a gap. That is unknown history, not a fork. */
+/**
+ * Old log files may be purged, be damaged or end in a gap. In those cases the history is unknown, which does not
+ * indicate a fork.
+ */
 function unknownHistory(error: Error): null {
   if (error instanceof StorageError || error instanceof ProtocolError) return null;
   throw error;
 }
 
-/** Valid for one term: between terms the log may be truncated or replaced. */
+/**
+ * Looks up transactions in this member's history, first in the committed log and then in the log on disk. An instance
+ * is valid for one term, because the log may be truncated or replaced between terms.
+ */
 export class HistoryMarks {
   readonly #disk: Disk;
   readonly #storage: Storage;
@@ -33,7 +40,7 @@ export class HistoryMarks {
     this.#log = log;
   }
 
-  /** This member's last transaction that is not after `zxid`; null if it cannot tell. */
+  /** Returns this member's last transaction at or before `zxid`, or null if it cannot be determined. */
   async commonPoint(zxid: Zxid): Promise<CommonPoint | null> {
     if (zxid <= 0) return null;
     const floor = this.#log.floor(zxid);
@@ -41,7 +48,7 @@ export class HistoryMarks {
     return { zxid: floor, checksum: (await this.markAt(floor))?.checksum ?? null, isLast: true };
   }
 
-  /** Null if this member's log does not have that transaction, or cannot be read. */
+  /** Returns the mark of a transaction, or null if the log does not contain the transaction or cannot be read. */
   async markAt(zxid: Zxid): Promise<TxnMark | null> {
     if (zxid <= 0 || zxidCounter(zxid) === 0 || zxid > this.#log.last) return null;
     if (zxid > this.#log.before) return recentMark(this.#log, zxid);

@@ -1,4 +1,4 @@
-/** The door by which a server comes to life from its configuration: alone, or as a member of an ensemble. */
+/** Loads a configuration and starts a server from it, either standalone or as a member of an ensemble. */
 export type { Rules } from "../zab/index.ts";
 export { type LoadConfigOptions, loadConfig } from "./load-config.ts";
 export type { QuorumPeer } from "./quorum-peer.ts";

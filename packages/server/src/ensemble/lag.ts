@@ -1,15 +1,16 @@
 /**
- * For how long a learner has been behind its leader: since the first ping that told of a transaction which is still not
- * applied here. Pings come twice a tick, so a learner that keeps up is never behind, however much there is to do.
+ * Measures how long a learner has been behind its leader: the time since the first ping that announced a transaction
+ * that is still unapplied. The leader pings twice per tick, so a learner that keeps up reports almost no lag under any
+ * load.
  */
 import type { Zxid } from "@vivarium/core/protocol";
 
 export class Lag {
-  /** What the leader had proposed at that ping. */
+  /** The leader's last proposed zxid in the ping that is being tracked. */
   #awaited: Zxid = -1;
   #sinceMs = 0;
 
-  /** The leader says how far it is. */
+  /** Records the zxid in a ping from the leader. */
   heard(leaderZxid: Zxid, appliedZxid: Zxid, nowMs: number): void {
     if (this.#awaited > appliedZxid) return;
     this.#awaited = leaderZxid;

@@ -16,6 +16,6 @@ test("a member confirms the latest committed zxid only while it can reach its le
   void Promise.all(servers.map((server) => server.latestCommitted())).then((all) => {
     answers = all;
   });
-  await ensemble.until("all have answered", () => answers.length > 0);
+  await ensemble.until("all members have responded", () => answers.length > 0);
   assert.deepEqual(answers, [latest, latest, null]);
 });

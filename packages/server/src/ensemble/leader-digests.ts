@@ -1,4 +1,3 @@
-/** Connects digest comparisons to the leader's links; see docs/digests.md. */
 import {
   DigestMessage,
   DigestMessageKind,
@@ -20,22 +19,27 @@ import type { PeerContext } from "./peer-context.ts";
 
 export interface LeaderDigestsOptions {
   readonly peer: PeerContext;
-  /** The last zxid given to a transaction. No learner has been told to commit a later one. */
+  /** The last zxid assigned to a transaction. The leader has sent no COMMIT for a later zxid. */
   lastZxid(): Zxid;
   /** The links of the serving learners that support comparisons. */
   links(): readonly Link[];
   serverOf(link: Link): number | undefined;
-  /** Sends to those learners. */
+  /** Sends a packet on all those links. */
   broadcast(packet: QuorumPacket): void;
 }
 
-/** Runs the {@link DigestComparison} machine for one term as leader, and takes part in it as a member. */
+/**
+ * Runs the {@link DigestComparison} state machine for one term as leader, connects it to the learners' links, and takes
+ * part in each comparison. See docs/digests.md.
+ */
 export class LeaderDigests {
   readonly #options: LeaderDigestsOptions;
   readonly #driver: MachineDriver<DigestComparisonInput, DigestComparisonOutput>;
-  /** Learners that copied this leader's tree after it had failed a digest. Their agreement would prove nothing. */
+  /**
+   * Learners that copied this leader's tree after it had a digest mismatch. Their digests are not independent evidence.
+   */
   readonly #copies = new Set<number>();
-  /** The server IDs of the learners that were asked in the latest comparison. */
+  /** The server IDs of the learners that were included in the latest comparison. */
   #asked = new Map<Link, number>();
   /** Null until the leader serves. */
   #witness: DigestWitness | null = null;
@@ -55,7 +59,7 @@ export class LeaderDigests {
     });
   }
 
-  /** The leader has begun to serve. */
+  /** Called when the leader starts serving. */
   activate(epoch: number): void {
     const { peer } = this.#options;
     this.#witness = new DigestWitness(peer, epoch, {
@@ -64,7 +68,7 @@ export class LeaderDigests {
     });
   }
 
-  /** A DIGEST packet from a learner. @throws ProtocolError */
+  /** Handles a DIGEST packet from a learner. @throws ProtocolError */
   received(link: Link, packet: QuorumPacket): void {
     const { kind, reports } = packetData(DigestMessage, packet);
     const serverId = this.#asked.get(link);
@@ -74,7 +78,7 @@ export class LeaderDigests {
     }
   }
 
-  /** The leader sends its tree over this link. */
+  /** Called when the leader sends a snapshot of its tree over this link. */
   sendsSnapshot(link: Link): void {
     const serverId = this.#options.serverOf(link);
     if (this.#isSuspect && serverId !== undefined) this.#copies.add(serverId);
@@ -107,7 +111,7 @@ export class LeaderDigests {
     const witnesses = new Map<Link, number>();
     for (const link of this.#options.links()) {
       const serverId = this.#options.serverOf(link);
-      // A member that is repaired or joins copies the tree under its alias.
+      // A member that is being repaired or is joining copies the tree under its alias ID.
       const isCopy = (id: number): boolean => this.#copies.has(id) || this.#copies.has(aliasOf(id));
       if (serverId !== undefined && !isCopy(serverId)) witnesses.set(link, serverId);
     }

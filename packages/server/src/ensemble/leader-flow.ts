@@ -3,7 +3,10 @@ import { FlowControl, type Leader, type LearnerBacklog } from "../zab/index.ts";
 import type { LearnerStreams } from "./learner-streams.ts";
 import type { PeerContext } from "./peer-context.ts";
 
-/** How often the queues are checked while commits are held. A queue that drains causes no input of the machine. */
+/**
+ * How often the queues are checked while commits are held. Polling is needed because a draining queue sends no input to
+ * the state machine.
+ */
 const POLL_MS = 5;
 
 export interface LeaderFlowOptions {
@@ -16,15 +19,15 @@ export interface LeaderFlowOptions {
 }
 
 /**
- * Keeps a leader's replication buffers within their limits, and charges them to the memory budget. It holds commits while
- * learners (see {@link FlowControl}) or the leader's own disk are too far behind.
+ * Applies backpressure to keep a leader's replication buffers within their limits, and charges them to the memory
+ * budget. It holds commits while learners (see {@link FlowControl}) or the leader's own disk are too far behind.
  */
 export class LeaderFlow {
   readonly #options: LeaderFlowOptions;
   readonly #control: FlowControl;
   #holdsCommits = false;
   #poll: Timer | null = null;
-  /** Since when the disk has been too far behind without completing a write; null while it is not. */
+  /** The time since which the disk has been too far behind without completing a write; null if it is not stalled. */
   #diskStalledSinceMs: number | null = null;
 
   constructor(options: LeaderFlowOptions) {
@@ -73,14 +76,17 @@ export class LeaderFlow {
   #hold(isHeld: boolean): void {
     const { peer, holdCommits } = this.#options;
     this.#poll?.cancel();
-    // The machine's input ends in the next `check`, after the sockets have been read.
+    // This input to the state machine triggers the next `check`, after the sockets have been read.
     this.#poll = isHeld ? peer.ports.clock.setTimer(POLL_MS, () => holdCommits(true)) : null;
     if (isHeld === this.#holdsCommits) return;
     this.#holdsCommits = isHeld;
     holdCommits(isHeld);
   }
 
-  /** Writers wait for a slow disk, but not for one that hangs: the other members can go on without this one. */
+  /**
+   * Steps down if the disk hangs. Clients wait for a disk that is only slow, but the other members can continue without
+   * a leader whose disk makes no progress.
+   */
   #watchDisk(isBehind: boolean, nowMs: number): void {
     const { peer } = this.#options;
     this.#diskStalledSinceMs = isBehind ? (this.#diskStalledSinceMs ?? nowMs) : null;

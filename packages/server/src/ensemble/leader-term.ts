@@ -1,10 +1,3 @@
-/**
- * One term as leader: the Leader machine between the links to the learners, the log, and the clients of this server.
- *
- *   learners ⇄ links ⇄ Leader machine ─► log, epochs
- *                          ▲    └─ commit ─► LeaderPath ─► tree, replies
- *                          └─ propose ◄─ LeaderPath ◄─ our clients, requests of learners
- */
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   Capability,
@@ -43,7 +36,7 @@ import { leaveIfDiskIsBehind } from "./slow-disk.ts";
 import { TermWork } from "./term-work.ts";
 import { TurnSlice } from "./turn-slice.ts";
 
-/** What learners forward and a leader decides; `sync` it answers. */
+/** The forwarded request types that the leader turns into transactions. `sync` is handled separately. */
 const FORWARDED: ReadonlySet<number> = new Set([
   OpCode.create,
   OpCode.create2,
@@ -59,11 +52,19 @@ const FORWARDED: ReadonlySet<number> = new Set([
   OpCode.closeSession,
 ]);
 
-/** The requests of learners that may wait at a leader, as a multiple of what one of them has in flight at most. */
+/** The limit on queued forwarded requests, as a multiple of the bytes that one learner may have in flight. */
 const WAITING_LEARNERS = 4;
 
 const EMPTY = new Uint8Array(0);
 
+/**
+ * One term as leader. Connects the Leader state machine to the learners' links, the transaction log and this server's
+ * clients.
+ *
+ *   learners ⇄ links ⇄ Leader machine ─► log, epochs
+ *                          ▲    └─ commit ─► LeaderPath ─► tree, replies
+ *                          └─ propose ◄─ LeaderPath ◄─ local clients, forwarded requests
+ */
 export class LeaderTerm implements Term {
   readonly #reader = new Reader(EMPTY);
   readonly name = "leader";
@@ -91,11 +92,17 @@ export class LeaderTerm implements Term {
   #expiry: SessionExpiry | null = null;
   #housekeeping: Housekeeping | null = null;
   #nextSync = 1;
-  /** Whom the reconfig that was judged last names as the next leader; its transaction is proposed at once, if at all. */
+  /**
+   * The successor named by the most recently validated reconfig. If that reconfig is proposed, this happens immediately
+   * after validation.
+   */
   #namedLeader: number | undefined;
-  /** The last zxid that was given to a transaction. */
+  /** The last zxid assigned to a transaction. */
   #zxid: Zxid = -1;
-  /** Committed, perhaps not yet handed to the path: what one run of the machine commits is applied together. */
+  /**
+   * The last committed zxid that has not been passed to LeaderPath, or -1. All commits from one run of the state
+   * machine are applied as a batch.
+   */
   #committed: Zxid = -1;
 
   constructor(peer: PeerContext) {
@@ -176,7 +183,7 @@ export class LeaderTerm implements Term {
     this.#driver.input({ type: "start" });
   }
 
-  /** Past the driver, which may be in the middle of this very step. */
+  /** Pings the learners. This bypasses the driver, which may be executing the long step that triggered the call. */
   showLife(): void {
     const nowMs = this.#peer.ports.clock.monotonicMs();
     if (!this.#lifeSigns.isDue(nowMs)) return;
@@ -193,7 +200,7 @@ export class LeaderTerm implements Term {
     this.#forwarded?.stop();
     this.#expiry?.stop();
     this.#housekeeping?.stop();
-    this.#streams.end("this server leads no longer");
+    this.#streams.end("this server is no longer the leader");
     await this.#listener?.close();
     await this.#work.end();
   }
@@ -242,7 +249,7 @@ export class LeaderTerm implements Term {
     };
   }
 
-  /** In this turn of the event loop; 0 before anything is proposed. */
+  /** The start time of the current event-loop turn; 0 until the leader serves. */
   get #turnMs(): number {
     return this.#server?.listener.turn.monotonicMs ?? 0;
   }
@@ -294,7 +301,7 @@ export class LeaderTerm implements Term {
 
   #forward(forwarded: Forwarded): void {
     if (forwarded.type === "revalidate") {
-      // Its client was heard now, even if the revalidation has to wait.
+      // The client is active now, even if its revalidation has to wait in the queue.
       const session = this.#sessions.get(forwarded.sessionId);
       if (session !== undefined) this.#sessions.keepAlive(session, forwarded.timeOut, this.#nowMs);
     }
@@ -302,7 +309,7 @@ export class LeaderTerm implements Term {
     else this.#forwarded.push(forwarded);
   }
 
-  /** What a learner says in its data is for us to understand; if we cannot, it goes. */
+  /** Decodes and handles a learner's message. Closes the learner's connection if the message is malformed. */
   #heed(output: LeaderOutput & { type: "request" | "revalidate" | "touch" }): void {
     try {
       if (output.type === "request") this.#request(output.link, output.packet);
@@ -314,7 +321,7 @@ export class LeaderTerm implements Term {
     }
   }
 
-  /** A quorum follows: the term of service begins. */
+  /** Starts serving once a quorum has acknowledged NEWLEADER. */
   #activate(epoch: number): void {
     const sessions = this.#sessions;
     const server = this.#peer.newServer(epoch, sessions);
@@ -354,7 +361,10 @@ export class LeaderTerm implements Term {
     this.#peer.serve(this.name, server, epoch);
   }
 
-  /** A change of the membership counts from here on, so that the next one is refused wherever it is just now. */
+  /**
+   * Proposes a transaction. A reconfig is recorded as pending here, so that a second reconfig is refused even while the
+   * first is still queued in the driver.
+   */
   #propose(entry: Uint8Array, txn: Txn): void {
     const membership = proposedMembership(txn);
     if (membership !== null) this.#peer.membership.propose(membership);
@@ -377,7 +387,7 @@ export class LeaderTerm implements Term {
     return Buffer.from(formatMembership(result));
   }
 
-  /** A learner forwards what one of its clients asks. */
+  /** Handles a client request that a learner has forwarded in a REQUEST packet. */
   #request(link: Link, packet: QuorumPacket): void {
     const reader = this.#reader;
     reader.over(packet.data ?? EMPTY);
@@ -433,7 +443,7 @@ export class LeaderTerm implements Term {
     this.#driver.input({ type: "sync", link: null, id });
   }
 
-  /** The sync is answered once our own tree has what it waited for. */
+  /** Completes a local client's sync once the leader's tree has applied all transactions that precede it. */
   #synced(id: number): void {
     const done = this.#syncs.get(id);
     this.#syncs.delete(id);

@@ -1,4 +1,3 @@
-/** The connections between learners and whom they learn from, as each of them opens its side. */
 import { isFault } from "@vivarium/core/base";
 import { type MemberAddress, type Member as Peer, Role } from "@vivarium/core/protocol";
 import type { Logger, LogThrottle } from "@vivarium/core/runtime";
@@ -20,17 +19,27 @@ export interface LearnerConnectionsOptions {
   readonly observerMasters: ObserverMasters;
 }
 
-/** A leader opens its port within milliseconds of being elected; whoever is faster does not wait long for it. */
+/**
+ * A leader opens its quorum port within milliseconds of the election, so a learner that connects too early retries
+ * quickly.
+ */
 const DIALING = { attempts: 200, pauseMs: 5 };
-/** A follower serves observers as soon as it is in step itself. After so many rounds there may be another leader by now. */
+/**
+ * An observer tries each follower once per round, because a follower serves observers as soon as it is synced. After
+ * `ROUNDS` rounds the observer starts a new election, because the leader may have changed.
+ */
 const ONCE = { attempts: 1, pauseMs: 0 };
 const ROUNDS = 10;
 const ROUND_PAUSE_MS = 100;
-/** Tries to listen. */
+/** The number of bind attempts that means "retry forever". */
 const WITHOUT_END = 0;
 /** FOLLOWERINFO and OBSERVERINFO take a few hundred bytes. */
 const MAX_INTRODUCTION_BYTES = 4096;
 
+/**
+ * Opens both ends of learner connections: the listeners of a leader or observer master, and a learner's outgoing
+ * connection.
+ */
 export class LearnerConnections {
   readonly #options: LearnerConnectionsOptions;
 
@@ -38,7 +47,7 @@ export class LearnerConnections {
     this.#options = options;
   }
 
-  /** Opens the quorum port, or another one on the same addresses. */
+  /** Listens on the quorum port, or on `port` at the same addresses. */
   listen(onStream: (stream: PacketStream) => void, port?: number): Promise<QuorumListener> {
     const { ports, handshakes, logger, settings, membership } = this.#options;
     const { addresses } = membership.self;
@@ -56,18 +65,24 @@ export class LearnerConnections {
     });
   }
 
-  /** The port may be somebody else's: that is no reason not to follow. */
+  /**
+   * Opens the observerMasterPort. Retries while the port is in use, which does not prevent this server from following.
+   */
   listenForObservers(port: number, { onStream, isOver }: ObserverListening): Promise<QuorumListener | null> {
     const { ports, log } = this.#options;
     return listenPersistently(() => this.listen(onStream, port), {
       clock: ports.clock,
       attempts: WITHOUT_END,
-      onFailure: ({ message }) => log.warn("cannot serve observers yet, and tries again", { problem: message }),
+      onFailure: ({ message }) => log.warn("cannot listen on observerMasterPort yet; retrying", { problem: message }),
       isOver,
     });
   }
 
-  /** @throws Error when nobody can be reached in time, or the leader is none of the members */
+  /**
+   * Connects to the leader, or to an observer master if this server is an observer and followers serve observers.
+   *
+   * @throws Error if no server can be reached in time, or if the leader is not in the membership
+   */
   async dial(leaderId: number): Promise<LearnerMaster> {
     const { membership, observerMasters } = this.#options;
     if (membership.role === Role.observer) {
@@ -98,7 +113,7 @@ export class LearnerConnections {
     throw new Error(`no follower serves observers on port ${port}: ${[...problems.values()].join("; ")}`);
   }
 
-  /** Observers that have lost the same master do not come back all at once. */
+  /** A random delay, so that observers that have lost the same master do not all reconnect at once. */
   get #reconnectDelayMs(): number {
     const { settings, ports } = this.#options;
     return settings.observerReconnectDelayMs && ports.random.int(settings.observerReconnectDelayMs);
@@ -118,7 +133,7 @@ export class LearnerConnections {
     const { ports, handshakes, logger, settings } = this.#options;
     const { maxPacketBytes, timeouts } = settings;
     const { initTimeoutMs, dialTimeoutMs, cnxTimeoutMs } = timeouts;
-    // Whoever has others to try does not wait for one that is gone.
+    // An observer that has other masters to try uses a shorter timeout for each.
     const budgetMs = tries === ONCE ? Math.min(dialTimeoutMs, cnxTimeoutMs) : dialTimeoutMs;
     return dialLeader({
       redialMs: timeouts.redialMs,
@@ -134,7 +149,7 @@ export class LearnerConnections {
   }
 }
 
-/** The same hosts, each once, at that port in place of the quorum port. */
+/** Returns one address per distinct host, with the quorum port replaced by `quorumPort`. */
 function atPort(addresses: readonly MemberAddress[], quorumPort: number): MemberAddress[] {
   const hosts = new Map(addresses.map((address) => [address.host, { ...address, quorumPort }]));
   return [...hosts.values()];

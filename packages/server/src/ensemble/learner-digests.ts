@@ -1,4 +1,3 @@
-/** Connects digest comparisons to a learner's link; see docs/digests.md. */
 import { DigestMessage, DigestMessageKind, digestPacket, packetData, type QuorumPacket } from "@vivarium/core/protocol";
 import { DigestWitness } from "./digest-witness.ts";
 import type { PeerContext } from "./peer-context.ts";
@@ -8,11 +7,14 @@ export interface LearnerDigestsOptions {
   readonly epoch: number;
   /** Sends to the leader or observer master; null if that server does not support comparisons. */
   readonly send: ((packet: QuorumPacket) => void) | null;
-  /** Passes a packet on to the observers that this follower serves. */
+  /** Relays a packet to the observers that this follower serves. */
   relay(packet: QuorumPacket): void;
 }
 
-/** Translates between DIGEST packets and the {@link DigestWitness} of a follower or observer, for one term. */
+/**
+ * Translates between DIGEST packets and the {@link DigestWitness} of a follower or observer, for one term. See
+ * docs/digests.md.
+ */
 export class LearnerDigests {
   readonly #options: LearnerDigestsOptions;
   readonly #witness: DigestWitness;
@@ -32,7 +34,7 @@ export class LearnerDigests {
     );
   }
 
-  /** A DIGEST packet from the leader or observer master. @throws ProtocolError */
+  /** Handles a DIGEST packet from the leader or observer master. @throws ProtocolError */
   fromMaster(packet: QuorumPacket): void {
     const { kind, reports } = packetData(DigestMessage, packet);
     this.#options.relay(packet);
@@ -41,8 +43,10 @@ export class LearnerDigests {
   }
 
   /**
-   * A DIGEST packet from an observer that this follower serves. Only requests are passed on: an observer is in no
-   * quorum, and needs only the results to reach its verdict. @throws ProtocolError
+   * Handles a DIGEST packet from an observer that this follower serves. Only requests are forwarded to the leader: an
+   * observer is in no quorum, and needs only the results to reach its verdict.
+   *
+   * @throws ProtocolError
    */
   fromObserver(packet: QuorumPacket): void {
     if (packetData(DigestMessage, packet).kind === DigestMessageKind.request) this.#options.send?.(packet);

@@ -8,14 +8,14 @@ import type { PeerContext } from "./peer-context.ts";
 const HEARTBEATS_PER_TICK = 4;
 
 /**
- * Stops reading the leader while this learner's disk is too far behind, so that the leader's flow control slows the
- * writers down. Charges the learner's buffers to the memory budget.
+ * Applies backpressure to the leader: stops reading from it while this learner's disk is too far behind, so that the
+ * leader's flow control slows down writes. Also charges the learner's buffers to the memory budget.
  */
 export class LearnerFlow {
   readonly #peer: PeerContext;
   readonly #machine: Learner;
   readonly #stream: PacketStream;
-  /** Transactions received and not applied. */
+  /** The size of the transactions that have been received but not applied. */
   #unappliedBytes = 0;
   #isPaused = false;
   #heartbeat: Timer | null = null;
@@ -40,7 +40,8 @@ export class LearnerFlow {
 
   /**
    * Call this once per turn of the event loop in which the learner had input.
-   * @param observerBytes what the connections of its own observers hold
+   *
+   * @param observerBytes the bytes buffered on the connections of the observers that this follower serves
    */
   check(observerBytes: number): void {
     const peer = this.#peer;
@@ -63,8 +64,8 @@ export class LearnerFlow {
   }
 
   /**
-   * Tells the leader that the sync is still being stored, by an ACK of zxid 0, which acknowledges nothing. An Apache leader
-   * would take any ACK for that of NEWLEADER, so only a leader that sent Vivarium's extension gets them.
+   * Signals to the leader that the sync is still being written to disk, by sending an ACK for zxid 0. An Apache leader
+   * would mistake any ACK for the ACK of NEWLEADER, so these go only to a leader that sent Vivarium's extension.
    */
   #sendHeartbeats(count: number): void {
     if (count === 0 || this.#machine.leaderExtension === null) return;

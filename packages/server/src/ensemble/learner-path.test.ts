@@ -1,4 +1,4 @@
-/** A leader that leaves requests out. Ours never does, so the test is the leader. */
+/** A Vivarium leader never skips a forwarded request, so this test acts as the leader. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
@@ -10,7 +10,7 @@ import { LearnerPath } from "./learner-path.ts";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
-test("writes that the leader leaves out end their connection, and keep no room from others", async () => {
+test("writes that the leader skips close their connection and release their share of globalOutstandingBytes", async () => {
   const ensemble = await Ensemble.start({ settings: { globalOutstandingBytes: 80_000 } });
   const follower = ensemble.followers[0] as Member;
   const [first, second] = [await ensemble.client(follower), await ensemble.client(follower)];

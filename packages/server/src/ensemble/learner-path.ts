@@ -1,8 +1,3 @@
-/**
- * The path of a write on a follower or an observer: forwarded to the leader under a cxid that is this server's alone
- * (`ForwardedCxids`), and answered when the transaction with that cxid is committed here. All other transactions are
- * applied and answered to nobody. @see FollowerRequestProcessor, CommitProcessor
- */
 import { internalSizes } from "@vivarium/core/base";
 import { encode, type Reader, Writer } from "@vivarium/core/jute";
 import { ErrorCode, ForwardedRequestHeader, type Id, OpCode, type Txn, type TxnHeader } from "@vivarium/core/protocol";
@@ -11,16 +6,19 @@ import { replyToWrite } from "../service/index.ts";
 import type { TxnResult } from "../tree/index.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 
-/** How a learner speaks to its leader. */
+/** Sends a learner's requests to the leader. */
 export interface Forwarding {
-  /** Whether what it is given is on its way when the call returns, so that its memory is free again. */
+  /** Whether `request` consumes its data before it returns, so that the caller can reuse the buffer. */
   readonly takesAtOnce: boolean;
   request(data: Uint8Array, authinfo: readonly Id[]): void;
-  /** `done`: what the leader had committed when it was asked is committed here. */
+  /**
+   * Forwards a sync. Calls `done` once this learner has committed everything that the leader had committed when it
+   * received the sync.
+   */
   sync(data: Uint8Array, authinfo: readonly Id[], done: () => void): void;
 }
 
-/** A request on its way. */
+/** A forwarded request whose transaction has not been committed yet. */
 interface Waiting {
   readonly sessionId: bigint;
   readonly type: number;
@@ -31,6 +29,13 @@ interface Waiting {
 /** Session, cxid and type. */
 const FORWARDED_HEADER_BYTES = 16;
 
+/**
+ * The write path of a follower or observer. The learner forwards each write to the leader under a unique cxid (see
+ * `ForwardedCxids`), and replies to the client when it commits the transaction with that cxid. It applies all other
+ * transactions without a reply.
+ *
+ * @see Apache's FollowerRequestProcessor and CommitProcessor
+ */
 export class LearnerPath implements WritePath {
   readonly #server: WriteHost;
   readonly #forwarding: Forwarding;
@@ -51,7 +56,10 @@ export class LearnerPath implements WritePath {
     this.#forwarding.request(this.#forwardedRequest({ sessionId, cxid, type }, reader), write.authInfo);
   }
 
-  /** Cut from memory that requests share: all of it is free again when the machine has taken them. */
+  /**
+   * Encodes a forwarded request into a shared buffer, which is reused once the state machine has consumed all earlier
+   * requests.
+   */
   #forwardedRequest(header: ForwardedRequestHeader, record: Reader): Uint8Array {
     const size = FORWARDED_HEADER_BYTES + record.remaining;
     if (this.#forwarding.takesAtOnce) this.#requests.reset();
@@ -75,11 +83,11 @@ export class LearnerPath implements WritePath {
   }
 
   catchUp(done: () => void): void {
-    // A leader answers a sync whether or not it knows the session.
+    // The leader responds to a sync even if it does not know the session.
     this.#forwarding.sync(encode(ForwardedRequestHeader, { sessionId: 0n, cxid: 0, type: OpCode.sync }), [], done);
   }
 
-  /** A transaction is committed: apply it, and answer whoever of our clients has asked for it. */
+  /** Applies a committed transaction, and replies to the client if the request came from this server. */
   committed(txn: Txn): void {
     const { header } = txn;
     const result = this.#server.tree.apply(txn);
@@ -93,14 +101,14 @@ export class LearnerPath implements WritePath {
   }
 
   /**
-   * A leader decides a session's requests in their order. If it has left some out, those will never be answered, and their
-   * client has to learn so: the connection ends.
+   * Closes the client's connection if the leader has skipped any of its requests. The leader processes a session's
+   * requests in order, so a skipped request will never get a reply.
    */
   #closeIfPassedOver(committed: Waiting): void {
     const { connection, request } = committed;
     if (connection === null || request === null || connection.intake.pending.peek() === request) return;
-    // One that is closed already has nothing pending, and comes here whether or not anything was left out.
-    connection.close("the leader has left out one of its requests");
+    // A closed connection has no pending requests, so it reaches this point even if no request was skipped.
+    connection.close("the leader skipped one of the client's requests");
     const { heavyWrites, throttle } = this.#server.dispatcher;
     for (const [cxid, earlier] of this.#waiting) {
       if (earlier === committed) return;
@@ -111,7 +119,10 @@ export class LearnerPath implements WritePath {
     }
   }
 
-  /** A client that calls itself by one of our numbers, on another server, answers for nobody but its own session. */
+  /**
+   * Finds the pending request for a transaction. The session and type must match too, because a client of another
+   * server could send an xid that equals one of this server's cxids.
+   */
   #waitingFor({ cxid, clientId, type }: TxnHeader): Waiting | undefined {
     const waiting = this.#waiting.get(cxid);
     if (waiting === undefined || waiting.sessionId !== clientId) return undefined;
@@ -121,8 +132,8 @@ export class LearnerPath implements WritePath {
 }
 
 /**
- * A leader knows nothing of this session, and takes it for expired when it asks for an ephemeral node; its client would
- * believe that.
+ * Replaces SESSIONEXPIRED with EPHEMERALONLOCALSESSION. The leader does not know a local session, so it rejects its
+ * ephemeral creates as expired, and the client would wrongly give up the session.
  */
 function toLocalSession(result: TxnResult): TxnResult {
   const { results } = result;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SessionIds } from "../service/index.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
 
-test("a session is reported in every ping reply until the leader has answered its revalidation", () => {
+test("a session is reported in every ping response until the leader has responded to its revalidation", () => {
   const sessions = new LearnerSessions({ ids: new SessionIds({ first: 1n, isTaken: () => false }), askLeader() {} });
   sessions.resume({ id: 7n, timeoutMs: 4000, nowMs: 0 }, () => {});
   const reported = [{ sessionId: 7n, timeOut: 4000 }];

@@ -1,8 +1,3 @@
-/**
- * Sessions on a follower or an observer. The leader alone knows which live and ends those that are silent; this server
- * knows the sessions that its own clients have had, and tells the leader, in the answers to its pings, which of them have
- * shown life. @see LearnerSessionTracker
- */
 import {
   newSession,
   type Resumed,
@@ -14,18 +9,24 @@ import {
 
 export interface LearnerSessionsOptions {
   readonly ids: SessionIds;
-  /** Asks the leader whether a session lives; `revalidated` follows. */
+  /** Sends REVALIDATE to the leader. The response is passed to `revalidated`. */
   askLeader(sessionId: bigint, timeoutMs: number): void;
 }
 
 type Answer = (isAlive: boolean) => void;
 
+/**
+ * Tracks sessions on a follower or observer. Only the leader knows which sessions are valid, and only the leader
+ * expires them. A learner tracks the sessions of its own clients, and reports the active ones in its ping responses.
+ *
+ * @see Apache's LearnerSessionTracker
+ */
 export class LearnerSessions implements SessionPolicy {
   readonly #options: LearnerSessionsOptions;
   readonly #sessions = new Map<bigint, Session>();
-  /** Touched since the leader was last told, with their timeouts. */
+  /** The sessions touched since the last ping response, with their timeouts. */
   readonly #touches = new Map<bigint, number>();
-  /** Who waits for the leader's answers about a session, in the order in which it was asked. */
+  /** The callbacks that wait for a REVALIDATE response, per session and in request order. */
   readonly #questions = new Map<bigint, { readonly timeoutMs: number; readonly answers: Answer[] }>();
 
   constructor(options: LearnerSessionsOptions) {
@@ -63,7 +64,10 @@ export class LearnerSessions implements SessionPolicy {
     this.ask(id, timeoutMs, (isAlive) => answer(isAlive ? this.#add(id, timeoutMs) : "expired"));
   }
 
-  /** Whether a session lives: one that comes here, or to an observer that this server serves. */
+  /**
+   * Checks with the leader whether a session is valid, for a client that reconnects to this server or to an observer
+   * that it serves.
+   */
   ask(id: bigint, timeoutMs: number, answer: Answer): void {
     const answers = this.#questions.get(id)?.answers ?? [];
     answers.push(answer);
@@ -71,7 +75,7 @@ export class LearnerSessions implements SessionPolicy {
     this.#options.askLeader(id, timeoutMs);
   }
 
-  /** The leader's answer to the first question about this session that is still open. */
+  /** Handles the leader's response to the oldest pending revalidation of this session. */
   revalidated(id: bigint, isAlive: boolean): void {
     const answers = this.#questions.get(id)?.answers;
     const answer = answers?.shift();
@@ -85,17 +89,22 @@ export class LearnerSessions implements SessionPolicy {
     return true;
   }
 
-  /** The protocol has no way to ask the leader for less than a whole timeout. */
+  /** Extends the session by a full timeout, because the protocol cannot request a shorter extension. */
   keepAlive(session: Session): void {
     this.touched(session.id, session.timeoutMs);
   }
 
-  /** The leader is to hear of it, whoever's client it is. */
+  /**
+   * Includes the session in the next ping response. It may belong to a local client or to the client of an observer.
+   */
   touched(id: bigint, timeoutMs: number): void {
     this.#touches.set(id, timeoutMs);
   }
 
-  /** Other servers' sessions are none of this one's business before they come here. */
+  /**
+   * Touches the session if it is known here. Sessions of other servers are not tracked until their clients connect to
+   * this server.
+   */
   track(id: bigint, timeoutMs: number): void {
     const session = this.#sessions.get(id);
     if (session !== undefined) this.touch(session, timeoutMs);
@@ -115,8 +124,8 @@ export class LearnerSessions implements SessionPolicy {
   }
 
   /**
-   * The sessions touched since the last call, and those that wait for the leader's answer: their clients cannot ping
-   * before it comes, and it may be queued behind large transactions.
+   * Returns the sessions touched since the last call, and those with a pending revalidation. A client cannot ping until
+   * its revalidation completes, and the leader's response may be queued behind large transactions.
    */
   takeTouches(): { sessionId: bigint; timeOut: number }[] {
     for (const [id, { timeoutMs }] of this.#questions) this.touched(id, timeoutMs);

@@ -1,7 +1,3 @@
-/**
- * The connections of a server's learners: what comes by them goes into the machine that has these learners, and what that
- * says is to be done with a connection is done here. A leader has such connections, and a follower that serves observers.
- */
 
 import { ProtocolError } from "@vivarium/core/jute";
 import {
@@ -21,26 +17,28 @@ import type { PeerContext } from "./peer-context.ts";
 import type { ReportedSessions } from "./reported-sessions.ts";
 import type { TermWork } from "./term-work.ts";
 
-/** What a machine can ask for that concerns a connection alone. */
+/** The state machine outputs that only affect a connection. */
 export type StreamOutput = Exclude<LinkOutput, { type: "request" | "touch" | "revalidate" }>;
 
 export interface LearnerStreamsOptions {
   readonly peer: PeerContext;
   readonly work: TermWork;
-  /** The machine, in its driver. */
+  /** Passes an input to the state machine's driver. */
   input(input: LinkInput): void;
   counts(): LearnerCounts;
-  /** Whether the learner on a link has introduced itself as a voting member. */
+  /** Whether the learner on a link has identified itself as a voting member. */
   isVoter(link: Link): boolean;
-  /** Set for an observer master: the epoch in which an observer may be ahead of it. */
+  /** Set only for an observer master: the current epoch, in which an observer may be ahead of the master. */
   readonly followedEpoch?: number;
   /** The links of the serving learners that take part in digest comparisons. */
   digestLinks(): readonly Link[];
-  /** A DIGEST packet has come from one of them. The machine does not see it. @throws ProtocolError */
+  /**
+   * Handles a DIGEST packet from one of those learners. The state machine does not receive it. @throws ProtocolError
+   */
   digestReceived(link: Link, packet: QuorumPacket): void;
-  /** A packet has come, and the machine is told next. */
+  /** Called for each packet before the state machine receives it. */
   heard?(link: Link, packet: QuorumPacket): void;
-  /** Told when a connection has ended. */
+  /** Notified when a connection closes. */
   readonly reported: Pick<ReportedSessions, "disconnected">;
 }
 
@@ -51,22 +49,28 @@ export function withOwnPacket<Input extends { readonly type: string; readonly pa
   return input.packet === undefined ? input : { ...input, packet: copyOfPacket(input.packet) };
 }
 
-/** An incomplete packet up to this size is left to the check at the end of the turn. */
+/**
+ * An incomplete packet up to this size is not checked against the memory limit until the end of the event-loop turn.
+ */
 const UNCHECKED_INPUT_BYTES = 4096;
 /** Reading the log on disk for a learner may take initLimit divided by this. */
 const LOG_READ_SHARE = 2;
 
+/**
+ * Owns the learner connections of a leader or observer master. It passes incoming packets to the state machine, and
+ * executes the state machine's outputs that concern those connections.
+ */
 export class LearnerStreams {
   readonly #options: LearnerStreamsOptions;
   readonly #streams = new Map<Link, PacketStream>();
-  /** Introductions of observers that are ahead of this observer master, which is about to receive what they have. */
+  /** Deferred OBSERVERINFO packets of observers that are ahead of this observer master, which will catch up shortly. */
   readonly #early = new Map<Link, QuorumPacket>();
   /** The links that `throttleNonVoters` has paused. */
   readonly #paused = new Set<Link>();
   /** The log on disk is read for one learner at a time, because each read is held in memory. */
   #logReads: Promise<unknown> = Promise.resolve();
   #nextLink: Link = 1;
-  /** Why there are no more. */
+  /** The reason passed to `end`, or null while connections are accepted. */
   #isOver: string | null = null;
 
   constructor(options: LearnerStreamsOptions) {
@@ -77,7 +81,7 @@ export class LearnerStreams {
     if (this.#isOver !== null) return stream.close(this.#isOver);
     const { peer, input, heard, reported } = this.#options;
     const link = this.#nextLink++;
-    // The machine watches for silence, and knows when it is no fault.
+    // The state machine detects timeouts itself, because it knows when silence is expected.
     stream.setReadTimeout(0);
     this.#streams.set(link, stream);
     let isIntroduced = false;
@@ -104,7 +108,10 @@ export class LearnerStreams {
     input({ type: "connected", link });
   }
 
-  /** Looks up where the learner can compare its history with ours, and then hands its introduction to the machine. */
+  /**
+   * Looks up the common point at which the learner can compare its history with this server's, then passes its
+   * FOLLOWERINFO or OBSERVERINFO to the state machine.
+   */
   #introduce(link: Link, packet: QuorumPacket): void {
     const { peer, work, input, followedEpoch } = this.#options;
     let lastZxid: Zxid | undefined;
@@ -128,7 +135,7 @@ export class LearnerStreams {
     });
   }
 
-  /** The committed log has grown: observers that were ahead may no longer be. */
+  /** Retries the deferred observers after the committed log has grown. */
   committed(): void {
     if (this.#early.size === 0) return;
     const early = [...this.#early];
@@ -146,12 +153,15 @@ export class LearnerStreams {
     }
   }
 
-  /** Sends a DIGEST packet to the learners that understand it. */
+  /** Sends a DIGEST packet to the learners that support digest comparisons. */
   broadcastDigest(packet: QuorumPacket): void {
     this.#send(this.#options.digestLinks(), packet);
   }
 
-  /** The connection itself, which stands for whoever is at its other end; null when it is gone. */
+  /**
+   * Returns the link's connection, or null if it is closed. The connection also identifies the learner as a session
+   * owner.
+   */
   get(link: Link): PacketStream | null {
     return this.#streams.get(link) ?? null;
   }
@@ -160,7 +170,7 @@ export class LearnerStreams {
     return this.#streams.entries();
   }
 
-  /** The send queues and input buffers of all connections. */
+  /** The total size of the send queues and receive buffers of all connections. */
   get bufferedBytes(): number {
     let bytes = 0;
     for (const stream of this.#streams.values()) bytes += bytesOf(stream);
@@ -168,8 +178,8 @@ export class LearnerStreams {
   }
 
   /**
-   * Disconnects the largest of the peers that do not vote until their buffers fit. Their number is not bounded by the
-   * membership, and holding commits does not stop new syncs or incomplete packets.
+   * Disconnects the non-voting peers with the largest buffers until the total fits the limit. The membership does not
+   * bound the number of such peers, and holding commits does not stop new syncs or incomplete packets.
    */
   shedNonVoters(): void {
     const { peer, isVoter } = this.#options;
@@ -187,13 +197,13 @@ export class LearnerStreams {
   }
 
   /**
-   * Stops or resumes reading the peers that do not vote, and so the requests that they forward. Voters are always read,
-   * because their acknowledgements are what frees the memory.
+   * Pauses or resumes reading from non-voting peers, which throttles the requests that they forward. Voters are never
+   * paused, because their ACKs free the memory.
    */
   throttleNonVoters(isThrottled: boolean): void {
     if (!isThrottled && this.#paused.size === 0) return;
     for (const [link, stream] of this.#streams) {
-      // One that has sent nothing may still turn out to be a voter.
+      // A peer that has not sent a packet yet may turn out to be a voter.
       if (isThrottled && stream.packetsReceived > 0 && !this.#options.isVoter(link)) {
         this.#paused.add(link);
         stream.pause();
@@ -211,7 +221,11 @@ export class LearnerStreams {
     stream.abort(reason);
   }
 
-  /** What the admin command `observers` tells of them. @param serverOf who is at the other end */
+  /**
+   * Returns the connection stats for the admin command `observers`.
+   *
+   * @param serverOf returns the server ID of the learner on a link
+   */
   figures(links: readonly Link[], serverOf: (link: Link) => number | undefined): ObserverLink[] {
     return links.flatMap((link) => {
       const stream = this.#streams.get(link);
@@ -220,7 +234,7 @@ export class LearnerStreams {
     });
   }
 
-  /** Leaves at once, in the middle of whatever this server is doing. */
+  /** Writes all queued packets now instead of at the end of the event-loop turn. */
   flush(): void {
     for (const stream of this.#streams.values()) stream.flush();
   }
@@ -234,7 +248,7 @@ export class LearnerStreams {
     switch (output.type) {
       case "send":
         this.#send(output.to, output.packet);
-        // A failure detector counts from now: a pause of ours before the end of the turn must not be held against the learner.
+        // The failure detector measures from now, so a local pause before the end of the turn must not delay the ping.
         if (output.packet.type === QuorumPacketType.PING) this.flush();
         return;
       case "sendSnapshot":
@@ -266,7 +280,7 @@ export class LearnerStreams {
 
   #refuse(link: Link, reason: string): void {
     this.#options.peer.alarms.error(
-      "refused a server whose data is not this ensemble's. If the ensemble's data is right, run `vivarium repair` on that server, which keeps a copy of its files. An Apache or older server can still win the next election: stop it. See docs/cluster-identity.md",
+      "refused a server whose history differs from this ensemble's. If the ensemble's data is correct, run `vivarium repair` on that server, which keeps a copy of its files. Stop it if it is an Apache or older Vivarium server, because it can still win the next election. See docs/cluster-identity.md",
       { reason },
     );
     this.#streams.get(link)?.close(reason);
@@ -290,12 +304,13 @@ export class LearnerStreams {
     const { peer, work, input } = this.#options;
     const read = () => (this.get(link)?.closeReason === null ? peer.readLog(from, through) : null);
     const reading = this.#logReads.then(read);
-    // Its entries are not kept, and its failure is handled below.
+    // Drop the result, so that the chain does not retain the entries. A failure is handled below.
     this.#logReads = reading.then(
       () => {},
       () => {},
     );
-    // The learner hears nothing meanwhile and leaves after initLimit. A snapshot begins at once, and a late read is ignored.
+    // The learner receives nothing during the read, and disconnects after initLimit. On timeout, fall back to a
+    // snapshot and ignore the late result.
     const patienceMs = (peer.initLimit * peer.config.tickTimeMs) / LOG_READ_SHARE;
     const giveUp = () => input({ type: "logRead", link, entries: null });
     const timer = peer.ports.clock.setTimer(patienceMs, giveUp, { background: true });

@@ -1,6 +1,6 @@
 /**
- * One term as follower or observer: the Learner machine between the connection to the leader, the log, and the clients
- * of this server.
+ * One term as follower or observer. Connects the Learner state machine to the leader's connection, the transaction log
+ * and this server's clients.
  */
 import { Fifo } from "@vivarium/core/base";
 import { encode, ProtocolError, Reader, vector } from "@vivarium/core/jute";
@@ -54,32 +54,32 @@ export class LearnerTerm implements Term {
   readonly #peer: PeerContext;
   readonly leaderId: number;
   readonly #lag = new Lag();
-  /** By which the leader was elected. */
+  /** The vote that elected the leader. */
   readonly #vote: Vote;
   readonly #machine: Learner;
   readonly #driver: MachineDriver<LearnerInput, LearnerOutput>;
   #stream: PacketStream | null = null;
   #flow: LearnerFlow | null = null;
   masterId: number | null = null;
-  /** Of a follower that serves observers. */
+  /** Set only on a follower that serves observers. */
   #observerPort: ObserverPort | null = null;
   #server: ZooKeeperServer | null = null;
   #path: LearnerPath | null = null;
-  /** Null until it serves clients. */
+  /** Null until this learner serves clients. */
   #slice: TurnSlice | null = null;
   #isYielding = false;
   #digests: LearnerDigests | null = null;
   #sessions: LearnerSessions | null = null;
   #expiry: SessionExpiry | null = null;
-  /** Whom the leader's answers to syncs are for. */
+  /** The callbacks of the syncs that wait for the leader's response, by sync ID. */
   readonly #syncs = new Map<number, () => void>();
   #nextSync = 1;
   readonly #work: TermWork;
   readonly #entries: EntryMemory;
   readonly #reader = new Reader(new Uint8Array(0));
-  /** In the log, not committed. */
+  /** Transactions that are logged but not yet committed. */
   readonly #logged = new Fifo<Txn>();
-  /** The tree is the leader's, the files are not yet. */
+  /** True while the tree holds the leader's snapshot but the files on disk still hold the old history. */
   #isBetweenHistories = false;
   #isOver = false;
   readonly #lifeSigns: LifeSigns;
@@ -116,7 +116,7 @@ export class LearnerTerm implements Term {
     const isForwardingBehind = (this.#stream?.queuedBytes ?? 0) > this.#peer.limits.outstandingBytes;
     this.#flow?.check(this.#observerPort?.limitBuffers(isForwardingBehind) ?? 0);
     if (this.#server === null || this.#isOver) return;
-    // Whatever the leader's snapshot may have had of later transactions has been committed before UPTODATE.
+    // The leader's snapshot is fuzzy, but every later transaction that it may contain was committed before UPTODATE.
     this.#peer.database.tree.digests.settled();
     this.#server.endOfTurn();
     leaveIfDiskIsBehind(this.#peer);
@@ -126,7 +126,7 @@ export class LearnerTerm implements Term {
 
   async begin(): Promise<void> {
     const { id, stream } = await this.#peer.dialMaster(this.leaderId);
-    if (this.#isOver) return stream.close("this server looks for another leader");
+    if (this.#isOver) return stream.close("this server is starting a new election");
     this.masterId = id;
     this.#stream = stream;
     this.#flow = new LearnerFlow(this.#peer, this.#machine, stream);
@@ -140,7 +140,7 @@ export class LearnerTerm implements Term {
     this.#introduce();
   }
 
-  /** A packet's data is lent, and it may have to wait. */
+  /** Copies a packet's borrowed data, because the packet may be queued. */
   #kept(packet: QuorumPacket): QuorumPacket {
     const { type, zxid, data } = packet;
     if (data === null) return packet;
@@ -152,7 +152,7 @@ export class LearnerTerm implements Term {
 
   #digestReceived(packet: QuorumPacket): void {
     if (this.#digests === null) return;
-    // The comparison may follow UPTODATE within one turn, before `#rested` has ended the fuzzy range.
+    // The comparison may follow UPTODATE within one turn, before `#onIdle` has marked the digests as consistent.
     this.#peer.database.tree.digests.settled();
     try {
       this.#digests.fromMaster(packet);
@@ -171,8 +171,8 @@ export class LearnerTerm implements Term {
   }
 
   /**
-   * By acknowledging the beginning of the epoch, which no leader counts; a ping that nobody asked for would be taken for the
-   * answer to the next one.
+   * Sends a heartbeat as an ACK of the epoch's first zxid (counter 0), which leaders ignore. An unsolicited PING would
+   * be mistaken for the response to the leader's next ping.
    */
   showLife(): void {
     const isDue = this.#server !== null && this.#lifeSigns.isDue(this.#peer.ports.clock.monotonicMs());
@@ -189,7 +189,7 @@ export class LearnerTerm implements Term {
     this.#digests?.end();
     this.#digests = null;
     this.#expiry?.stop();
-    this.#stream?.close("this server looks for another leader");
+    this.#stream?.close("this server is starting a new election");
     await this.#observerPort?.end();
     await this.#work.end();
   }
@@ -257,7 +257,10 @@ export class LearnerTerm implements Term {
     }
   }
 
-  /** A leader that sends what we cannot read is not followed. Nothing of it is in the log, which must be readable. */
+  /**
+   * Logs or commits an entry from the leader. A malformed entry ends the term before it is logged, so the log stays
+   * readable.
+   */
   #learn(output: CommittedEntry | (LearnerOutput & { type: "append" })): void {
     try {
       this.#slice?.begin();
@@ -270,7 +273,10 @@ export class LearnerTerm implements Term {
     }
   }
 
-  /** Stops reading the leader for one turn of the event loop. That time is not the leader's silence. */
+  /**
+   * Stops reading from the leader for one event-loop turn, so that clients are served. The pause does not count towards
+   * the leader's timeout.
+   */
   #yieldToClients(): void {
     if (this.#isYielding) return;
     this.#isYielding = true;
@@ -312,7 +318,10 @@ export class LearnerTerm implements Term {
     done?.();
   }
 
-  /** Since its birth, by the leader's clock on the wall. What is old when this learner comes into step does not count. */
+  /**
+   * Records the time since the leader created the transaction, according to the wall clocks. Transactions received
+   * during the sync are not measured.
+   */
   #measureAge({ header }: Txn, into: { add(ageMs: number): void }): void {
     if (this.#server !== null) into.add(Math.max(0, this.#server.listener.turn.wallMs - header.time));
   }
@@ -340,7 +349,7 @@ export class LearnerTerm implements Term {
         this.#isBetweenHistories = true;
         this.#driver.input({ type: "snapshotReceived" });
       },
-      failed: (error) => stream.close(`the leader's snapshot makes no sense: ${error.message}`),
+      failed: (error) => stream.close(`the leader's snapshot is invalid: ${error.message}`),
     });
   }
 
@@ -351,7 +360,7 @@ export class LearnerTerm implements Term {
     });
   }
 
-  /** What the disk has done is told to the machine; what it could not do ends the server. */
+  /** Calls `done` when the disk operation succeeds, and shuts the server down if it fails. */
   #after(work: Promise<unknown>, problem: string, done: () => void): void {
     this.#work.do(work, { done, failed: (error) => this.#peer.fail(problem, error) });
   }
@@ -365,7 +374,10 @@ export class LearnerTerm implements Term {
     });
   }
 
-  /** Only an established leader's history is the cluster's. With another leader, either server may be the fork. */
+  /**
+   * Checks the leader's history against this server's. A refusal is final only if the leader is established; otherwise
+   * either server may be the fork.
+   */
   #verifyLeader(): void {
     const { identity, marks, rules } = this.#peer;
     if (!rules.foreignHistoryStaysOut) return this.#driver.input({ type: "leaderVerified" });
@@ -382,7 +394,7 @@ export class LearnerTerm implements Term {
     });
   }
 
-  /** @param refusal undefined if the leader gave no reason, as Apache and older Vivarium servers do not */
+  /** @param refusal undefined if the leader gave no reason, which is the case for Apache and older Vivarium servers */
   #refused(refusal: Refusal | undefined, { isAlarm }: { isAlarm: boolean }): void {
     const { identity, alarms, database, committedLog } = this.#peer;
     const { leader, peerEpoch, zxid } = this.#vote;
@@ -390,7 +402,7 @@ export class LearnerTerm implements Term {
     else if (refusal !== undefined) this.#peer.decline(this.#vote);
     if (!isAlarm) return;
     alarms.error(
-      "this server's data is not that of the ensemble, so it does not serve. If the ensemble's data is right, run `vivarium repair` on this server, which keeps a copy of its files. If this server's data is right, stop the others and run `vivarium recover` on it. See docs/cluster-identity.md",
+      "this server's history differs from the ensemble's, so it does not serve clients. If the ensemble's data is correct, run `vivarium repair` on this server, which keeps a copy of its files. If this server's data is correct, stop the other servers and run `vivarium recover` on this one. See docs/cluster-identity.md",
       {
         ...(refusal && { reason: `this server ${refusal.reason}` }),
         epoch: database.storage.epochs.currentEpoch,
@@ -402,12 +414,12 @@ export class LearnerTerm implements Term {
     );
   }
 
-  /** The members have changed. Whoever has another part in it now, or another leader, takes that up at once. */
+  /** Activates a committed reconfig. Ends the term immediately if this server's role or the leader has changed. */
   #activateMembership({ zxid, designatedLeader }: CommittedEntry): void {
     if (designatedLeader === undefined) return;
     const { membership, role } = this.#peer;
     membership.commit(zxid);
-    // While it is being brought into step, its part is looked at when it is.
+    // During the sync, the role is not checked here; `#serve` checks it when the sync completes.
     if (!membership.mayChange || this.#server === null) return;
     if (designatedLeader === this.leaderId && membership.role === role) return;
     this.#peer.lookAgain({ reason: "the membership has changed", reload: false, successor: designatedLeader });
@@ -501,12 +513,15 @@ export class LearnerTerm implements Term {
     }
   }
 
-  /** @throws ProtocolError when it is not the transaction that it is said to be */
+  /**
+   * Decodes a log entry from the leader, and records a proposed reconfig. @throws ProtocolError if the entry is
+   * malformed or has a different zxid
+   */
   #txnOf(zxid: Zxid, entry: Uint8Array): Txn {
     this.#reader.over(entry);
     const txn = readTxn(this.#reader);
     if (txn.header.zxid !== zxid) {
-      throw new ProtocolError(`the leader sends transaction ${zxidHex(txn.header.zxid)} as ${zxidHex(zxid)}`);
+      throw new ProtocolError(`the leader sent a transaction with zxid ${zxidHex(txn.header.zxid)} in a packet with zxid ${zxidHex(zxid)}`);
     }
     const membership = proposedMembership(txn);
     if (membership !== null) this.#peer.membership.propose(membership);

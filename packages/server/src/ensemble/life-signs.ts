@@ -1,4 +1,7 @@
-/** How often a server that is busy with one long step says that it lives: twice within a failure detector's default margin. */
+/**
+ * Limits the rate of the heartbeats that a server sends during a long synchronous step. The interval fits twice into a
+ * failure detector's default margin.
+ */
 export class LifeSigns {
   readonly #intervalMs: number;
   #lastMs = Number.NEGATIVE_INFINITY;
@@ -7,7 +10,7 @@ export class LifeSigns {
     this.#intervalMs = tickTimeMs / 8;
   }
 
-  /** Whether the next one is due; then it counts as given. */
+  /** Returns whether a heartbeat is due, and if so records it as sent. */
   isDue(nowMs: number): boolean {
     if (nowMs - this.#lastMs < this.#intervalMs) return false;
     this.#lastMs = nowMs;

@@ -1,6 +1,6 @@
 /**
- * Reads the configuration files from disk: zoo.cfg, the dynamic file it may name with what was proposed after it, the JAAS
- * file, and myid.
+ * Reads the configuration files from disk: zoo.cfg, the dynamic configuration file and its pending `.next` version, the
+ * JAAS file, and myid.
  */
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
@@ -18,28 +18,31 @@ import {
 const JAAS_FILE = "java.security.auth.login.config";
 
 export interface LoadConfigOptions {
-  /** The zoo.cfg; undefined when there is none, and the command line says all. */
+  /** The path of zoo.cfg. If undefined, all settings come from `overrides` and `systemProperties`. */
   readonly file?: string | undefined;
   readonly overrides?: readonly Override[];
-  /** What Apache's JVM would have been given, in rising precedence. */
+  /** The Java system properties that Apache's JVM would have received. Later entries take precedence. */
   readonly systemProperties?: readonly SystemProperty[];
-  /** For who only looks at a copy of the file: where there is no myid, it is taken for that of the first server it lists. */
+  /**
+   * If there is no myid file, assume the ID of the first listed server. For tools that inspect a copy of the
+   * configuration.
+   */
   readonly assumesId?: boolean;
-  /** Where time is virtual. Default: this machine's, where also a pipe can be read. */
+  /** The disk to read from, for tests with virtual time. Default: the local file system, including named pipes. */
   readonly disk?: Disk;
 }
 
 /** @throws ConfigError when the file, or one that it names, cannot be read or used. */
 export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConfig> {
   const { file, overrides = [], systemProperties = [], disk } = options;
-  const hint = "Check the path, or leave the file out to try a server on defaults.";
+  const hint = "Check the path, or omit the file to start a server with the default settings.";
   const text = file === undefined ? undefined : await readText(disk, file, hint);
   const named = namedFiles(text ?? "", [...systemProperties.filter(({ name }) => name === JAAS_FILE), ...overrides]);
   const dynamicFile = named.dynamicConfigFile && resolve(dirname(file ?? ""), named.dynamicConfigFile);
   const dynamic =
     dynamicFile === undefined
       ? undefined
-      : { file: dynamicFile, text: await readText(disk, dynamicFile, "Correct dynamicConfigFile, or write the file.") };
+      : { file: dynamicFile, text: await readText(disk, dynamicFile, "Correct dynamicConfigFile, or create the file.") };
   const beside = async (ending: string) => {
     const text = dynamic === undefined ? undefined : await readOptional(disk, `${file}.${ending}`);
     return text === undefined ? undefined : { file: `${file}.${ending}`, text };
@@ -50,7 +53,7 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
   const myid = idFile === undefined ? undefined : { file: idFile, text: (await readOptional(disk, idFile)) ?? assumed };
   const jaas = named.jaasFile && {
     file: named.jaasFile,
-    text: await readText(disk, named.jaasFile, "Correct java.security.auth.login.config, or write the file."),
+    text: await readText(disk, named.jaasFile, "Correct java.security.auth.login.config, or create the file."),
   };
   return parseConfig({
     file,
@@ -66,7 +69,7 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
   });
 }
 
-/** Other files that a configuration speaks of; whether it makes sense is for parseConfig to say. */
+/** Returns the paths of the other files that a configuration refers to. Validation is left to `parseConfig`. */
 function namedFiles(
   text: string,
   overrides: readonly Override[],
@@ -75,7 +78,7 @@ function namedFiles(
     const values = new Map(parseProperties(text).map(({ key, value }) => [key, value]));
     for (const { name, value } of overrides) values.set(name, value);
     const [dataDir, dynamicConfigFile] = [values.get("dataDir"), values.get("dynamicConfigFile")];
-    // Java also takes a file: URL, and a leading = that excludes the JAAS files of java.security.
+    // Java also accepts a file: URL, and a leading = that excludes the JAAS files of java.security.
     const jaasFile = values.get(JAAS_FILE)?.replace(/^=?(?:file:(?:\/\/(?=\/))?)?/, "");
     return {
       ...(jaasFile && { jaasFile }),
@@ -123,7 +126,9 @@ const reasons: Readonly<Record<string, string>> = {
   EISDIR: "it is a directory, not a configuration file",
 };
 
-/** UTF-8, or Latin-1 (what Java takes such files for) when the bytes are not UTF-8. */
+/**
+ * Decodes as UTF-8, and falls back to Latin-1 (Java's encoding for properties files) if the bytes are not valid UTF-8.
+ */
 function decodeConfig(bytes: Uint8Array): string {
   try {
     return new TextDecoder("utf-8", { fatal: true }).decode(bytes);

@@ -1,4 +1,4 @@
-/** Local sessions: their own server alone knows them, until their client wants an ephemeral node. */
+/** A local session is known only to its own server, until its client creates an ephemeral node. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode, OpCode } from "@vivarium/core/protocol";
@@ -32,7 +32,7 @@ const eachRole = (ensemble: Ensemble): Member[] => [
 const globalSessions = (ensemble: Ensemble): number[] => ensemble.members.map(({ tree }) => tree.sessions.size);
 const zxid = (ensemble: Ensemble): number => ensemble.leader.peer.server.lastZxid;
 
-/** Runs time on while this client shows signs of life. */
+/** Advances time while the client sends pings. */
 async function live(ensemble: Ensemble, ms: number, client: RawClient): Promise<void> {
   for (let passed = 0; passed < ms; passed += 200) {
     client.send(ping);
@@ -40,7 +40,7 @@ async function live(ensemble: Ensemble, ms: number, client: RawClient): Promise<
   }
 }
 
-test("a session begins and ends without a transaction, whatever its server's role is", async () => {
+test("a local session is created and closed without a transaction, on a server in any role", async () => {
   const ensemble = await start(UPGRADING);
   for (const member of eachRole(ensemble)) {
     const before = zxid(ensemble);
@@ -48,14 +48,14 @@ test("a session begins and ends without a transaction, whatever its server's rol
     assert.match(await ensemble.word(member, "mntr"), /^zk_local_sessions\t1$/m);
     assert.equal(await client.outcome(getData("/zookeeper")), "OK");
     await live(ensemble, 5000, client);
-    assert.equal(zxid(ensemble), before, "nobody heard of it");
+    assert.equal(zxid(ensemble), before, "the session caused no transaction");
     assert.equal(await client.outcome(create(`/n${member.id}`)), "OK");
     assert.equal(await client.outcome(closeSession), "OK");
     assert.equal(client.isClosed, true);
-    assert.equal(zxid(ensemble), before + 1, "the node alone cost a transaction");
+    assert.equal(zxid(ensemble), before + 1, "only the create caused a transaction");
     assert.match(await ensemble.word(member, "mntr"), /^zk_local_sessions\t0$/m);
     const again = await ensemble.connect(member);
-    assert.equal((await again.hello(client.session))?.timeOut, 0, "it does not come back");
+    assert.equal((await again.hello(client.session))?.timeOut, 0, "the closed session cannot be resumed");
   }
   assert.deepEqual(globalSessions(ensemble), [0, 0, 0, 0]);
   await ensemble.agree();
@@ -70,7 +70,7 @@ const ephemerals = [
 ];
 
 for (const { name, request } of ephemerals) {
-  test(`an ephemeral by ${name} makes a session everybody's: it can move, and its node goes with it`, async () => {
+  test(`creating an ephemeral node with ${name} upgrades the session: it can move, and the node is deleted when it expires`, async () => {
     const ensemble = await start(UPGRADING);
     for (const member of eachRole(ensemble)) {
       const client = await ensemble.client(member, { timeOut: 2000 });
@@ -82,7 +82,7 @@ for (const { name, request } of ephemerals) {
       const moved = await ensemble.client(elsewhere, { ...client.session, timeOut: 2000 });
       assert.equal(moved.greeting?.sessionId, client.session.sessionId);
       await live(ensemble, 5000, moved);
-      assert.equal(await moved.outcome(exists("/e")), "OK", "a sign of life counts wherever it is shown");
+      assert.equal(await moved.outcome(exists("/e")), "OK", "pings to any server keep the session alive");
       const other = await ensemble.client(member);
       await live(ensemble, 4000, other);
       assert.equal(await other.outcome(exists("/e")), "NONODE");
@@ -93,7 +93,7 @@ for (const { name, request } of ephemerals) {
     await ensemble.end();
   });
 
-  test(`without upgrading an ephemeral by ${name} is refused, and the session lives on`, async () => {
+  test(`without upgrading, creating an ephemeral node with ${name} is refused, and the session stays valid`, async () => {
     const ensemble = await start(LOCAL);
     for (const member of eachRole(ensemble)) {
       const client = await ensemble.client(member);
@@ -109,7 +109,7 @@ for (const { name, request } of ephemerals) {
   });
 }
 
-test("on its own server a session goes on where its connection broke; on another it has expired", async () => {
+test("a local session can be resumed on its own server, and is reported as expired by any other", async () => {
   const ensemble = await start(UPGRADING);
   for (const member of eachRole(ensemble)) {
     const first = await ensemble.client(member, { timeOut: 4000 });
@@ -120,23 +120,23 @@ test("on its own server a session goes on where its connection broke; on another
     for (const other of ensemble.members) {
       if (other === member) continue;
       const lost = await ensemble.connect(other);
-      assert.equal((await lost.hello(first.session))?.timeOut, 0, `of server ${member.id} on server ${other.id}`);
+      assert.equal((await lost.hello(first.session))?.timeOut, 0, `session of server ${member.id} on server ${other.id}`);
     }
-    assert.equal(await second.outcome(getData("/")), "OK", "and nobody there can end it");
+    assert.equal(await second.outcome(getData("/")), "OK", "the attempts on other servers do not close the session");
     second.connection.destroy();
     await ensemble.run(5000);
     const late = await ensemble.connect(member);
-    assert.equal((await late.hello(first.session))?.timeOut, 0, "its own server has ended it for silence");
+    assert.equal((await late.hello(first.session))?.timeOut, 0, "its own server has expired the idle session");
   }
   await ensemble.end();
 });
 
-test("a session outlives its server's role, but not its server", async () => {
+test("a local session survives a role change of its server, but not a restart", async () => {
   const ensemble = await start(UPGRADING);
   const [follower] = ensemble.followers as [Member];
   const client = await ensemble.client(follower, { timeOut: 4000 });
   await ensemble.leader.kill();
-  await ensemble.until("the client is let go", () => client.isClosed);
+  await ensemble.until("the client is disconnected", () => client.isClosed);
   await ensemble.serving();
   const again = await ensemble.client(follower, client.session);
   assert.equal(again.greeting?.sessionId, client.session.sessionId);
@@ -146,11 +146,11 @@ test("a session outlives its server's role, but not its server", async () => {
   await ensemble.serving();
   assert.equal((await (await ensemble.connect(follower)).hello(other.session))?.timeOut, 0);
   const mine = await ensemble.client(follower, client.session);
-  assert.equal(await mine.outcome(exists("/mine")), "OK", "as a global one it does");
+  assert.equal(await mine.outcome(exists("/mine")), "OK", "an upgraded session survives the restart");
   await ensemble.end();
 });
 
-test("requests are answered in order around the session's upgrade and its end; nothing is done after that", async () => {
+test("replies stay in order across a session's upgrade and close, and requests after the close are not executed", async () => {
   const ensemble = await Ensemble.start({ latencyMs: 2, settings: UPGRADING });
   for (const member of [ensemble.leader, ensemble.followers[0] as Member]) {
     const upgraded = await ensemble.client(member);
@@ -173,7 +173,7 @@ test("requests are answered in order around the session's upgrade and its end; n
   await ensemble.end();
 });
 
-test("a client that leaves while its closeSession waits leaves nothing behind", async () => {
+test("a local session is removed if its client disconnects while closeSession is pending", async () => {
   const ensemble = await Ensemble.start({ latencyMs: 2, settings: UPGRADING });
   const [follower] = ensemble.followers as [Member];
   const client = await ensemble.client(follower, { timeOut: 2000 });
@@ -207,7 +207,7 @@ test("dump lists local sessions before global ones", async () => {
   await ensemble.end();
 });
 
-test("writes that wait behind a sync and the session's end are not made", async () => {
+test("writes queued behind a sync and a closeSession are not executed", async () => {
   const ensemble = await start(LOCAL);
   const client = await ensemble.client(ensemble.followers[0] as Member);
   const before = zxid(ensemble);

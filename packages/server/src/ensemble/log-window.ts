@@ -1,4 +1,7 @@
-/** Stretches of the log on disk: for a learner that the committed log in memory cannot serve, and to bring that log back. */
+/**
+ * Reads ranges of the log on disk, to sync a learner that is too far behind for the committed log in memory, and to
+ * rebuild the committed log.
+ */
 import { internalSizes, isFault } from "@vivarium/core/base";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Database } from "../service/index.ts";
@@ -8,8 +11,9 @@ import { CommittedLog, type LogEntry } from "../zab/index.ts";
 type OnCorrupt = (error: DamagedDataError) => void;
 
 /**
- * Entries after `from`, up to and including `through`, preceded by one that stands at `from` itself when the log has it.
- * @returns null when the log does not go back that far, or the stretch is larger than `limitBytes`
+ * Reads the entries after `from` up to and including `through`, preceded by the entry at `from` if the log has it.
+ *
+ * @returns null if the log does not go back that far, or if the range is larger than `limitBytes`
  */
 async function readLogWindow(
   storage: Storage,
@@ -30,13 +34,16 @@ async function readLogWindow(
   } catch (error) {
     if (isFault(error)) throw error;
     if (error instanceof DamagedDataError && error.damage === Damage.corrupt) window.onCorrupt?.(error);
-    // A log that cannot be read that far back is no disaster: the learner gets a snapshot.
+    // If the log cannot be read that far back, the learner gets a snapshot instead.
     return null;
   }
   return isTooLarge ? null : entries;
 }
 
-/** For a learner: a stretch of log is worth reading up to a part of what a snapshot would be. @see zookeeper.snapshotSizeFactor */
+/**
+ * Reads a range of the log for a DIFF sync. Returns null if the range exceeds `snapshotSizeFactor` times the size of
+ * the tree, so that a snapshot is sent instead.
+ */
 export function readLogForLearner(
   { tree, storage }: Database,
   {
@@ -51,7 +58,7 @@ export function readLogForLearner(
   return readLogWindow(storage, { from, through, limitBytes: Math.min(worthBytes, maxBytes), onCorrupt });
 }
 
-/** The end of the log on disk, as the committed log in memory would hold it had this server not been restarted. */
+/** Rebuilds the in-memory committed log from the end of the log on disk, for example after a restart. */
 export async function recallCommitted(
   storage: Storage,
   { last, limit, keptBytes, maxBytes }: { last: Zxid; limit: number; keptBytes: number; maxBytes: number },
@@ -61,7 +68,7 @@ export async function recallCommitted(
   const from = Math.max(0, last - limit);
   const [first, ...more] = (await readLogWindow(storage, { from, through: last, limitBytes: maxBytes })) ?? [];
   if (first === undefined) return nothing;
-  // The entry at `from` itself is where the log begins; any other first one is part of it.
+  // An entry at `from` only marks the start of the committed log. Any other first entry belongs in it.
   const log = new CommittedLog(first.zxid === from ? from : first.zxid - 1, limit, keptBytes, maxBytes);
   if (first.zxid !== from) log.add(first.zxid, first.entry);
   for (const { zxid, entry } of more) log.add(zxid, entry);

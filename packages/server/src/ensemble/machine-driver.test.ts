@@ -1,10 +1,10 @@
-// Who was not listened to was not silent.
+// A peer must not time out because this server was too busy to read its packets.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualClock } from "@vivarium/core/runtime";
 import { MachineDriver } from "./machine-driver.ts";
 
-test("what has arrived when a deadline is found to have passed counts before it", () => {
+test("input that has already arrived is processed before an expired deadline", () => {
   const clock = new VirtualClock();
   const seen: string[] = [];
   const machine = {
@@ -22,7 +22,7 @@ test("what has arrived when a deadline is found to have passed counts before it"
     perform: (output) => void seen.push(output),
   });
   driver.input("packet");
-  // As after a long piece of work: the timer is looked at first, and then the sockets.
+  // After a long synchronous step, the event loop runs timers before it reads the sockets.
   clock.setTimer(10, () => driver.input("packet"));
   return clock.run(100).then(() => assert.deepEqual(seen, ["packet at 0", "packet at 10", "tick at 20"]));
 });

@@ -1,33 +1,37 @@
-/**
- * Runs a synchronous machine: its inputs one at a time and in order, the outputs of each performed before the next, its
- * deadline as a timer. Performing an output may bring further inputs; they wait their turn.
- *
- * A deadline that moves away costs nothing: the timer that was set for the earlier one looks again when it comes.
- *
- * Neither a machine nor who performs its outputs throws: what a peer or a client may have done wrong, they deal with. If
- * one does, the machine is asked nothing any more, and the server ends.
- */
 import { Fifo, InvariantError } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 
+/** A state machine without I/O: it takes an input and the current time, and returns its outputs as data. */
 export interface Machine<Input, Output> {
   step(input: Input, nowMs: number): Output[];
-  /** When a tick is wanted, in monotonic milliseconds; Infinity for never. */
+  /** The time of the next tick that the machine needs, in monotonic milliseconds; Infinity if it needs none. */
   readonly deadlineMs: number;
 }
 
+/**
+ * Runs a synchronous state machine. It feeds the inputs in order, executes all outputs of one input before the next
+ * input, and sets a timer for the machine's deadline. Inputs that result from executing an output are queued.
+ *
+ * Postponing a deadline is free: the timer for the earlier deadline checks again when it fires.
+ *
+ * The state machine and `perform` must handle invalid input from peers and clients without throwing. If either throws,
+ * the driver stops and the server shuts down.
+ */
 export class MachineDriver<Input, Output> {
   readonly #machine: Machine<Input, Output>;
   readonly #clock: Clock;
   readonly #perform: (output: Output) => void;
   readonly #tick: Input;
-  /** Called soon after inputs were worked off, once for all that one turn brings: what was produced may leave. */
+  /**
+   * Called once after all inputs of an event-loop turn have been processed, so that the output can be flushed as a
+   * batch.
+   */
   readonly #rested: (() => void) | undefined;
   #restIsDue = false;
   readonly #own: (input: Input) => Input;
   readonly #inputs = new Fifo<Input>();
-  /** Go before all inputs that wait, in their own order. */
+  /** Inputs from `inputFirst`, which are processed in order before all other queued inputs. */
   readonly #facts = new Fifo<Input>();
   #isRunning = false;
   #isStopped = false;
@@ -51,7 +55,7 @@ export class MachineDriver<Input, Output> {
     this.#own = options.own ?? ((input) => input);
   }
 
-  /** An input would be worked off, with all that comes of it, before `input` returns. */
+  /** Whether the driver is idle, in which case `input` processes an input and all its effects before it returns. */
   get isAtRest(): boolean {
     return !this.#isRunning;
   }
@@ -62,14 +66,14 @@ export class MachineDriver<Input, Output> {
     this.#run();
   }
 
-  /** Before all inputs that wait: a fact that those are to be judged by. */
+  /** Queues an input ahead of all normal inputs, for a state change that those inputs must see. */
   inputFirst(fact: Input): void {
     if (this.#isStopped) return;
     this.#facts.push(fact);
     this.#run();
   }
 
-  /** Nothing is fed or performed any more. */
+  /** Stops feeding inputs and executing outputs. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -87,8 +91,8 @@ export class MachineDriver<Input, Output> {
       this.#workOff();
     } catch (error) {
       this.stop();
-      // Who feeds the machine may be reading from a peer, and would take this for the peer's nonsense.
-      throw error instanceof ProtocolError ? new InvariantError(`unexpected nonsense: ${error.message}`) : error;
+      // The caller may be reading from a peer, and would mistake a ProtocolError for malformed input from that peer.
+      throw error instanceof ProtocolError ? new InvariantError(`unexpected protocol error in a state machine: ${error.message}`) : error;
     }
     this.#isRunning = false;
     if (this.#isStopped) return;
@@ -125,8 +129,8 @@ export class MachineDriver<Input, Output> {
   }
 
   /**
-   * When this process has been busy or stood still, timers are due before anybody has looked at the sockets. What has come
-   * meanwhile is taken first: nobody was silent whom we did not listen to.
+   * Defers the tick until the sockets have been read. After the process was busy or paused, timers fire before I/O, and
+   * a peer whose packets are waiting to be read must not time out.
    */
   #timeIsUp(): void {
     this.#clock.defer(() => {

@@ -1,11 +1,13 @@
-/** What both machines, the leader's and the learner's, begin with, and the epochs that both have stored. */
+/**
+ * Code shared by leader and learner terms: the initial options of their state machines, and the persistence of epochs.
+ */
 
 import type { ClusterId } from "@vivarium/core/protocol";
 import { aliasOf } from "../zab/index.ts";
 import type { PeerContext } from "./peer-context.ts";
 import type { TermWork } from "./term-work.ts";
 
-/** Where this server stands when a term begins, and how patient it is. */
+/** Returns the state machine options for a new term: this server's ID, epochs, last zxid and timeouts. */
 export function machineOptions({ membership, config, database, committedLog, ...peer }: PeerContext) {
   const { repair } = peer;
   const { acceptedEpoch, currentEpoch } =
@@ -40,16 +42,18 @@ export interface StoredEpoch {
 export interface StoreEpochOptions {
   readonly peer: PeerContext;
   readonly work: TermWork;
-  /** The leader's, stored together with currentEpoch; null under a leader that knows none. */
+  /** The leader's cluster ID, stored together with currentEpoch; null if the leader has none. */
   readonly clusterId: ClusterId | null;
-  /** The leader's, stored before currentEpoch; undefined under a leader that has none. */
+  /** The leader's session secret, stored before currentEpoch; undefined if the leader has none. */
   readonly sessionSecret: string | undefined;
   done(stored: StoredEpoch): void;
 }
 
 /**
- * Tells the machine when it is done; if it cannot be done, the server ends. Before an epoch is the current one, the
- * membership that its leader goes by is stored: to know the epoch is to know that as well.
+ * Persists acceptedEpoch or currentEpoch and then calls `done`. Shuts the server down if the write fails.
+ *
+ * Invariant: the leader's membership is durable before currentEpoch, so a server that restarts in an epoch also knows
+ * that epoch's membership.
  */
 export function storeEpoch({ type, epoch }: EpochToStore, options: StoreEpochOptions): void {
   const { peer, work, clusterId, sessionSecret, done } = options;

@@ -1,4 +1,6 @@
-/** Anybody can prove identities of the scheme digest, and all of a connection's go to the leader with each of its writes. */
+/**
+ * Any client can add digest identities, and a follower forwards all identities of a connection with each of its writes.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MAX_IDENTITIES } from "@vivarium/core/protocol";
@@ -6,13 +8,13 @@ import { auth, create } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 const cases = {
-  // Its address is the first.
+  // The client's IP address counts as the first identity.
   "too many": { allowed: MAX_IDENTITIES - 1, name: "u" },
   "too long": { allowed: 2, name: "u".repeat(50_000) },
 };
 
 for (const [how, { allowed, name }] of Object.entries(cases)) {
-  test(`identities that are ${how} cost their own connection, not the follower's to its leader`, async () => {
+  test(`identities that are ${how} fail only the client's connection, not the follower's connection to the leader`, async () => {
     const ensemble = await Ensemble.start({ servers: 3 });
     const follower = ensemble.members.find((member) => member !== ensemble.leader);
     assert.ok(follower);
@@ -25,7 +27,7 @@ for (const [how, { allowed, name }] of Object.entries(cases)) {
   });
 }
 
-test("writes that their identities make heavy are forwarded a few at a time, and all are answered", async () => {
+test("writes with large identities are forwarded a few at a time, and all succeed", async () => {
   const ensemble = await Ensemble.start({ servers: 3, settings: { globalOutstandingBytes: 100_000 } });
   const [follower] = ensemble.followers;
   assert.ok(follower);
@@ -35,6 +37,6 @@ test("writes that their identities make heavy are forwarded a few at a time, and
   const underWay: number[] = [];
   server.tree.watches.addPersistent("/", { id: 0, process: () => underWay.push(server.dispatcher.outstanding) }, 1);
   const xids = Array.from({ length: 20 }, (_, i) => client.send(create(`/n${i}`)));
-  await ensemble.until("all are answered", () => xids.every((xid) => client.replyTo(xid)?.err === 0));
+  await ensemble.until("all writes have succeeded", () => xids.every((xid) => client.replyTo(xid)?.err === 0));
   assert.equal(Math.max(...underWay), 5);
 });

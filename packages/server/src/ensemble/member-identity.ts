@@ -1,10 +1,3 @@
-/**
- * Owns what ties a member to one history, in memory and on disk: its cluster ID, the last transaction that it knows to be
- * committed, and a refusal by the cluster. See docs/cluster-identity.md.
- *
- * Apache ZooKeeper, a repair or an operator may change the data without these files, so each is checked against the data
- * before it is used.
- */
 
 import { isFault } from "@vivarium/core/base";
 import {
@@ -39,17 +32,24 @@ export interface MemberIdentityOptions {
   readonly database: Database;
   readonly log: LogThrottle;
   readonly alarms: LogThrottle;
-  /** The peer's, which it replaces when it reloads its files. */
+  /** Returns QuorumPeer's current committed log, which is replaced when the data is reloaded. */
   committedLog(): CommittedLog;
   fail(message: string, error: Error): void;
 }
 
+/**
+ * Owns the state that ties a member to one cluster's history, in memory and on disk: the cluster ID, the commit point
+ * (the last transaction known to be committed), and any refusal by the cluster. See docs/cluster-identity.md.
+ *
+ * Apache ZooKeeper, a repair or an operator may change the data without updating these files, so each file is checked
+ * against the data before it is used.
+ */
 export class MemberIdentity {
   readonly #options: MemberIdentityOptions;
   #stored: StoredClusterId | null = null;
   #refusal: StoredRefusal | null = null;
   #commitPoint: TxnMark | null = null;
-  /** Runs while this member serves. */
+  /** Records the commit point periodically while this member serves. */
   #timer: Timer | null = null;
   #isWritingCommitPoint = false;
   /** The files are written one at a time, in the order of the calls. */
@@ -99,13 +99,16 @@ export class MemberIdentity {
     return clusterIdAt(this.#stored, Math.max(currentEpoch, zxidEpoch(lastZxid)));
   }
 
-  /** The ID by which this member tells foreign votes apart; null if it is not confirmed or there is no data to protect. */
+  /**
+   * The cluster ID used to reject votes from other clusters; null if it is unconfirmed or this member has no data to
+   * protect.
+   */
   get fencingId(): ClusterId | null {
     const { clusterId } = this;
     return clusterId?.isConfirmed && this.#history.lastZxid > 0 ? clusterId : null;
   }
 
-  /** Records that this member's data belongs to the leader's ID in this epoch. @throws StorageError */
+  /** Records that this member's data belongs to the leader's cluster ID in this epoch. @throws StorageError */
   storeClusterId(leaders: ClusterId, epoch: number): Promise<void> {
     const own = this.#stored?.id === leaders.id ? this.clusterId : null;
     const isConfirmed = leaders.isConfirmed || (own?.isConfirmed ?? false);
@@ -114,7 +117,7 @@ export class MemberIdentity {
     return this.#write(() => writeClusterId(this.#options.ports.disk, this.#directory, stored));
   }
 
-  /** The leader has confirmed the ID during its term. */
+  /** Stores the cluster ID after the leader has confirmed it during its term. */
   confirm(clusterId: ClusterId, epoch: number): void {
     this.storeClusterId(clusterId, epoch).catch((error: Error) => {
       this.#options.fail("the cluster ID cannot be written", error);
@@ -123,14 +126,20 @@ export class MemberIdentity {
 
   // Elections
 
-  /** The highest epoch that this member accepts from a peer. @param knownEpoch one that the election has accepted */
+  /**
+   * Returns the highest epoch that this member accepts from a peer.
+   *
+   * @param knownEpoch an epoch that the election has already accepted
+   */
   maxEpoch(knownEpoch = 0): number {
     const history = this.#history;
     const epoch = Math.max(history.acceptedEpoch, knownEpoch);
     return maxLeaderEpoch({ ...history, epoch }, this.#options.config.maxEpochJump);
   }
 
-  /** Why this member must neither vote nor serve, as a sentence without its full stop; undefined if it may. */
+  /**
+   * The reason why this member must neither vote nor serve, without a final period; undefined if it is not excluded.
+   */
   get exclusion(): string | undefined {
     if (this.#refusal !== null) {
       return `the cluster has refused this server because it ${this.#refusal.reason}; \`vivarium repair\` moves its data aside and copies the cluster's`;
@@ -151,7 +160,7 @@ export class MemberIdentity {
 
   // Joining a leader
 
-  /** The fields that this member adds to FOLLOWERINFO or OBSERVERINFO, apart from its history. */
+  /** Returns the extension fields for FOLLOWERINFO or OBSERVERINFO, except for the history. */
   async introduction(marks: HistoryMarks): Promise<Omit<QuorumExtension, "capabilities">> {
     const clusterId = this.clusterId ?? undefined;
     if (this.#refusal === null) return { clusterId };
@@ -160,8 +169,9 @@ export class MemberIdentity {
   }
 
   /**
-   * Compares this member's history with what LEADERINFO says, before anything is acknowledged or changed.
-   * @returns why it must not follow this leader, as a predicate; null if it may
+   * Compares this member's history with the leader's LEADERINFO, before anything is acknowledged or changed.
+   *
+   * @returns the reason not to follow this leader, worded to follow "this server"; null if the member may follow
    * @throws StorageError
    */
   async verifyLeader(leader: QuorumExtension | null, marks: HistoryMarks): Promise<string | null> {
@@ -186,32 +196,37 @@ export class MemberIdentity {
     return null;
   }
 
-  /** The commit point, if it is after `zxid` and still in this member's log; otherwise -1. */
+  /** Returns the zxid of the commit point if it is after `zxid` and still in this member's log; otherwise -1. */
   async #committedAfter(zxid: Zxid, marks: HistoryMarks): Promise<Zxid> {
     const point = this.#commitPoint;
-    // An oracle may let either of two voters go on alone, and accepts that the other one's last commits are lost.
+    // An oracle may let either of two voters continue alone, which can lose the other voter's last commits by design.
     if (point === null || point.zxid <= zxid || this.#options.config.oraclePath !== undefined) return -1;
     return (await marks.markAt(point.zxid))?.checksum === point.checksum ? point.zxid : -1;
   }
 
-  /** Records a refusal by an established leader. It lasts until the data is replaced or a leader proves to contain it. */
+  /**
+   * Records a refusal by an established leader. It lasts until the data is replaced or a leader is verified to contain
+   * this member's history.
+   */
   refuse(reason: string): void {
     const { currentEpoch, lastZxid } = this.#history;
     if (this.#refusal !== null || lastZxid <= 0) return;
     const refusal = { lastZxid, currentEpoch, reason };
     this.#refusal = refusal;
-    this.#writeOrFail("the refusal", () => writeRefusal(this.#options.ports.disk, this.#directory, refusal));
+    this.#writeOrFail("the refusal record", () => writeRefusal(this.#options.ports.disk, this.#directory, refusal));
   }
 
   #liftRefusal(): void {
     if (this.#refusal === null) return;
     this.#refusal = null;
-    this.#writeOrFail("the end of the refusal", () => removeRefusal(this.#options.ports.disk, this.#directory));
+    this.#writeOrFail("the removal of the refusal record", () => removeRefusal(this.#options.ports.disk, this.#directory));
   }
 
   // The commit point
 
-  /** While a member serves, its tree holds only committed transactions. Records how far, once per tick. */
+  /**
+   * Starts recording the commit point once per tick. While a member serves, its tree holds only committed transactions.
+   */
   beginService(): void {
     const { config, ports } = this.#options;
     const record = (): void => {
@@ -221,7 +236,7 @@ export class MemberIdentity {
     this.#timer = ports.clock.setTimer(config.tickTimeMs, record, { background: true });
   }
 
-  /** Must be called before the uncommitted tail of the term is applied. */
+  /** Records the final commit point. Must be called before the uncommitted tail of the term is applied. */
   endService(): void {
     if (this.#timer === null) return;
     this.#timer.cancel();
@@ -238,7 +253,7 @@ export class MemberIdentity {
     this.#write(() => writeCommitPoint(ports.disk, this.#directory, mark))
       .catch((error: Error) => {
         if (isFault(error)) return this.#options.fail("the commit point cannot be written", error);
-        // An older commit point is still true.
+        // An older commit point is still valid.
         log.warn("the commit point cannot be written", { zxid: `0x${zxidHex(mark.zxid)}`, problem: error.message });
       })
       .finally(() => {

@@ -96,8 +96,8 @@ test("a write that only the leader and the damaged member had survives the leade
   await behind.start();
   for (const life of ["first", "second"]) {
     await ensemble.run(LONG_MS);
-    assert.deepEqual([damaged.role, behind.role], [null, null], `in its ${life} life`);
-    assert.equal(behind.peer.facts().ensemble?.leaderId, null, "no election has ended");
+    assert.deepEqual([damaged.role, behind.role], [null, null], `in its ${life} run`);
+    assert.equal(behind.peer.facts().ensemble?.leaderId, null, "no leader has been elected");
     assert.match(await ensemble.word(damaged, "srvr"), /Reason: it is under repair .* waiting for a leader/);
     const metrics = [...figuresOf(damaged.peer.facts())];
     assert.equal(metrics.find(({ name }) => name === "repair_in_progress")?.samples[0]?.value, 1);
@@ -121,17 +121,17 @@ test("a member under repair does not help an elected leader to establish its epo
   const [leader, slow, damaged] = roles(ensemble);
   for (const member of ensemble.members) await member.stop();
   await slow.start();
-  // It accepts the new epoch, but does not get to acknowledge NEWLEADER.
+  // The slow member accepts the new epoch, but its disk stalls before it can acknowledge NEWLEADER.
   slow.disk.fault = (_, path) => {
     if (path.includes("currentEpoch")) slow.disk.syncDelayMs = LONG_MS;
     return null;
   };
   await leader.start();
   await restartDamaged(damaged);
-  await ensemble.until("it has found the leader", () => damaged.peer.facts().ensemble?.masterId === leader.id);
+  await ensemble.until("the damaged member has connected to the leader", () => damaged.peer.facts().ensemble?.masterId === leader.id);
   await ensemble.run(1000);
   assert.equal(leader.role, null);
-  assert.ok(damaged.tree.nodes.findPath("/n9") >= 0, "it has acknowledged NEWLEADER");
+  assert.ok(damaged.tree.nodes.findPath("/n9") >= 0, "the damaged member has acknowledged NEWLEADER");
   assert.equal(repairState(damaged), "repairing");
   await ensemble.end();
 });
@@ -145,17 +145,17 @@ test("the repair lasts until the proposals that the member may have acknowledged
   await ensemble.settle();
   await restartDamaged(damaged);
   await ensemble.run(2000);
-  assert.equal(leader.peer.facts().ensemble?.leader?.syncedObservers, 1, "it has synced");
+  assert.equal(leader.peer.facts().ensemble?.leader?.syncedObservers, 1, "the damaged member has synced");
   assert.equal(client.replyTo(xid), undefined);
   assert.equal(repairState(damaged), "repairing");
   leader.disk.syncDelayMs = slow.disk.syncDelayMs = 0;
-  await ensemble.until("it is repaired", () => repairState(damaged) === "none");
+  await ensemble.until("the repair has finished", () => repairState(damaged) === "none");
   assert.ok(damaged.tree.nodes.findPath("/outstanding") >= 0);
   await ensemble.end();
 });
 
 describe("epochs", () => {
-  test("a member does not copy from a leader of an earlier epoch than its data was of", async () => {
+  test("a member does not copy from a leader whose epoch is older than the member's data", async () => {
     const ensemble = await ensembleWithData();
     const member = ensemble.member(1);
     await member.stop();
@@ -167,7 +167,7 @@ describe("epochs", () => {
     await ensemble.end();
   });
 
-  test("a promise to a later epoch is kept: the member follows only after a new election", async () => {
+  test("a higher acceptedEpoch is preserved: the member follows only after a new election", async () => {
     const ensemble = await ensembleWithData();
     const member = ensemble.member(1);
     await member.stop();
@@ -178,7 +178,7 @@ describe("epochs", () => {
     await ensemble.end();
   });
 
-  test("a member that lost an epoch file outwaits a deposed leader if not all voters confirm the leader", async () => {
+  test("a member that lost an epoch file waits until a deposed leader would have timed out, unless all voters confirm the leader", async () => {
     const ensemble = await ensembleWithData({ servers: 5 });
     const [, member, absent] = roles(ensemble);
     await absent.kill();
@@ -227,7 +227,7 @@ test("the operator's repair replaces a fork whose epoch is higher than the ensem
   await ensemble.end();
 });
 
-describe("a crash at any change to the disk is resumed", () => {
+describe("a repair resumes after a crash at any disk operation", () => {
   const CHANGES = new Set(["write", "datasync", "rename", "unlink", "makeDirectory", "syncDirectory"]);
   for (const crash of ["kill", "powerFailure"] as const) {
     test(crash, async () => {
@@ -240,12 +240,12 @@ describe("a crash at any change to the disk is resumed", () => {
       for (let isComplete = false; !isComplete; crashes++) {
         member.wipe();
         for (const [path, content] of damaged) member.disk.setContent(path, content);
-        // A disk that fails from some change on is left as a crash at that change leaves it.
+        // Failing every disk change from the Nth on leaves the same state as a crash at the Nth change.
         let changes = 0;
         member.disk.fault = (operation) => (CHANGES.has(operation) && changes++ >= crashes ? "EIO" : null);
         await member.start().catch((error: Error) => assert.match(error.message, /EIO/));
         const hasEnded = () => !member.isUp || changes > crashes || repairState(member) === "none";
-        await ensemble.until("it has failed or is repaired", hasEnded);
+        await ensemble.until("the member has failed or is repaired", hasEnded);
         isComplete = changes <= crashes;
         await member[crash]();
         member.disk.kill();
@@ -347,7 +347,7 @@ test("an I/O error is not damage", async () => {
   await ensemble.end();
 });
 
-test("when all members are damaged they wait, and undoing the repair brings every file back", async () => {
+test("when all members are damaged they wait, and undoing the repair restores every file", async () => {
   const ensemble = await ensembleWithData();
   for (const member of ensemble.members) await member.stop();
   const intact = ensemble.members.map(dataFiles);
@@ -401,14 +401,14 @@ test("damage that a running member finds after TRUNC is repaired without a resta
   await ensemble.end();
 });
 
-test("a leader that finds its log corrupt sends a snapshot, and writes one for itself", async () => {
+test("a leader that finds its log corrupt sends a snapshot to the learner, and writes a new local snapshot", async () => {
   const ensemble = await ensembleWithData();
   const [leader, behind] = roles(ensemble);
   await behind.stop();
   const client = await ensemble.client(leader);
   const beyondMemory = Array.from({ length: 1500 }, (_, index) => create(`/more${index}`));
   client.sendTogether(...beyondMemory);
-  await ensemble.until("all is written", () => client.packets.length === beyondMemory.length);
+  await ensemble.until("all writes are acknowledged", () => client.packets.length === beyondMemory.length);
   corrupt(leader, /^log\./);
   await behind.start();
   await ensemble.agree({ excused: leader });
@@ -439,7 +439,7 @@ test("the membership changes while a member is under repair", async () => {
   await ensemble.end();
 });
 
-test("an automatic repair does not copy from another cluster until the operator says so", async () => {
+test("an automatic repair does not copy from another cluster until the operator requests it", async () => {
   const ensemble = await ensembleWithData();
   const [damaged, ...emptied] = ensemble.members as [Member, Member, Member];
   await restartDamaged(damaged);
@@ -463,7 +463,7 @@ test("an automatic repair does not copy from another cluster until the operator 
 });
 
 describe("joinExistingCluster", () => {
-  test("it applies to servers that were first started without it and never had a leader", async () => {
+  test("applies to servers that were first started without the setting and never had a leader", async () => {
     const ensemble = new Ensemble();
     const empty = [ensemble.member(2), ensemble.member(3)];
     for (const member of empty) {
@@ -477,7 +477,7 @@ describe("joinExistingCluster", () => {
     await ensemble.end();
   });
 
-  test("it does not stop a cluster that has formed but has no transaction yet", async () => {
+  test("does not block a cluster that has formed but has no transaction yet", async () => {
     const ensemble = await Ensemble.start();
     await ensemble.end();
     for (const member of ensemble.members) {
@@ -488,7 +488,7 @@ describe("joinExistingCluster", () => {
     await ensemble.end();
   });
 
-  test("empty servers neither elect a leader among themselves nor help one that lacks writes", async () => {
+  test("empty servers neither elect a leader among themselves nor form a quorum with a server that has data", async () => {
     const ensemble = await ensembleWithData();
     const [leader, first, second] = roles(ensemble);
     await ensemble.end();

@@ -1,13 +1,3 @@
-/**
- * Repair from peers, and joining an existing cluster: the life cycle of a member that has no complete data.
- *
- *   damage found ─► marker ─► files quarantined ─┐
- *   vivarium repair ─► marker ─► quarantined ────┼─► abstain ─► sync under an alias ─► epochs stored ─► marker removed
- *   empty, joinExistingCluster ─► marker ────────┘
- *
- * Invariant: while the marker exists, this member casts no vote, connects to no leader under its own ID, and serves no
- * client. `RepairSync` in zab decides when the copy is complete.
- */
 import { basename, join } from "node:path";
 import { broken } from "@vivarium/core/base";
 import { type ClusterId, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
@@ -61,7 +51,7 @@ export interface LoadedData {
 
 const NO_TRUSTED_DATA: LoadedData = { lastProcessedZxid: -1, needsSnapshot: false };
 
-/** How often a member that finds no leader to copy from tells the operator. */
+/** How often a member that finds no leader to copy from logs a reminder for the operator. */
 const REMINDER_INTERVAL_MS = 60_000;
 
 /** Whether the other voters can form a quorum without this member, which a repair depends on. */
@@ -69,12 +59,22 @@ export function canPeersRepair(membership: Membership): boolean {
   return membership.committed.hasQuorum((id) => id !== membership.id);
 }
 
+/**
+ * Manages a member without complete data, which is either being repaired from its peers or joining an existing cluster.
+ *
+ *   damage found ─► marker ─► files quarantined ─┐
+ *   vivarium repair ─► marker ─► quarantined ────┼─► abstain ─► sync under an alias ─► epochs stored ─► marker removed
+ *   empty, joinExistingCluster ─► marker ────────┘
+ *
+ * Invariant: while the marker file exists, this member casts no vote, connects to no leader under its own ID, and
+ * serves no client. `RepairSync` in the zab module decides when the copy is complete.
+ */
 export class MemberRepair {
   readonly #options: MemberRepairOptions;
   #marker: RepairMarker | null = null;
   #quarantines: readonly Quarantine[] = [];
   readonly #corruptLogs = new Set<string>();
-  /** Why this member did not copy from the last leader that it reached; null if nothing was wrong. */
+  /** The reason why this member did not copy from the last leader that it reached; null if there was no conflict. */
   #conflict: string | null = null;
   #reminder: Timer | null = null;
   #isClosed = false;
@@ -83,7 +83,7 @@ export class MemberRepair {
     this.#options = options;
   }
 
-  /** Whether this member must not be counted. */
+  /** Whether a repair or join is in progress, during which this member must not count towards any quorum. */
   get isActive(): boolean {
     return this.#marker !== null;
   }
@@ -94,7 +94,9 @@ export class MemberRepair {
     return { state, recentAttempts: this.#recentAttempts };
   }
 
-  /** Why this member does not serve, as a sentence without a full stop; undefined if nothing is being repaired. */
+  /**
+   * The reason why this member does not serve, without a final period; undefined if no repair or join is in progress.
+   */
   get explanation(): string | undefined {
     const marker = this.#marker;
     if (marker === null) return undefined;
@@ -129,9 +131,10 @@ export class MemberRepair {
   }
 
   /**
-   * Loads the data again while the server runs, and starts a repair if the files are damaged.
-   * @param damage what the term that has just ended found, if anything
-   * @throws the same as {@link open}
+   * Reloads the data while the server runs, and starts a repair if the files are damaged.
+   *
+   * @param damage the damage that the previous term detected, if any
+   * @throws the same errors as {@link open}
    */
   async reload(damage?: DamagedDataError): Promise<LoadedData> {
     const loaded = await this.#repairingDamage(() => (damage === undefined ? this.#load() : Promise.reject(damage)));
@@ -140,19 +143,20 @@ export class MemberRepair {
   }
 
   /**
-   * The lowest epoch that a leader may have for this member to copy from it. Everything that the member ever acknowledged
-   * belongs to currentEpoch or an earlier one, so an established leader of that epoch or a later one has it. acceptedEpoch
-   * does not matter until the member connects under its own ID, and is kept for then.
+   * The lowest epoch of a leader that this member may copy from. Every proposal that the member has acknowledged
+   * belongs to currentEpoch or an earlier epoch, so an established leader of that epoch or a later one has it.
+   * acceptedEpoch is preserved, but only matters once the member connects under its own ID.
    */
   get minLeaderEpoch(): number {
     return this.#trustsEpochs ? this.#options.database.storage.epochs.currentEpoch : 0;
   }
 
   /**
-   * An automatic repair copies only from the cluster that the damaged files belonged to. Otherwise the quarantine could hold
-   * the only copy of that cluster's writes, and the member would report a successful repair.
-   * @param cluster the leader's ID
-   * @returns why this member must not copy from that leader, as a predicate; null if it may
+   * Checks that an automatic repair copies from the cluster that the damaged files belonged to. Otherwise the
+   * quarantine could hold the only copy of that cluster's writes, and the member would report a successful repair.
+   *
+   * @param cluster the leader's cluster ID
+   * @returns the reason not to copy from that leader, worded to follow "this server"; null if the member may copy
    */
   verifyCluster(cluster: ClusterId | undefined): string | null {
     const own = this.#marker?.clusterId;
@@ -165,7 +169,9 @@ export class MemberRepair {
     return this.#conflict;
   }
 
-  /** Whether no leader or candidate of a later epoch can be counting on this member. See `RepairSyncOptions`. */
+  /**
+   * Whether it is certain that no leader or candidate of a later epoch relies on this member. See `RepairSyncOptions`.
+   */
   isLeaderCurrent(leader: number, epoch: number): boolean {
     const { membership, database } = this.#options;
     if (this.#trustsEpochs || !membership.isVoter(membership.id) || this.#options.isUnanimous(leader)) return true;
@@ -181,7 +187,7 @@ export class MemberRepair {
     const { epochs, directories } = database.storage;
     const { cause } = this.#marker ?? broken("only a repair that has begun can finish");
     await epochs.setCurrentEpoch(epoch);
-    // The epochs of a fork, or damaged ones, are not promises to this ensemble.
+    // Epochs from a fork or from damaged files were never acknowledged to this ensemble, so they may be lowered.
     if (!this.#trustsEpochs && epochs.acceptedEpoch > epoch) await epochs.setAcceptedEpoch(epoch);
     await removeRepairMarker(ports.disk, directories);
     this.#marker = null;
@@ -191,8 +197,8 @@ export class MemberRepair {
   }
 
   /**
-   * A log turned out to be corrupt while it was read for a learner. The tree in memory is intact, so this member needs no
-   * peer: a new snapshot and a new log file replace what a restart would have read from that log.
+   * Handles a corrupt log that was found while reading it for a learner. The tree in memory is intact, so this member
+   * needs no peer: it writes a new snapshot and rolls the log, so that a restart does not read the corrupt file.
    */
   foundCorruptLog({ file, problem }: DamagedDataError): void {
     const { logger, database } = this.#options;
@@ -297,7 +303,10 @@ export class MemberRepair {
     }
   }
 
-  /** ZooKeeper before 3.5 could have a whole history and no snapshot. That needs a setting, on every member, not a repair. */
+  /**
+   * Whether the directory has a complete log but no snapshot, which ZooKeeper before 3.5 could produce. That case needs
+   * `snapshot.trust.empty` on every member rather than a repair.
+   */
   async #predatesSnapshots(): Promise<boolean> {
     const { disk } = this.#options.ports;
     const { directories } = this.#options.database.storage;
@@ -307,7 +316,10 @@ export class MemberRepair {
     return watermark === null && (await listSnapshots(disk, directories.snapshots)).length === 0;
   }
 
-  /** Why damaged files must stay where they are, and what to do; null if they may be repaired automatically. */
+  /**
+   * Returns the reason why the damaged files cannot be repaired automatically, with advice for the operator; null if
+   * they can.
+   */
   async #refusal(): Promise<string | null> {
     const { config, ports, membership, database } = this.#options;
     const { autoRepair, repairMaxAttempts, repairAttemptWindowMs } = config;
@@ -326,7 +338,7 @@ export class MemberRepair {
     return `The limit of automatic repairs is reached (${attempts} in the last ${repairAttemptWindowMs} ms, repair.maxAttempts=${repairMaxAttempts}), so the disk may be failing. ${unchanged} Check or replace the disk. ${manually}`;
   }
 
-  /** Automatic repairs within the window and since the operator last intervened. */
+  /** The number of automatic repairs within the attempt window and since the operator last intervened. */
   get #recentAttempts(): number {
     const { config, ports } = this.#options;
     const sinceMs = ports.clock.wallMs() - config.repairAttemptWindowMs;

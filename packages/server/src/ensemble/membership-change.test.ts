@@ -1,4 +1,7 @@
-/** Members that come, go, move and change their roles while clients write: real servers on virtual time. */
+/**
+ * Dynamic reconfiguration with real servers on virtual time: adding, removing and moving members, and changing their
+ * roles.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ReconfigRequest } from "@vivarium/core/protocol";
@@ -7,7 +10,7 @@ import { Ensemble } from "./testing/ensemble.ts";
 import { CLIENT_PORT, ELECTION_PORT, hostOf, type Member, QUORUM_PORT, ZOO_CFG } from "./testing/member.ts";
 
 const OPEN = { reconfigEnabled: true, skipACL: "yes" };
-/** An ensemble of one that can grow. */
+/** Settings for a single-server ensemble that can grow. */
 const LONE = { ...OPEN, standaloneEnabled: false };
 
 const line = (id: number, role = "participant", client = CLIENT_PORT): string =>
@@ -23,7 +26,7 @@ async function change(
 
 const configOf = async (client: RawClient): Promise<string> => dataOf(await client.call(getData("/zookeeper/config")));
 
-/** The voters that every member of these goes by, and that their files name. */
+/** Asserts that every member in `among` has these voters in /zookeeper/config and in its configuration files. */
 async function settled(
   ensemble: Ensemble,
   voters: readonly number[],
@@ -50,7 +53,7 @@ async function settled(
 const votersIn = (text: string): number[] =>
   [...text.matchAll(/^server\.(\d+)=.*participant/gm)].map(([, id]) => Number(id)).sort((a, b) => a - b);
 
-test("one grows to three and five, all are replaced, and the last one stays alone", async () => {
+test("an ensemble grows from one server to three and five, replaces the original members, and shrinks to one", async () => {
   const ensemble = await Ensemble.start({ servers: 1, joiners: 5, settings: LONE });
   const [one, two, three, four, five, six] = ensemble.members as [Member, Member, Member, Member, Member, Member];
   const written = async (path: string) =>
@@ -89,7 +92,7 @@ test("one grows to three and five, all are replaced, and the last one stays alon
   await ensemble.end();
 });
 
-test("a server that waits to be added, or was removed, starts again as often as it likes", async () => {
+test("a server that is waiting to be added, or was removed, can restart any number of times", async () => {
   const ensemble = await Ensemble.start({ servers: 1, joiners: 1, settings: LONE });
   const two = ensemble.member(2);
   for (let life = 0; life < 3; life++) {
@@ -112,7 +115,7 @@ test("a server that waits to be added, or was removed, starts again as often as 
   await ensemble.end();
 });
 
-test("a server that waits to be added starts again, too, when its lines were in a dynamic file", async () => {
+test("a server that is waiting to be added can also restart when its server lines are in a dynamic file", async () => {
   const ensemble = await Ensemble.start({ servers: 1, joiners: 1, settings: LONE });
   const two = ensemble.member(2);
   for (const folder of ["/conf", "/data"]) await ensemble.clock.runUntil(two.disk.makeDirectory(folder));
@@ -138,7 +141,7 @@ test("a server that waits to be added starts again, too, when its lines were in 
   await ensemble.end();
 });
 
-test("a server whose file has lost the lines of all others does not go on alone", async () => {
+test("a server whose dynamic file has lost the lines of all other servers refuses to start", async () => {
   const ensemble = await Ensemble.start({ settings: LONE });
   const [one, two] = ensemble.followers as [Member, Member];
   assert.equal(await change(ensemble, { joiningServers: line(two.id, "observer") }), "OK");
@@ -156,7 +159,7 @@ test("a server whose file has lost the lines of all others does not go on alone"
   await ensemble.end();
 });
 
-test("a server that may not write beside its zoo.cfg goes on, and says what that means", async () => {
+test("a server with a read-only configuration directory keeps running, and logs the consequence", async () => {
   const ensemble = await Ensemble.start({ settings: OPEN });
   const [one, two] = ensemble.followers as [Member, Member];
   await one.write(`${ZOO_CFG}.dynamic.next`, "left behind");
@@ -167,41 +170,41 @@ test("a server that may not write beside its zoo.cfg goes on, and says what that
     await ensemble.run(500);
     await ensemble.serving();
   }
-  assert.ok(one.logs.records.some(({ message }) => /this server will start with the one before/.test(message)));
+  assert.ok(one.logs.records.some(({ message }) => /will restart with the previous membership/.test(message)));
   one.disk.fault = () => null;
   await ensemble.end();
 });
 
 for (const [what, request] of Object.entries({
-  "that leaves": (id: number) => ({ leavingServers: `${id}` }),
-  "that is to observe": (id: number) => ({ joiningServers: line(id, "observer") }),
+  "that is removed": (id: number) => ({ leavingServers: `${id}` }),
+  "that becomes an observer": (id: number) => ({ joiningServers: line(id, "observer") }),
 })) {
-  test(`a leader ${what} hands over to a follower, and nobody needs an election`, async () => {
+  test(`a leader ${what} hands over to a follower without an election`, async () => {
     const ensemble = await Ensemble.start({ latencyMs: 1, settings: OPEN });
     const { leader, followers } = ensemble;
     const client = await ensemble.client(followers[0] as Member);
     await client.call(create("/n"));
     assert.equal(await change(ensemble, request(leader.id)), "OK");
     const leads = (member: Member): boolean => member !== leader && member.role === "leader";
-    await ensemble.until("another leads", () => ensemble.members.some(leads), 100);
+    await ensemble.until("another member leads", () => ensemble.members.some(leads), 100);
     await settled(
       ensemble,
       followers.map(({ id }) => id),
     );
-    assert.equal(leader.role, what === "that leaves" ? "follower" : "observer");
+    assert.equal(leader.role, what === "that is removed" ? "follower" : "observer");
     const writer = await ensemble.client(leader);
     assert.equal(await writer.outcome(setData("/n", "1")), "OK");
     await ensemble.end();
   });
 }
 
-test("a leader hands over to the server that a change names, and follows it with its vote", async () => {
+test("a leader hands over to the server named in a reconfig, and becomes its follower", async () => {
   const ensemble = await Ensemble.start({ latencyMs: 1, settings: OPEN });
-  // Towards either: the one that would be chosen anyway, and the other.
+  // Hand over to each follower: the default successor and the other one.
   for (const next of ensemble.followers) {
     const { leader } = ensemble;
     assert.equal(await change(ensemble, { joiningServers: `leader=${next.id}` }, next), "OK");
-    await ensemble.until("the named one leads", () => next.role === "leader" && leader.role === "follower", 100);
+    await ensemble.until("the named follower leads", () => next.role === "leader" && leader.role === "follower", 100);
     await settled(ensemble, [1, 2, 3]);
   }
   const { leader } = ensemble;
@@ -212,13 +215,13 @@ test("a leader hands over to the server that a change names, and follows it with
 });
 
 for (const successor of ["leads", "is killed"] as const) {
-  test(`clients that come during a hand-over wait for the successor, which ${successor}`, async () => {
+  test(`clients that connect during a handover wait for the successor, which ${successor}`, async () => {
     const ensemble = await Ensemble.start({ latencyMs: 1, settings: OPEN });
     const { leader, followers } = ensemble;
     const admin = await ensemble.client(leader);
     for (const { disk } of ensemble.members) disk.syncDelayMs = 30;
     admin.send(reconfig({ joiningServers: line(leader.id, "observer") }));
-    await ensemble.until("nobody serves", () => ensemble.members.every(({ role }) => role === null));
+    await ensemble.until("no member serves", () => ensemble.members.every(({ role }) => role === null));
     const clients = await Promise.all([leader, followers[0] as Member].map((member) => ensemble.connect(member)));
     for (const client of clients) client.sendHello();
     await ensemble.settle();
@@ -250,7 +253,7 @@ test("observers become participants, and participants observers", async () => {
   await ensemble.end();
 });
 
-test("a client port moves, and whoever is connected stays", async () => {
+test("a reconfig moves the client port, and existing connections stay open", async () => {
   const ensemble = await Ensemble.start({ settings: OPEN });
   const [follower] = ensemble.followers as [Member];
   const client = await ensemble.client(follower);
@@ -265,7 +268,7 @@ test("a client port moves, and whoever is connected stays", async () => {
   await ensemble.end();
 });
 
-test("ports that move again while their new place is taken end where the last change says", async () => {
+test("ports that move again while their new address is in use end up at the address of the last reconfig", async () => {
   const ensemble = await Ensemble.start({ settings: OPEN });
   const [follower] = ensemble.followers as [Member];
   const moveTo = (election: number, client: number) =>
@@ -283,11 +286,11 @@ test("ports that move again while their new place is taken end where the last ch
   assert.ok((await ensemble.connect(follower, 3999)).isClosed);
   assert.ok((await (await ensemble.connect(follower, 2200)).hello()) !== undefined);
   assert.ok(!(await ensemble.connect(follower, 4000)).isClosed);
-  assert.equal(follower.logs.records.length, length, "nobody tries any more");
+  assert.equal(follower.logs.records.length, length, "the server has stopped retrying the old addresses");
   await ensemble.end();
 });
 
-test("ports for other servers move, the leader's too", async () => {
+test("a reconfig moves the quorum and election ports, including the leader's", async () => {
   const ensemble = await Ensemble.start({ settings: OPEN });
   for (const member of [...ensemble.followers, ensemble.leader]) {
     const moved = `server.${member.id}=${member.host}:2999:3999;${CLIENT_PORT}`;
@@ -301,14 +304,14 @@ test("ports for other servers move, the leader's too", async () => {
   await ensemble.end();
 });
 
-test("what would lose the quorum is refused, and so is whoever may not ask", async () => {
+test("a reconfig is refused if it would lose the quorum or the client is not authorized", async () => {
   const superDigest = "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=";
   const settings = { reconfigEnabled: true, "DigestAuthenticationProvider.superDigest": superDigest };
   const ensemble = await Ensemble.start({ settings });
   const [follower, other] = ensemble.followers as [Member, Member];
   const client = await ensemble.client(follower);
   const before = await configOf(client);
-  // An empty one, which Apache's follower may wait for for ever, changes nothing for a stranger.
+  // An empty reconfig, which can hang forever on an Apache follower, also requires authorization.
   assert.equal(await client.outcome(reconfig({})), "NOAUTH");
   assert.equal(await client.outcome(reconfig({ leavingServers: "1" })), "NOAUTH");
   assert.equal(await client.outcome(reconfig({ leavingServers: "1,2,3" })), "BADARGUMENTS");
@@ -325,12 +328,13 @@ test("what would lose the quorum is refused, and so is whoever may not ask", asy
   await ensemble.end();
 });
 
-test("five servers went down as they became three: the three go on, and one that missed it all learns of it", async () => {
+test("after five servers crash during a reconfig to three, the three continue, including one that missed the reconfig", async () => {
   const ensemble = await Ensemble.start({ servers: 5, settings: OPEN });
   await settled(ensemble, [1, 2, 3, 4, 5]);
   const [one, two, three] = ensemble.members as [Member, Member, Member];
   await one.kill();
-  // Who has the longest log leads, and so knows of every change that was committed; here it is the highest id.
+  // The server with the longest log leads, so it knows every committed reconfig. Here that is the server with the
+  // highest ID.
   for (const member of ensemble.up) await member.kill();
   const text = (version: string): string => [line(1), line(2), line(3), `version=${version}`].join("\n");
   for (const member of [two, three]) await member.write(`${ZOO_CFG}.dynamic.next`, text("100000009"));

@@ -1,20 +1,10 @@
-/**
- * The files of a membership that changes, all beside zoo.cfg, as Apache's servers write and read them.
- *
- *   zoo.cfg.dynamic.next       what is proposed, from before this server's log has it until it is known what became of it
- *   zoo.cfg.dynamic.VERSION    what is in force; zoo.cfg names the newest, and the older ones stay
- *   zoo.cfg.bak                zoo.cfg as somebody wrote it, with the server lines, also those of a dynamic file of their own
- *   zoo.cfg.unlisted           this server's own line, from when the membership in force last had none; ours only
- *
- * @see fact sheet "disk-format", section 6.1; QuorumPeer.setQuorumVerifier
- */
 import { resolve } from "node:path";
 import type { Member, VersionedMembership } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { dynamicFileText, type ServerConfig, withDynamicFile } from "../config/index.ts";
 import { readSmallFile, writeFileAtomically } from "../storage/index.ts";
 
-/** Null for a server whose members do not change, or that has no zoo.cfg. */
+/** Returns null if reconfiguration is disabled or the server has no zoo.cfg. */
 export function membershipFiles(config: ServerConfig, disk: Disk): MembershipFiles | null {
   const { file, reconfigEnabled, given, membership } = config;
   if (file === undefined || !reconfigEnabled) return null;
@@ -22,12 +12,22 @@ export function membershipFiles(config: ServerConfig, disk: Disk): MembershipFil
   return new MembershipFiles(disk, { file, byHand: membership.version === 0 ? { inDynamicFile } : null });
 }
 
-/** A membership that no server has written yet. */
+/** A membership that the operator wrote, and that no server has rewritten yet. */
 interface ByHand {
-  /** Its lines, if zoo.cfg names another file for them. */
+  /** The server lines, if they are in a separate dynamic file; otherwise empty. */
   readonly inDynamicFile: string;
 }
 
+/**
+ * Writes the files of dynamic reconfiguration. They are in the directory of zoo.cfg, in Apache's format.
+ *
+ *   zoo.cfg.dynamic.next       the proposed membership; written before it is logged, removed once committed or dropped
+ *   zoo.cfg.dynamic.VERSION    a committed membership; zoo.cfg names the newest, and older files are kept
+ *   zoo.cfg.bak                the operator's original zoo.cfg, with all server lines, including those of a dynamic file
+ *   zoo.cfg.unlisted           this server's own line, if the active membership does not list it (Vivarium only)
+ *
+ * @see Apache's QuorumPeer.setQuorumVerifier
+ */
 export class MembershipFiles {
   readonly #disk: Disk;
   /** The path of zoo.cfg. */
@@ -44,7 +44,10 @@ export class MembershipFiles {
     return `${this.#config}.dynamic.next`;
   }
 
-  /** What somebody wrote by hand is kept, before the first change moves the servers out of it. */
+  /**
+   * Saves the operator's original zoo.cfg as zoo.cfg.bak, before the first reconfiguration moves the server lines out
+   * of it.
+   */
   async backUp(): Promise<void> {
     if (this.#byHand === null) return;
     const text = await readSmallFile(this.#disk, this.#config);
@@ -80,7 +83,7 @@ export class MembershipFiles {
   }
 }
 
-/** Text as UTF-8, of which each character is a byte. */
+/** Encodes text as UTF-8, and returns a Latin-1 string with one character per byte. */
 function bytesOf(text: string): string {
   return Buffer.from(text, "utf8").toString("latin1");
 }

@@ -1,12 +1,3 @@
-/**
- * Carries each change of the membership out in this server: on disk before anything depends on it, then at its ports.
- *
- *   proposed ─► zoo.cfg.dynamic.next ─► its transaction may go into the log; a leader's epoch that came with it may be current
- *   in force ─► the ports for clients and for elections move ─► zoo.cfg.dynamic.VERSION, zoo.cfg
- *
- * Otherwise a server could come back with a transaction in its log whose quorums it does not know, and decide by those
- * of before. The log waits for no longer than one small file takes.
- */
 import { Fifo } from "@vivarium/core/base";
 import { formatHostAndPort, type HostAndPort, type Member } from "@vivarium/core/protocol";
 import type { Logger } from "@vivarium/core/runtime";
@@ -15,34 +6,50 @@ import type { MembershipFiles } from "./membership-files.ts";
 
 export interface MembershipKeeperOptions {
   readonly membership: Membership;
-  /** Null for a server without a zoo.cfg, whose membership does not change. */
+  /** Null if the server has no zoo.cfg or reconfiguration is disabled. */
   readonly files: MembershipFiles | null;
   readonly logger: Logger;
-  /** Where clients are served as long as this server's line does not say otherwise. */
+  /** The client address to use unless this server's `server.N` line specifies one. */
   readonly clientDoor: HostAndPort;
-  /** Adds to the log. */
+  /** Appends an entry to the transaction log. */
   append(entry: LogEntry): void;
-  /** Serves clients where this server's line says by then. Both may take long, when the new port is not free. */
+  /**
+   * Rebinds the client listener to the address in this server's current `server.N` line. Waits while the new port is in
+   * use.
+   */
   moveClientPort(): Promise<void>;
-  /** The same for elections. */
+  /** Rebinds the election listener in the same way. */
   moveElectionPort(): Promise<void>;
-  /** What cannot be kept must not be promised: the server ends. */
+  /** Called on a fatal write error. Shuts the server down. */
   readonly fail: (message: string, error: Error) => void;
 }
 
-/** Nobody has let the server write beside its zoo.cfg. A disk that is full or broken is another matter. */
+/** Error codes that mean the configuration directory is read-only. A full or failing disk is fatal instead. */
 const FORBIDDEN: readonly unknown[] = ["EACCES", "EPERM", "EROFS", "EBUSY"];
 
+/**
+ * Applies a dynamic reconfiguration on this server: persists the new membership, and rebinds the client and election
+ * listeners if their addresses changed.
+ *
+ *   proposed  ─► zoo.cfg.dynamic.next ─► the transaction may be logged, and the leader's epoch may become currentEpoch
+ *   committed ─► listeners are rebound ─► zoo.cfg.dynamic.VERSION, zoo.cfg
+ *
+ * Invariant: `zoo.cfg.dynamic.next` is durable before the reconfig transaction is appended to the log. Otherwise a
+ * server could restart with that transaction in its log and still count votes with the old quorum. The log only waits
+ * for the write of one small file.
+ */
 export class MembershipKeeper {
   readonly #options: MembershipKeeperOptions;
-  /** Versions that the files have; what they had at the start was read from them. */
+  /**
+   * The versions of the active and the proposed membership in the files. The initial values were read from those files.
+   */
   #inForce: number;
   #next: number;
   #clientDoor: string;
   #electionDoors: string;
   readonly #moveClientPort: () => void;
   readonly #moveElectionPort: () => void;
-  /** All that is to be written, one after the other. */
+  /** The chain of pending file writes, which run one at a time. */
   #writing: Promise<void> = Promise.resolve();
   /** Entries that wait for a membership to be stored. They are not copied: see `releaseWatermark`. */
   readonly #held = new Fifo<LogEntry>();
@@ -57,23 +64,25 @@ export class MembershipKeeper {
     this.#next = membership.lastSeen.version;
     this.#clientDoor = formatHostAndPort(clientDoor);
     this.#electionDoors = electionDoors(membership.self);
-    const failed = (error: Error): void => options.fail("a port cannot be moved", error);
+    const failed = (error: Error): void => options.fail("cannot rebind a port after a reconfiguration", error);
     this.#moveClientPort = oneAtATime(() => options.moveClientPort(), failed);
     this.#moveElectionPort = oneAtATime(() => options.moveElectionPort(), failed);
     membership.onChange = () => this.#changed();
   }
 
-  /** What this server knows of the membership by now is on disk. @throws StorageError: this server ends */
+  /** Resolves when the membership known so far is on disk. @throws StorageError, which also shuts the server down */
   stored(): Promise<void> {
     return this.#writing;
   }
 
-  /** What was appended is handed to the log; files that it does not depend on may still be written. */
+  /**
+   * Resolves when all appended entries have been passed to the log. Unrelated membership files may still be pending.
+   */
   logged(): Promise<void> {
     return this.#logged;
   }
 
-  /** Nothing is being written any more; what could not be has ended the server. */
+  /** Resolves when no write is pending. It does not reject, because a failed write has already shut the server down. */
   async atRest(): Promise<void> {
     await Promise.allSettled([this.#writing, this.#logged]);
   }
@@ -101,18 +110,19 @@ export class MembershipKeeper {
     if (isNews) {
       this.#inForce = inForce.version;
       const version = inForce.version.toString(16);
-      logger.info("a new membership is in force", { version, voters: membership.voters.length });
+      logger.info("a new membership is active", { version, voters: membership.voters.length });
     }
-    // Who is no member yet has moved by the proposal.
+    // A joining server rebinds as soon as the change is proposed.
     if (isNews || !inForce.members.includes(self)) this.#movePorts();
-    // What was proposed may be what is in force now: its file goes when the other one is there.
+    // The proposed membership may be the one that just became active, so remove its file only after the new dynamic
+    // file is written.
     this.#write(async (files) => {
       if (isNews) await files.storeInForce(inForce, self);
       if (isSettled) await files.removeNext();
     });
     if (isSettled) {
       if (this.#next !== this.#inForce)
-        logger.debug("a proposed membership is void", { version: this.#next.toString(16) });
+        logger.debug("a proposed membership was discarded", { version: this.#next.toString(16) });
       this.#next = this.#inForce;
     } else if (lastSeen.version !== this.#next && files !== null) {
       this.#next = lastSeen.version;
@@ -129,8 +139,8 @@ export class MembershipKeeper {
   }
 
   /**
-   * A server that may not write there goes on; what that means for its next start somebody must know. Any other failure ends
-   * it, before its log has what the files lack.
+   * Queues a file write. If the configuration directory is read-only, logs an error and continues. Any other failure
+   * shuts the server down before it logs a transaction whose membership is missing from the files.
    */
   #write(work: (files: MembershipFiles) => Promise<void>): void {
     const { files, logger } = this.#options;
@@ -141,7 +151,7 @@ export class MembershipKeeper {
         const { code = (error.cause as { code?: string } | undefined)?.code } = error as { code?: string };
         if (!FORBIDDEN.includes(code)) throw error;
         logger.error(
-          "the membership cannot be written, and this server will start with the one before: let it write beside its zoo.cfg, or write the files by hand",
+          "the membership cannot be written, so this server will restart with the previous membership; make the directory of zoo.cfg writable, or update the files manually",
           { problem: error.message },
         );
       });
@@ -162,7 +172,10 @@ export class MembershipKeeper {
   }
 }
 
-/** A port that moves again while it still waits for its new place must not end up in two. */
+/**
+ * Serializes calls of `move`. Otherwise a listener that moves again while it waits for its new port could be bound to
+ * both addresses.
+ */
 function oneAtATime(move: () => Promise<void>, failed: (error: Error) => void): () => void {
   let last = Promise.resolve();
   return () => {

@@ -1,19 +1,20 @@
-// Members may hold different amounts of memory. Whether there is room for a write is for the leader to decide, for all.
+// Members may use different amounts of memory. Only the leader decides whether a write fits the limit, so all trees
+// stay equal.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, remove, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
-/** Less than any process holds, in bytes. */
+/** A limit in bytes that every process exceeds. */
 const NOTHING = { memoryLimit: 1000 };
 
 for (const { who, refuses } of [
   { who: "followers", refuses: false },
   { who: "leader", refuses: true },
 ]) {
-  test(`when the ${who} may hold no memory, the same writes are ${refuses ? "refused" : "carried out"} everywhere`, async () => {
+  test(`with memoryLimit exceeded on the ${who}, writes are ${refuses ? "refused" : "applied"} on every member`, async () => {
     const ensemble = new Ensemble();
-    // Of equals the last one leads.
+    // With equal histories, the server with the highest ID leads.
     const full = who === "leader" ? [ensemble.member(3)] : [ensemble.member(1), ensemble.member(2)];
     for (const member of full) member.settings = NOTHING;
     for (const member of ensemble.members) await member.start();
@@ -24,7 +25,7 @@ for (const { who, refuses } of [
       const expected = refuses ? "QUOTAEXCEEDED" : "OK";
       assert.equal(await client.outcome(create(`/by-${member.id}`, { data: "some" })), expected);
       assert.equal(await client.outcome(setData("/", "data")), expected);
-      assert.equal(await client.outcome(setData("/", "")), "OK", "what does not grow has room");
+      assert.equal(await client.outcome(setData("/", "")), "OK", "a write that does not grow the tree is accepted");
     }
     await ensemble.settle();
     const sizes = ensemble.members.map(({ tree }) => tree.nodes.size);
@@ -36,7 +37,7 @@ for (const { who, refuses } of [
 for (const wasRestarted of [false, true]) {
   test(`a new leader${wasRestarted ? " that was restarted" : ""} reuses the memory that deletes have freed, and no more`, async () => {
     const ensemble = new Ensemble();
-    // Server 3 leads first and has memory. The others hold too much whatever is deleted.
+    // Server 3 leads first and has free memory. The others exceed their limit however much is deleted.
     for (const id of [1, 2]) ensemble.member(id).settings = NOTHING;
     for (const member of ensemble.members) await member.start();
     await ensemble.serving();

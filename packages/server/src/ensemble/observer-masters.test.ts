@@ -1,4 +1,7 @@
-/** Observers that learn from followers: they serve as others do, spread, move, and leave the leader alone. */
+/**
+ * Observers that sync from followers (observerMasterPort): they serve clients normally, spread over the followers, fail
+ * over, and do not connect to the leader.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode } from "@vivarium/core/protocol";
@@ -12,7 +15,7 @@ const masterOf = (observer: Member): number | null => observer.peer.facts().ense
 const observersOf = ({ peer }: Member): number[] =>
   (peer.facts().ensemble?.observers ?? []).map(({ serverId }) => serverId).sort();
 
-test("observers learn from followers, and their clients notice nothing", async () => {
+test("observers sync from followers, and serve clients normally", async () => {
   const ensemble = await Ensemble.start({ observers: 2, settings });
   const { leader, followers } = ensemble;
   const observers = [ensemble.member(4), ensemble.member(5)];
@@ -26,14 +29,14 @@ test("observers learn from followers, and their clients notice nothing", async (
   await client.call(sync("/"));
   assert.equal(dataOf(await client.call(getData("/n"))), "2");
   assert.equal(await client.outcome(create("/n")), "NODEEXISTS");
-  // The leader hears of it only by way of the follower.
+  // The leader receives the session's heartbeats only through the follower.
   for (let second = 0; second < 15; second++) {
     client.send(ping);
     await ensemble.run(1000);
   }
-  assert.equal(await client.outcome(exists("/n")), "OK", "its session lives");
+  assert.equal(await client.outcome(exists("/n")), "OK", "the session is still valid");
 
-  // To another observer, with its session, and then to nobody.
+  // Move the session to another observer, then close it.
   const { session } = client;
   const moved = await ensemble.client(observers[1] as Member, session);
   assert.equal(moved.greeting?.sessionId, session.sessionId);
@@ -44,7 +47,7 @@ test("observers learn from followers, and their clients notice nothing", async (
   await ensemble.end();
 });
 
-test("an observer whose follower dies learns from another one, and gets only what it lacks", async () => {
+test("an observer whose master crashes syncs from another follower, without a snapshot", async () => {
   const ensemble = await Ensemble.start({ observers: 1, settings });
   const observer = ensemble.member(4);
   const before = ensemble.member(masterOf(observer) as number);
@@ -68,7 +71,7 @@ test("an observer whose follower dies learns from another one, and gets only wha
   await ensemble.end();
 });
 
-test("observers follow a change of the leader, and learn from the leader when there is nobody else", async () => {
+test("observers survive a leader change, and sync from the leader if there is no follower", async () => {
   const ensemble = await Ensemble.start({ observers: 2, settings });
   for (let round = 0; round < 3; round++) {
     const { leader } = ensemble;
@@ -86,7 +89,7 @@ test("observers follow a change of the leader, and learn from the leader when th
   await alone.end();
 });
 
-test("an observer is sent to another follower, if that is one", async () => {
+test("an observer can be moved to another master, which must be a follower", async () => {
   const ensemble = await Ensemble.start({ observers: 1, settings });
   const observer = ensemble.member(4);
   const { leader, followers } = ensemble;
@@ -95,34 +98,34 @@ test("an observer is sent to another follower, if that is one", async () => {
   await ensemble.agree();
   assert.equal(masterOf(observer), other.id);
   assert.equal(observer.peer.learnFrom(other.id), null);
-  assert.equal(observer.role, "observer", "it stays where it is");
+  assert.equal(observer.role, "observer", "the observer stays connected to its current master");
   const ids = followers.map(({ id }) => id);
-  assert.match(observer.peer.learnFrom(leader.id) ?? "", /is no follower; those that can serve this observer are/);
+  assert.match(observer.peer.learnFrom(leader.id) ?? "", /is not a follower; the available observer masters are/);
   assert.ok(ids.every((id) => observer.peer.learnFrom(9)?.includes(String(id))));
-  assert.match(leader.peer.learnFrom(other.id) ?? "", /observes nobody/);
+  assert.match(leader.peer.learnFrom(other.id) ?? "", /is not currently observing/);
   await ensemble.end();
 });
 
-test("a change of the members reaches observers by way of followers", async () => {
+test("a reconfig reaches observers through their masters", async () => {
   const ensemble = await Ensemble.start({
     observers: 2,
     settings: { ...settings, reconfigEnabled: true, skipACL: "yes" },
   });
   const client = await ensemble.client(ensemble.leader);
   assert.equal(await client.outcome(reconfig({ leavingServers: "5" })), "OK");
-  await ensemble.until("observer 4 has heard of it", () => {
+  await ensemble.until("observer 4 has the new membership", () => {
     return ensemble.member(4).peer.facts().ensemble?.membership.members.has(5) === false;
   });
   assert.equal(ensemble.member(4).role, "observer");
   // Observer 4 becomes a voter, and follows the leader itself.
   const line = "server.4=10.0.0.4:2888:3888:participant;2181";
   assert.equal(await client.outcome(reconfig({ joiningServers: line })), "OK");
-  await ensemble.until("it follows", () => ensemble.member(4).role === "follower");
+  await ensemble.until("server 4 is a follower", () => ensemble.member(4).role === "follower");
   assert.equal(masterOf(ensemble.member(4)), ensemble.leader.id);
   await ensemble.end();
 });
 
-test("a follower whose port for observers is taken follows, and serves them when it is free", async () => {
+test("a follower whose observerMasterPort is in use still follows, and serves observers once the port is free", async () => {
   const ensemble = new Ensemble({ observers: 1, settings });
   const { network, clock } = ensemble;
   const taken = await Promise.all(
@@ -135,7 +138,7 @@ test("a follower whose port for observers is taken follows, and serves them when
   await clock.run(3000);
   assert.equal(ensemble.member(4).role, null);
   assert.ok(
-    ensemble.followers.every((member) => member.said("warn").includes("cannot serve observers yet, and tries again")),
+    ensemble.followers.every((member) => member.said("warn").includes("cannot listen on observerMasterPort yet; retrying")),
   );
   for (const listener of taken) await listener.close();
   await ensemble.agree();

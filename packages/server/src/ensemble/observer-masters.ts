@@ -1,8 +1,3 @@
-/**
- * Whom an observer learns from where followers serve observers (`observerMasterPort`): each follower in turn, in an order that
- * every observer draws for itself, so that many of them spread. The leader, whom this is to relieve, only if there is
- * nobody else who could. @see QuorumPeer.findLearnerMaster
- */
 import type { Random } from "@vivarium/core/runtime";
 import type { Membership } from "../zab/index.ts";
 import type { Term } from "./peer-context.ts";
@@ -12,17 +7,23 @@ const NOBODY = -1;
 export interface ObserverMastersOptions {
   readonly membership: Membership;
   readonly random: Random;
-  /** Undefined: followers serve no observers. */
+  /** The observerMasterPort; undefined if followers do not serve observers. */
   readonly port: number | undefined;
 }
 
+/**
+ * Chooses the follower that an observer syncs from when `observerMasterPort` is set. Each observer tries the followers
+ * in its own random order, which spreads the load. It connects to the leader only if no follower is available.
+ *
+ * @see Apache's QuorumPeer.findLearnerMaster
+ */
 export class ObserverMasters {
   readonly port: number | undefined;
   readonly #membership: Membership;
   readonly #random: Random;
-  /** Of each voter; the lowest comes first. */
+  /** The random rank of each voter. The lowest rank is tried first. */
   readonly #ranks = new Map<number, number>();
-  /** With whom the next search begins. */
+  /** The server to try first in the next search. */
   #first = NOBODY;
 
   constructor({ membership, random, port }: ObserverMastersOptions) {
@@ -31,7 +32,7 @@ export class ObserverMasters {
     this.#random = random;
   }
 
-  /** Whom to try, in this order. Nobody: the leader itself has to do. */
+  /** Returns the followers to try, in order. If the list is empty, the observer connects to the leader. */
   under(leaderId: number): number[] {
     const masters = this.#ranked(leaderId);
     const first = Math.max(0, masters.indexOf(this.#first));
@@ -40,29 +41,31 @@ export class ObserverMasters {
 
   #ranked(leaderId: number): number[] {
     const { id: own, voters, electorate } = this.#membership;
-    // Who votes by a change that the leader has found in its log may be needed for it, and then no follower serves before.
+    // An observer that a pending reconfig promotes must connect to the leader: the leader may need it for a quorum, and
+    // no follower serves observers until then.
     if (this.port === undefined || electorate.includes(own)) return [];
     const masters = voters.filter((id) => id !== leaderId);
     return masters.sort((a, b) => this.#rank(a) - this.#rank(b));
   }
 
-  /** That one serves this observer now. When it ends, the next one is tried first. */
+  /** Records the current master. After a disconnect, the next follower in the order is tried first. */
   found(id: number, leaderId: number): void {
     const masters = this.#ranked(leaderId);
     this.#first = masters[(masters.indexOf(id) + 1) % masters.length] ?? NOBODY;
   }
 
   /**
-   * Somebody wants this observer there: it is tried first next time.
-   * @param term of observing; null in any other
-   * @returns why it cannot be; null if it will be tried
+   * Makes server `id` the first master to try, at an operator's request.
+   *
+   * @param term the current term, or null if this server is not observing
+   * @returns the reason why that is not possible, or null on success
    */
   prefer(id: number, term: Term | null): string | null {
-    if (term === null) return "this server observes nobody now";
+    if (term === null) return "this server is not currently observing";
     if (this.port === undefined) return "without observerMasterPort only the leader serves observers";
     const masters = this.#ranked(term.leaderId);
     if (!masters.includes(id)) {
-      return `server ${id} is no follower; those that can serve this observer are ${masters.join(", ") || "none"}`;
+      return `server ${id} is not a follower; the available observer masters are ${masters.join(", ") || "none"}`;
     }
     this.#first = id;
     return null;

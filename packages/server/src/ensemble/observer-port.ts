@@ -1,12 +1,3 @@
-/**
- * The port on which a follower serves observers (`observerMasterPort`): the ObserverMaster machine between their connections,
- * this server's history, and the leader, to whom all that they ask is passed on.
- *
- *   observers ⇄ streams ⇄ ObserverMaster machine ◄─ committed ─ LearnerTerm
- *                                └─ requests, syncs, signs of life ─► Forwarding, LearnerSessions ─► leader
- *
- * Who serves no observers follows all the same: a port that cannot be had is tried again, as long as this server follows.
- */
 import { copyOf, ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   Capability,
@@ -36,17 +27,17 @@ import type { TermWork } from "./term-work.ts";
 export interface ObserverPortOptions {
   readonly peer: PeerContext;
   readonly work: TermWork;
-  /** See `listenForObservers` of the peer. */
+  /** See `PeerContext.listenForObservers`. */
   listen(options: ObserverListening): Promise<QuorumListener | null>;
   readonly epoch: number;
   readonly forwarding: Forwarding;
   readonly sessions: LearnerSessions;
-  /** A DIGEST packet from an observer. @throws ProtocolError */
+  /** Handles a DIGEST packet from an observer. @throws ProtocolError */
   digestReceived(packet: QuorumPacket): void;
 }
 
 const NOTHING = new Uint8Array(0);
-const FOLLOWS_NO_LONGER = "this server follows no longer";
+const FOLLOWS_NO_LONGER = "this server is no longer a follower";
 
 interface Service {
   readonly listener: QuorumListener;
@@ -55,6 +46,15 @@ interface Service {
   readonly streams: LearnerStreams;
 }
 
+/**
+ * Serves observers on a follower's `observerMasterPort`. Connects the ObserverMaster state machine to the observers'
+ * connections and this server's committed transactions, and forwards the observers' requests to the leader.
+ *
+ *   observers ⇄ streams ⇄ ObserverMaster machine ◄─ committed ─ LearnerTerm
+ *                                └─ requests, syncs, session touches ─► Forwarding, LearnerSessions ─► leader
+ *
+ * If the port cannot be bound, the server still follows the leader, and retries until the term ends.
+ */
 export class ObserverPort {
   readonly #options: ObserverPortOptions;
   readonly #reader = new Reader(NOTHING);
@@ -73,7 +73,7 @@ export class ObserverPort {
     });
   }
 
-  /** Resolves when the port is open, or the term over. */
+  /** Resolves when the port is open or the term has ended. */
   async open(): Promise<void> {
     const listener = await this.#options.listen({
       onStream: (stream) => {
@@ -121,7 +121,7 @@ export class ObserverPort {
     return { listener, machine, driver, streams };
   }
 
-  /** Those in step, for the admin command `observers`. */
+  /** The synced observers, for the admin command `observers`. */
   get observers(): ObserverLink[] {
     const service = this.#service;
     if (service === null) return [];
@@ -129,9 +129,10 @@ export class ObserverPort {
   }
 
   /**
-   * Disconnects the observers that lag too far behind: a follower cannot slow the writers down for them.
-   * @param isThrottled whether too many requests wait to be sent to the leader, so that observers must not be read
-   * @returns what the connections of the others hold, in bytes
+   * Disconnects the observers that lag too far behind, because a follower cannot slow down writes for them.
+   *
+   * @param isThrottled whether to stop reading from observers, because too many requests wait to be sent to the leader
+   * @returns the bytes buffered on the remaining connections
    */
   limitBuffers(isThrottled: boolean): number {
     const streams = this.#service?.streams;
@@ -140,19 +141,21 @@ export class ObserverPort {
     return streams?.bufferedBytes ?? 0;
   }
 
-  /** This server's tree has it. */
+  /** Passes a transaction to the observers after this follower has applied it. */
   committed({ zxid, entry, designatedLeader }: CommittedEntry): void {
     const changes = designatedLeader === undefined ? {} : { designatedLeader };
     this.#service?.driver.input({ type: "committed", zxid, entry, ...changes });
     this.#service?.streams.committed();
   }
 
-  /** Passes a DIGEST packet of the leader on to the observers. */
+  /** Relays a DIGEST packet from the leader to the observers. */
   relayDigest(packet: QuorumPacket): void {
     this.#service?.streams.broadcastDigest(packet);
   }
 
-  /** Adds the sessions of stalled observers to the next report: the leader cannot see that those observers stall. */
+  /**
+   * Adds the sessions of stalled observers to the next ping response, because the leader cannot detect those stalls.
+   */
   creditStalls(): void {
     this.#reported.creditStalls(this.#nowMs);
   }
@@ -161,7 +164,7 @@ export class ObserverPort {
     return this.#options.peer.ports.clock.monotonicMs();
   }
 
-  /** In the middle of a step that takes long. */
+  /** Pings the observers during a long synchronous step. */
   showLife(): void {
     if (this.#service === null) return;
     const { machine, streams } = this.#service;
@@ -212,7 +215,7 @@ export class ObserverPort {
     this.#service?.driver.input(input);
   }
 
-  /** What an observer says is for us to understand; if we cannot, it goes. */
+  /** Runs the handler for an observer's message, and closes the observer's connection if the message is malformed. */
   #understand(link: Link, heed: () => void): void {
     try {
       heed();

@@ -57,7 +57,7 @@ test("the promotion is acknowledged only once an observer has it on disk, and su
     member.disk.syncDelayMs = 0;
   }
   for (const member of ensemble.members) await member.start();
-  await ensemble.until("two follow", () => ensemble.followers.length === 2);
+  await ensemble.until("both promoted servers are followers", () => ensemble.followers.length === 2);
   await ensemble.run(500);
   await ensemble.member(1).kill();
   await ensemble.run(500);
@@ -66,7 +66,7 @@ test("the promotion is acknowledged only once an observer has it on disk, and su
   await ensemble.end();
 });
 
-test("silent observers are not promoted", async () => {
+test("unresponsive observers are not promoted", async () => {
   const { ensemble, client } = await oneVoterAndTwoObservers();
   ensemble.isolate(ensemble.leader);
   await ensemble.run(400);
@@ -76,7 +76,7 @@ test("silent observers are not promoted", async () => {
 });
 
 for (const victims of [[1], [2], [2, 3], [1, 2, 3]]) {
-  test(`servers ${victims} lose power at each step of a promotion: all agree afterwards`, async () => {
+  test(`the members converge after servers ${victims} lose power at any step of a promotion`, async () => {
     for (let afterMs = 0; afterMs <= 14; afterMs += 2) {
       const { ensemble, client } = await oneVoterAndTwoObservers();
       for (const { disk } of ensemble.members) disk.syncDelayMs = 2;

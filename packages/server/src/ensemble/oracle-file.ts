@@ -1,8 +1,3 @@
-/**
- * The file by which an oracle says whether this server may go on without the other of two voters (`oraclePath`): it does while
- * the first character is 1. It is read again and again, and what cannot be read in time says no: the disk may be a remote one,
- * and gone with the other server. @see QuorumOracleMaj.askOracle
- */
 import { isFault } from "@vivarium/core/base";
 import type { Clock, Disk, Logger, Timer } from "@vivarium/core/runtime";
 import { readSmallFile } from "../storage/index.ts";
@@ -17,10 +12,17 @@ export interface OracleFileOptions {
   readonly logger: Logger;
   readonly path: string;
   readonly oracle: Oracle;
-  /** It says something else than before. */
+  /** Called when the oracle's decision changes. */
   readonly changed: () => void;
 }
 
+/**
+ * Polls the oracle file (`oraclePath`) of an ensemble with two voters. This server may continue without the other voter
+ * while the file starts with "1". A read that fails or times out counts as "0", because the file may be on a remote
+ * disk that failed together with the other server.
+ *
+ * @see Apache's QuorumOracleMaj.askOracle
+ */
 export class OracleFile {
   readonly #options: OracleFileOptions;
   #timer: Timer | null = null;
@@ -30,7 +32,7 @@ export class OracleFile {
     this.#options = options;
   }
 
-  /** Null where no oracle is configured. */
+  /** Returns null if no oracle is configured. */
   static of(
     options: Omit<OracleFileOptions, "oracle" | "path"> & { path: string | undefined; membership: Membership },
   ): OracleFile | null {
@@ -76,7 +78,7 @@ export class OracleFile {
     const { oracle, logger, changed } = this.#options;
     if (oracle.permits === permits) return;
     oracle.permits = permits;
-    logger.info("the oracle has spoken", { mayGoOnAlone: permits });
+    logger.info("the oracle's decision has changed", { mayGoOnAlone: permits });
     changed();
   }
 }

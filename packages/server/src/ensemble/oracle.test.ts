@@ -1,4 +1,4 @@
-/** Two voters and an oracle, which lets one of them go on without the other. */
+/** Two voters and an oracle, which allows one of them to continue without the other. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, exists, setData } from "@vivarium/test-support";
@@ -14,7 +14,7 @@ async function start(): Promise<{ ensemble: Ensemble; leader: Member; follower: 
   return { ensemble, leader: ensemble.leader, follower };
 }
 
-test("a leader goes on without its follower as long as the oracle lets it, and takes it back", async () => {
+test("a leader continues without its follower while the oracle permits it, and the follower can rejoin", async () => {
   const { ensemble, leader, follower } = await start();
   const client = await ensemble.client(leader);
   await leader.write("/oracle", "1");
@@ -27,31 +27,31 @@ test("a leader goes on without its follower as long as the oracle lets it, and t
   for (let i = 0; i < 700; i++) await client.call(setData("/n", `${i}`));
   await follower.start();
   await ensemble.agree();
-  assert.equal(leader.role, "leader", "nobody elects another one");
+  assert.equal(leader.role, "leader", "the leader does not change");
 
   await leader.write("/oracle", "0");
   await ensemble.run(700);
   await follower.kill();
-  await ensemble.until("it serves nobody", () => leader.role === null);
+  await ensemble.until("the leader stops serving", () => leader.role === null);
   await leader.write("/oracle", "1");
-  await ensemble.until("it leads again, alone", () => leader.role === "leader", 3000);
+  await ensemble.until("the server leads again without its follower", () => leader.role === "leader", 3000);
   await ensemble.end();
 });
 
-test("a follower leads when its leader is lost and the oracle says so, also after a restart", async () => {
+test("a follower becomes leader when the leader is lost and the oracle permits it, also after a restart", async () => {
   const { ensemble, leader, follower } = await start();
   const client = await ensemble.client(leader);
   await client.call(create("/kept"));
   await leader.kill();
   await ensemble.run(3000);
-  assert.equal(follower.role, null, "without leave it does not");
+  assert.equal(follower.role, null, "the follower does not lead without the oracle's permission");
   await follower.write("/oracle", "1\n");
-  await ensemble.until("it leads", () => follower.role === "leader", 3000);
+  await ensemble.until("the follower leads", () => follower.role === "leader", 3000);
   const epoch = follower.peer.database.storage.epochs.currentEpoch;
   await ensemble.restart(follower);
-  await ensemble.until("it leads again", () => follower.role === "leader", 3000);
+  await ensemble.until("the restarted server leads again", () => follower.role === "leader", 3000);
   const later = follower.peer.database.storage.epochs.currentEpoch;
-  assert.equal((later - epoch) % 2, 0, "its epochs are not those of the other one");
+  assert.equal((later - epoch) % 2, 0, "each voter uses epochs of one parity, so their epochs never collide");
   const writer = await ensemble.client(follower);
   assert.equal(await writer.outcome(create("/new")), "OK");
   await leader.start();

@@ -1,4 +1,4 @@
-/** A server that has thrown, wherever and in whatever role, is down: never up without a part in the ensemble. */
+/** An unexpected exception shuts a server down, in any role. The process never keeps running outside the ensemble. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InvariantError } from "@vivarium/core/base";
@@ -16,19 +16,19 @@ function work(client: RawClient): void {
 }
 
 for (const role of ["leader", "follower", "observer"] as const) {
-  test(`a ${role} that throws is down, with one line that says why, and the others go on`, async () => {
+  test(`a ${role} that throws shuts down and logs one error, and the other members keep serving`, async () => {
     for (let looks = 1; looks < 2000; looks = Math.ceil(looks * 1.7)) {
       const ensemble = await Ensemble.start({ observers: 1 });
       const victim = ensemble.members.find((member) => member.role === role) as Member;
       const client = await ensemble.client(victim);
       const end = endOf(victim.peer);
       victim.plantFault(looks);
-      await ensemble.until(`look ${looks} ends it`, () => {
+      await ensemble.until(`a fault at clock read ${looks} stops the server`, () => {
         work(client);
         return end.error !== undefined;
       });
       assert.ok(end.error instanceof InvariantError, `${end.error}`);
-      await ensemble.until("its client is let go", () => client.isClosed, WITHIN_MS);
+      await ensemble.until("the client is disconnected", () => client.isClosed, WITHIN_MS);
       await ensemble.clock.runUntil(victim.peer.stop().catch(() => {}));
       assert.deepEqual(victim.said("error"), [
         "the server is shutting down because of an internal error; please report it",
@@ -40,7 +40,7 @@ for (const role of ["leader", "follower", "observer"] as const) {
   });
 }
 
-test("whoever looks on at what is applied, and throws, ends the server that it looks at", async () => {
+test("an onApplied hook that throws shuts its server down", async () => {
   const ensemble = await Ensemble.start();
   const [victim] = ensemble.followers as [Member];
   const end = endOf(victim.peer);

@@ -1,4 +1,7 @@
-/** Cables are cut: who has no quorum serves nobody, the others go on, and all are of one mind afterwards. */
+/**
+ * Network partitions: a minority stops serving, the majority continues, and all members converge after the partition
+ * heals.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, dataOf, getData } from "@vivarium/test-support";
@@ -12,7 +15,7 @@ test("a leader without its followers steps down, and the others elect another", 
   ensemble.isolate(old);
   client.send(create("/never-acknowledged"));
   await ensemble.until("the old leader steps down", () => old.role === null, 5000);
-  await ensemble.until("its client is let go", () => client.isClosed);
+  await ensemble.until("the old leader's client is disconnected", () => client.isClosed);
   assert.equal(client.packets.length, 0, "nothing was acknowledged");
   await ensemble.serving(ensemble.members.filter((member) => member !== old));
   assert.equal(await (await ensemble.client(ensemble.leader)).outcome(create("/n")), "OK");
@@ -25,12 +28,12 @@ test("a leader without its followers steps down, and the others elect another", 
   await ensemble.end();
 });
 
-test("a follower that is cut off serves nobody until it is back", async () => {
+test("a partitioned follower stops serving until the partition heals", async () => {
   const ensemble = await Ensemble.start();
   const lonely = ensemble.followers[0] as Member;
   const client = await ensemble.client(lonely);
   ensemble.isolate(lonely);
-  await ensemble.until("it lets its client go", () => client.isClosed, 5000);
+  await ensemble.until("the follower disconnects its client", () => client.isClosed, 5000);
   assert.equal(await (await ensemble.client(ensemble.leader)).outcome(create("/n")), "OK");
   ensemble.heal();
   await ensemble.agree();
@@ -38,7 +41,7 @@ test("a follower that is cut off serves nobody until it is back", async () => {
   await ensemble.end();
 });
 
-test("five servers, two of them cut off with the leader: the other three go on", async () => {
+test("when the leader and one follower of five are partitioned, the other three keep serving", async () => {
   const ensemble = await Ensemble.start({ servers: 5 });
   const minority = [ensemble.leader, ensemble.followers[0] as Member];
   const majority = ensemble.members.filter((member) => !minority.includes(member));
@@ -57,14 +60,14 @@ test("five servers, two of them cut off with the leader: the other three go on",
 });
 
 for (const direction of ["to the leader", "from the leader"] as const) {
-  test(`nothing passes ${direction}, but all does the other way: the quorum moves on`, async () => {
+  test(`the followers elect a new leader after a one-way partition that drops packets ${direction}`, async () => {
     const ensemble = await Ensemble.start();
     const { leader, followers } = ensemble;
     for (const { host } of followers) {
       if (direction === "to the leader") ensemble.network.cut(host, leader.host);
       else ensemble.network.cut(leader.host, host);
     }
-    await ensemble.until("another leads", () => followers.some(({ role }) => role === "leader"));
+    await ensemble.until("another member leads", () => followers.some(({ role }) => role === "leader"));
     await ensemble.serving(followers);
     assert.equal(await (await ensemble.client(followers[0] as Member)).outcome(create("/n")), "OK");
     ensemble.heal();
@@ -73,7 +76,7 @@ for (const direction of ["to the leader", "from the leader"] as const) {
   });
 }
 
-test("again and again, another member each time", async () => {
+test("the ensemble survives repeated partitions of each member in turn", async () => {
   const ensemble = await Ensemble.start();
   for (let round = 0; round < 9; round++) {
     const lonely = ensemble.members[round % 3] as Member;
@@ -93,8 +96,8 @@ for (const [from, to] of [
   [1, 2],
   [2, 1],
 ] as const) {
-  test(`the last two voters find each other at once when a one-way partition from ${from} to ${to} heals`, async () => {
-    // From before syncLimit has passed until after two initLimits.
+  test(`the last two voters elect a leader promptly when a one-way partition from ${from} to ${to} heals`, async () => {
+    // The heal times range from less than syncLimit to more than twice initLimit.
     for (let healMs = 500; healMs <= 6500; healMs += 400) {
       const ensemble = await Ensemble.start({ latencyMs: 1 });
       await ensemble.member(3).kill();

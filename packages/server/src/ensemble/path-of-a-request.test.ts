@@ -1,4 +1,7 @@
-/** docs/path-of-a-request.md is true: each function that it names runs, in the file that it names, for that very request. */
+/**
+ * Checks docs/path-of-a-request.md: each function that the page lists runs, in the listed file, for that kind of
+ * request.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { Session } from "node:inspector";
@@ -18,7 +21,7 @@ interface ScriptCoverage {
   }[];
 }
 
-/** All that ran since the last look, as "module/file.ts name". */
+/** Returns the functions that ran since the last call, as "module/file.ts name". */
 function functionsRun(): Set<string> {
   const ran = new Set<string>();
   inspector.post("Profiler.takePreciseCoverage", (error, coverage) => {
@@ -32,7 +35,7 @@ function functionsRun(): Set<string> {
   return ran;
 }
 
-/** The steps below a heading of the page. */
+/** Returns the steps in the table under a heading of the page. */
 function stepsOf(heading: string): string[] {
   const [, section = ""] = page.split(`## ${heading}\n`);
   const rows = (section.split("\n## ")[0] ?? "").matchAll(/^\|[^|]+\| `([^`]+)` \| `([^`]+)` \|$/gm);
@@ -68,14 +71,14 @@ const paths = [
 for (const { heading, client, request } of paths) {
   test(`${heading} takes the path that docs/path-of-a-request.md shows`, async () => {
     const steps = stepsOf(heading);
-    assert.ok(steps.length > 5, "the page has a table for it");
+    assert.ok(steps.length > 5, "the page has a table under this heading");
     functionsRun();
     assert.equal(await client().outcome(request), "OK");
     const ran = functionsRun();
     assert.deepEqual(
       steps.filter((step) => !ran.has(step)),
       [],
-      "these steps have moved: mend the page",
+      "these steps did not run; update docs/path-of-a-request.md",
     );
   });
 }

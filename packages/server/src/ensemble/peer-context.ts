@@ -1,4 +1,4 @@
-/** What a term of leading or learning needs of the peer that it belongs to. */
+/** The state and operations that QuorumPeer provides to a leader or learner term. */
 
 import type { Role, Zxid } from "@vivarium/core/protocol";
 import type { LogThrottle } from "@vivarium/core/runtime";
@@ -34,68 +34,74 @@ export interface PeerContext {
   readonly ports: ServerPorts;
   readonly stats: ServerStats;
   readonly log: LogThrottle;
-  /** For what somebody must see to, and what will be so for as long as nobody does. */
+  /** A heavily throttled log for conditions that persist until an operator intervenes. */
   readonly alarms: LogThrottle;
   readonly database: Database;
-  /** Its last zxid is the last in the log, all of which is on disk and in the tree; -1 if nobody may heed that. */
+  /**
+   * At the start of the term, its last zxid is the last zxid in the log, all of which is durable and applied. The last
+   * zxid is -1 if this server has no trusted history.
+   */
   readonly committedLog: CommittedLog;
-  /** Whether a learner may be served from the log on disk. */
+  /** Whether a learner may be synced from the log on disk. */
   readonly syncFromDisk: boolean;
   readonly concurrentSyncs: { readonly snap: number; readonly diff: number };
   readonly rules: Rules;
   readonly cxids: ForwardedCxids;
   readonly sessionIds: SessionIds;
-  /** The time during which this server could hear clients and learners. */
+  /** A clock that only advances while this server is able to read from clients and learners. */
   readonly listening: ListeningTime;
   readonly membership: Membership;
   readonly identity: MemberIdentity;
   readonly sessionSecret: SessionSecret;
   readonly marks: HistoryMarks;
-  /** This server cannot follow the leader that this vote elected: the next election is to choose another one. */
+  /** Ignores this vote in the next election, because this server cannot follow the leader that it elected. */
   decline(vote: Vote): void;
-  /** What a voter said of its own history when it last looked for a leader. */
+  /** Returns the history that a voter reported in its latest LOOKING notification. */
   historyOf(serverId: number): History | undefined;
-  /** Adds to the log what the tree will get when it is committed, or when the term ends. */
+  /** Appends an entry to the log. It is applied to the tree when it is committed, or when the term ends. */
   append(entry: LogEntry): void;
   /** Size of the appended entries that still wait in memory: for a membership file, or for the log's next write. */
   unflushedBytes(): number;
   readonly limits: ReplicationLimits;
-  /** Charges the memory budget with what the term holds now, in bytes, and with the committed log and `unflushedBytes`. */
+  /** Charges the memory budget with the term's current buffers, plus the committed log and `unflushedBytes`. */
   chargeBuffers(termBytes: number): void;
   /** Opens the quorum port. */
   listenForLearners(onStream: (stream: PacketStream) => void): Promise<QuorumListener>;
   /**
-   * Opens the port on which observers learn from this follower, however long that takes; null when nobody waits for it any
-   * more. Undefined where followers serve no observers.
+   * Opens the observerMasterPort, and retries until it succeeds. Resolves to null if cancelled. Undefined if followers
+   * do not serve observers.
    */
   readonly listenForObservers: ((options: ObserverListening) => Promise<QuorumListener | null>) | undefined;
-  /** Connects to whom this server learns from under that leader. @throws Error when nobody can be reached in time */
+  /** Connects to the leader or to an observer master. @throws Error if no server can be reached in time */
   dialMaster(leaderId: number): Promise<LearnerMaster>;
-  /** The logged entries from the last that is not after `from`, up to and including `through`; null if not to be had. */
+  /**
+   * Reads the log from the last entry at or before `from`, up to and including `through`. Resolves to null if that
+   * range is unavailable.
+   */
   readLog(from: Zxid, through: Zxid): Promise<LogEntry[] | null>;
-  /** A term of service on this server's tree, which has all that the epoch began with. */
+  /** Creates the ZooKeeperServer for this term. The tree must contain the complete initial history of the epoch. */
   newServer(epoch: number, globalSessions: SessionPolicy): ZooKeeperServer;
-  /** The term is established: clients may come. */
+  /** Starts accepting clients once the term is established. */
   serve(role: Term["name"], server: ZooKeeperServer, epoch: number): void;
-  /** What this server knows of the membership by now is on disk. */
+  /** Resolves when the membership known so far is on disk. */
   membershipStored(): Promise<void>;
-  /** Another server is to lead in a moment: clients that come wait for it. */
+  /** Announces a leadership handover, so that new client connections wait for the successor. */
   handsOver(): void;
-  /** The term is over. */
+  /** Ends the term, and returns to leader election. */
   lookAgain(end: EndOfTerm): void;
-  /** What cannot be kept must not be promised: the process ends. */
+  /** Shuts the server down after a fatal write error. */
   fail(message: string, error: Error): void;
-  /** Something was thrown that nobody had expected: the server ends. */
+  /** Shuts the server down after an unexpected exception. */
   readonly fault: (error: Error) => void;
 }
 
 export interface ObserverListening {
   readonly onStream: (stream: PacketStream) => void;
-  /** Nobody waits for it any more. */
+  /** Returns true once the caller no longer needs the port. */
   readonly isOver: () => boolean;
 }
 
-/** Whom a learner learns from: the leader, or a follower that serves observers. */
+/** The server that a learner syncs from: the leader, or a follower that serves observers. */
 export interface LearnerMaster {
   readonly id: number;
   readonly stream: PacketStream;
@@ -103,39 +109,39 @@ export interface LearnerMaster {
 
 export interface EndOfTerm {
   readonly reason: string;
-  /** The tree is worth nothing any more. */
+  /** Whether the tree is invalid, and must be reloaded from disk. */
   readonly reload: boolean;
-  /** Who leads now, if that is known without an election. */
+  /** The next leader, if it is known without an election. */
   readonly successor?: number;
-  /** The term found this server's files damaged. */
+  /** Set if the term found that this server's files are damaged. */
   readonly damage?: DamagedDataError;
-  /** The term has copied everything that a repair needs from the leader of this epoch. */
+  /** Set if the term has copied everything that a repair needs from the leader of this epoch. */
   readonly repairedInEpoch?: number;
 }
 
-/** One role for as long as it lasts. */
+/** The period from one election to the next, during which this server is a leader, follower or observer. */
 export interface Term {
   readonly name: "leader" | "follower" | "observer";
-  /** The service given to clients; null before the term is established. */
+  /** The server that handles client requests; null until the term is established. */
   readonly server: ZooKeeperServer | null;
-  /** @throws Error when the term cannot even begin, such as when the leader cannot be reached */
+  /** Starts the term. @throws Error if it cannot start, for example because the leader is unreachable */
   begin(): Promise<void>;
-  /** Everything appended up to this zxid is on disk. */
+  /** Called when all entries up to this zxid are durable. */
   flushed(zxid: Zxid): void;
-  /** Called within a step that takes long: the other servers are to hear that this one lives. */
+  /** Sends heartbeats during a long synchronous step, so that the other servers do not time out this one. */
   showLife(): void;
-  /** Closes what the term has opened, at once; resolves when nothing that it has begun is under way any more. */
+  /** Closes the term's connections and listeners immediately. Resolves when all its pending work has finished. */
   end(): Promise<void>;
-  /** The epoch of this term; 0 until its leader has heard from a quorum and announced it. */
+  /** The epoch of this term; 0 until the leader has collected the epochs of a quorum and announced the new one. */
   readonly epoch: number;
-  /** Whom it follows; this server itself if it leads. */
+  /** The leader's server ID, which is this server's ID if it leads. */
   readonly leaderId: number;
-  /** For how long it has been behind its leader. */
+  /** How long this server has been behind its leader. */
   readonly lagMs: number;
-  /** Whom it learns from; this server itself if it leads, null before it is connected. */
+  /** The ID of the server that this one syncs from: its own ID if it leads, and null until it is connected. */
   readonly masterId: number | null;
-  /** Observers that this server serves and that are in step; undefined for one that serves none. */
+  /** The synced observers that this server serves; undefined if it does not serve observers. */
   readonly observers: readonly ObserverLink[] | undefined;
-  /** What a leader knows of its term; undefined for learners. */
+  /** The leader's metrics for this term; undefined on a learner. */
   readonly figures: LeaderFigures | undefined;
 }

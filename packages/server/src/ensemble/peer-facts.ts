@@ -1,4 +1,4 @@
-/** What a member of an ensemble knows of itself, whatever it is doing: looking for a leader, coming into step, serving. */
+/** The state from which a member's status is built, whether it is electing a leader, syncing or serving. */
 import type { ServerConfig } from "../config/index.ts";
 import type { Database, ServerFacts, ServerStats, ZooKeeperServer } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
@@ -15,18 +15,18 @@ export interface PeerState {
   readonly budget: ServerFacts["budget"];
   readonly clientPort: number;
   readonly secureClientPort: number;
-  /** Who serves clients now; null while nobody does. */
+  /** The server that currently handles clients; null if clients are not served. */
   readonly server: ZooKeeperServer | null;
-  /** Null while it looks for a leader. */
+  /** Null during leader election. */
   readonly term: Term | null;
-  /** Null before it is open. */
+  /** Null until the database is open. */
   readonly database: Database | null;
-  /** Null before it is loaded. */
+  /** Null until the cluster ID is loaded. */
   readonly identity: MemberIdentity | null;
   readonly sessionPasswords: ServerFacts["sessionPasswords"];
   /** See `ElectionDriver.foreignLeader`. */
   readonly foreignLeader: string | undefined;
-  /** Null before the database is open. */
+  /** Null until the database is open. */
   readonly repair: MemberRepair | null;
 }
 

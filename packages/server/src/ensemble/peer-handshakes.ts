@@ -1,7 +1,3 @@
-/**
- * What comes before this server and another one speak, on each kind of port, and the limits on how many begin at a time:
- * TLS as the ports have it, and the login of whoever dials, if the configuration has one.
- */
 
 import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, type LogThrottle } from "@vivarium/core/runtime";
 import { KerberosMissingError, SaslError } from "@vivarium/core/sasl";
@@ -17,12 +13,16 @@ export interface PeerHandshakesOptions {
   readonly log: LogThrottle;
 }
 
+/**
+ * Builds the handshakes for the quorum and election ports: TLS, the server ID check and SASL authentication, as
+ * configured. It also limits the number of concurrent handshakes.
+ */
 export class PeerHandshakes {
-  /** On quorum ports. */
+  /** The handshake on the quorum port. */
   readonly quorum: Handshake;
-  /** On election ports, before the greeting. */
+  /** The handshake on the election port, before the initial message with the server ID. */
   readonly election: Handshake;
-  /** On election ports, behind it. */
+  /** SASL authentication on the election port, after the initial message. */
   readonly electionLogin: Handshake | undefined;
   readonly #config: ServerConfig;
   readonly #login: PeerLogin | undefined;
@@ -61,14 +61,18 @@ export class PeerHandshakes {
     return stage;
   }
 
-  /** Before anybody is dialled or accepted. @throws ConfigError when this server could log in nowhere, or nobody here */
+  /**
+   * Initializes SASL. Call this before any connection is opened or accepted.
+   *
+   * @throws ConfigError if Kerberos is unavailable or the credentials cannot be used
+   */
   async open(): Promise<void> {
     try {
       await this.#login?.open();
     } catch (error) {
       if (!(error instanceof KerberosMissingError || error instanceof SaslError)) throw error;
       const key = `section ${this.#config.quorumServerSection}`;
-      const hint = error instanceof SaslError ? "Correct principal and keyTab, and see klist -k." : "";
+      const hint = error instanceof SaslError ? "Correct principal and keyTab; `klist -k` lists the principals in a keytab." : "";
       throw new ConfigError([{ file: this.#config.jaasFile, line: undefined, key, message: error.message, hint }]);
     }
   }
@@ -88,7 +92,7 @@ function makeLogin({ config, ports, membership }: PeerHandshakesOptions): PeerLo
     acceptsStrangers: !quorumServerRequiresSasl,
     logsIn: quorumLearnerRequiresSasl,
     servicePrincipal: quorumServicePrincipal,
-    // Asked for each time, as the membership may change.
+    // Evaluated on each call, because the membership may change.
     isMemberHost: (name) =>
       [...membership.members.values()].some(({ addresses }) => addresses.some(({ host }) => host === name)),
   });

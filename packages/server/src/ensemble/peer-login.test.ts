@@ -1,4 +1,4 @@
-/** An ensemble whose servers log in to one another, and one that begins with it while it serves. */
+/** SASL authentication between servers, and enabling it with rolling restarts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, exists } from "@vivarium/test-support";
@@ -10,7 +10,7 @@ const enabled = { "quorum.auth.enableSasl": true };
 const logsIn = { ...enabled, "quorum.auth.learnerRequireSasl": true };
 const strict = { ...logsIn, "quorum.auth.serverRequireSasl": true };
 
-test("servers that log in to one another elect a leader, and again after its death; a stranger finds no one", async () => {
+test("servers with quorum SASL elect a leader and fail over, and a server without SASL cannot join", async () => {
   const ensemble = await Ensemble.start({ jaas, settings: strict });
   const client = await ensemble.client(ensemble.leader);
   assert.equal(await client.outcome(create("/a")), "OK");
@@ -30,7 +30,7 @@ test("servers that log in to one another elect a leader, and again after its dea
 
 const off = { "quorum.auth.learnerRequireSasl": false, "quorum.auth.serverRequireSasl": false };
 
-test("an ensemble begins with it one server after the other, in three steps, and serves all the while", async () => {
+test("quorum SASL can be enabled in three rolling restarts while the ensemble keeps serving", async () => {
   const ensemble = await Ensemble.start({ jaas });
   let count = 0;
   for (const settings of [enabled, logsIn, strict]) {

@@ -1,6 +1,9 @@
-/** How large the proposals of a term were, in bytes, as the four-letter words srvr and mntr tell it. @see BufferStats */
+/**
+ * The last, minimum and maximum proposal size of a term in bytes, as reported by srvr and mntr. @see Apache's
+ * BufferStats
+ */
 export class ProposalSizes {
-  /** -1: there was none. */
+  /** Each size is -1 until the first proposal. */
   last = -1;
   min = -1;
   max = -1;

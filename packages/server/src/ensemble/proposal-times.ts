@@ -1,17 +1,17 @@
-/**
- * How long a leader's proposals take to be acknowledged and committed, for the figures of the same names. Times are those
- * of the event loop's turns. What is older than the last few thousand proposals is forgotten, and not measured.
- */
 import { type Zxid, zxidCounter } from "@vivarium/core/protocol";
 import type { ServerStats } from "../service/index.ts";
 
 const REMEMBERED = 4096;
 
-/** Uses the counter, because the remainder of a whole zxid needs a slow floating-point division. */
+/** Uses the zxid's counter, because the remainder of a full zxid needs a slow floating-point division. */
 function slotOf(zxid: Zxid): number {
   return zxidCounter(zxid) % REMEMBERED;
 }
 
+/**
+ * Measures the ACK and commit latencies of a leader's proposals, for metrics. Timestamps have the resolution of an
+ * event-loop turn. Only the most recent `CAPACITY` proposals are tracked.
+ */
 export class ProposalTimes {
   readonly #stats: ServerStats;
   readonly #zxids = new Float64Array(REMEMBERED);
@@ -27,7 +27,7 @@ export class ProposalTimes {
     this.#atMs[at] = nowMs;
   }
 
-  /** @param serverId who has it on disk, the leader itself included */
+  /** @param serverId the server that has flushed the proposal, which may be the leader */
   acked(serverId: number, zxid: Zxid, nowMs: number): void {
     const at = slotOf(zxid);
     if (this.#zxids[at] === zxid) this.#stats.acked(serverId, nowMs - (this.#atMs[at] as number));

@@ -1,13 +1,3 @@
-/**
- * A member of an ensemble: it looks for a leader, leads, follows or observes, term after term, on one database and client port.
- *
- *        ┌───────── lookAgain ──────────┐
- *        ▼                              │
- *   LOOKING ─ elected ─► LEADING · FOLLOWING · OBSERVING
- *
- * A change of role is a barrier: clients are let go, the log is drained, and what is on disk but not in the tree is
- * replayed, before the next vote. So every vote speaks for what is on disk.
- */
 
 import { broken, invariant, isFault, type MemoryAccount } from "@vivarium/core/base";
 import { Role, ServerState } from "@vivarium/core/protocol";
@@ -62,6 +52,17 @@ export interface QuorumPeerOptions {
   readonly membership: Membership;
 }
 
+/**
+ * A member of an ensemble. It alternates between leader election and terms as leader, follower or observer, and keeps
+ * the same database and client port throughout.
+ *
+ *        ┌────────── endTerm ───────────┐
+ *        ▼                              │
+ *   LOOKING ─ elected ─► LEADING · FOLLOWING · OBSERVING
+ *
+ * A role change is a barrier. Before the next election, the peer disconnects its clients, drains the log, and applies
+ * the entries that are logged but not yet in the tree. Every vote therefore reflects exactly what is on disk.
+ */
 export class QuorumPeer implements RunningServer {
   readonly #options: QuorumPeerOptions & { readonly handshakes: PeerHandshakes };
   readonly #settings: EnsembleSettings;
@@ -76,38 +77,40 @@ export class QuorumPeer implements RunningServer {
   readonly #observerMasters: ObserverMasters;
   readonly #connections: LearnerConnections;
   readonly #pauses: TermPauses;
-  /** All replication buffers. They bound themselves by `#limits`, and are never shed. */
+  /**
+   * The memory account of all replication buffers. They enforce `#limits` themselves, and the budget never sheds them.
+   */
   readonly #buffers: MemoryAccount;
   #servers: ServerFactory | null = null;
   #database: Database | null = null;
   #memberRepair: MemberRepair | null = null;
   #sessionSecret: SessionSecret | null = null;
   #memberIdentity: MemberIdentity | null = null;
-  /** This server is refused, or its epoch is implausible, and it did not vote in the last election. */
+  /** True if this server abstained in the last election because the cluster refused it or its epoch is implausible. */
   #isExcluded = false;
   #audit = NO_AUDIT;
-  /** What the log ends with, and where: what votes and terms go by. */
+  /** The most recent log entries. Votes and new terms take their last zxid from here. */
   #committedLog = new CommittedLog(NO_HISTORY);
   readonly #tail = new UnappliedTail();
   readonly #cxids: ForwardedCxids;
   /**
-   * The tree may not be trusted to be the ensemble's: there are no files, or a repair is unfinished. The server then claims
-   * no history, so its vote is ignored and a leader sends it a snapshot.
+   * True if the tree cannot be trusted, because there are no data files or a repair is unfinished. The server then
+   * claims no history, so its vote is ignored and the leader sends it a snapshot.
    */
   #isBlank = false;
-  /** Whether the tree is a leader's history, even one without any transaction. */
+  /** Whether this server has ever synced with a leader, even if the history has no transactions. */
   #hasSynced = false;
   #term: Term | null = null;
-  /** While it looks for a leader, if it is to serve those who only read. */
+  /** Set during leader election if read-only mode is enabled. */
   #readOnly: ReadOnlyService | null = null;
-  /** The next leader was named, not elected. */
+  /** True if a reconfig designated the next leader, so that no election takes place. */
   #isHandover = false;
-  /** Counts terms, so that what an earlier one still says is not heard. */
+  /** A generation counter, used to ignore callbacks from earlier terms. */
   #terms = 0;
-  /** When the election under way began, and since when nobody is served; null while clients are. */
+  /** The start of the current election, and the time since which no clients are served (null while serving). */
   #lookingSinceMs = 0;
   #unavailableSinceMs: number | null = null;
-  /** Between two terms. */
+  /** Resolves when the cleanup after the previous term has finished. */
   #settling: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | null = null;
 
@@ -187,19 +190,19 @@ export class QuorumPeer implements RunningServer {
     return this.#outcome.promise;
   }
 
-  /** What this server is to the ensemble while it serves; null while it looks for a leader or is not in step yet. */
+  /** This server's role while it serves; null during leader election and sync. */
   get role(): Term["name"] | null {
     return this.#term !== null && this.#term.server !== null ? this.#term.name : null;
   }
 
   get server(): ZooKeeperServer {
     const server = this.#term?.server ?? this.#readOnly?.server ?? null;
-    if (server === null) throw new Error("this server has no quorum and serves nobody");
+    if (server === null) throw new Error("this server has no quorum and is not serving clients");
     return server;
   }
 
   get database(): Database {
-    return this.#database ?? broken("the database is open before anybody asks for it");
+    return this.#database ?? broken("the database is open before it is used");
   }
 
   get #repair(): MemberRepair {
@@ -255,11 +258,11 @@ export class QuorumPeer implements RunningServer {
     await this.#recall();
     await this.#loadIdentity();
     this.#sessionSecret = await SessionSecret.load({ ...this.#options, database, passwords: auth.sessionPasswords });
-    // Clients' port first: while the other is waited for, four-letter words tell how the server is.
+    // Open the client port first, so that four-letter words work while the election port is still being bound.
     await this.#listenForClients();
     if (this.#isQuarantined) return this.#leaveElections();
     await this.#election.listen();
-    // What is stopped while it waits for its ports looks for nobody.
+    // Do not start an election if the server was stopped while it waited for its ports.
     if (this.#stopping !== null) return;
     database.storage.startPurging();
     const { id } = this.#membership;
@@ -268,15 +271,16 @@ export class QuorumPeer implements RunningServer {
   }
 
   /**
-   * Its address may be this server's own name, which is waited for as it is for elections.
-   * @param hasMoved a change of the membership says where; that port may take its time to become free, and the next change
-   * may come before
+   * Opens the client port. Like the election port, it waits until this server's host name resolves.
+   *
+   * @param hasMoved true after a reconfig changed the address. Binding is then retried while the port is in use, each
+   *   time with the address in the latest membership.
    */
   async #listenForClients({ hasMoved = false } = {}): Promise<void> {
     await listenPersistently(() => this.#port.listen(hasMoved ? this.#membership.self.client : undefined), {
       clock: this.#options.ports.clock,
       attempts: hasMoved ? 0 : 1,
-      onFailure: ({ message: problem }) => this.#log.warn("cannot listen for clients yet; tries again", { problem }),
+      onFailure: ({ message: problem }) => this.#log.warn("cannot listen on the client port yet; retrying", { problem }),
       isOver: () => this.#stopping !== null,
     });
   }
@@ -303,14 +307,21 @@ export class QuorumPeer implements RunningServer {
     return this.database.digestAlarm.state === "quarantined";
   }
 
-  /** A quarantined member looks like a stopped one to its peers. It only answers four-letter words and probes. */
+  /**
+   * Leaves leader election. A quarantined member looks stopped to its peers, and only responds to four-letter words and
+   * health probes.
+   */
   async #leaveElections(): Promise<void> {
     const reason = this.database.digestAlarm.quarantineReason;
     this.#options.logger.error("this server neither serves clients nor votes; run vivarium repair on it", { reason });
     await this.#election.close();
   }
 
-  /** @param leader who it is, if a change of the membership has said so */
+  /**
+   * Enters the LOOKING state.
+   *
+   * @param leader the next leader, if it is known without an election
+   */
   #look(leader?: number): void {
     if (this.#isQuarantined) return void this.#leaveElections().catch(this.#outcome.fault);
     this.#buffers.set(this.#committedLog.bytes);
@@ -324,7 +335,7 @@ export class QuorumPeer implements RunningServer {
     this.#isHandover = leader !== undefined && !abstains;
     if (abstains) return this.#election.look({ ...basis, abstains });
     if (leader !== undefined) return this.#election.appoint(leader, basis);
-    // A member that has never synced would tell readers that the ensemble's nodes do not exist.
+    // A member that has never synced would report to read-only clients that the ensemble's nodes do not exist.
     const hasData = this.#hasSynced || tree.lastProcessedZxid > 0;
     if (this.#options.config.readOnlyModeEnabled && hasData) this.#readOnly = this.#serveReaders();
     this.#election.look(basis);
@@ -407,7 +418,7 @@ export class QuorumPeer implements RunningServer {
   }
 
   get #factory(): ServerFactory {
-    return this.#servers ?? broken("nobody is served before the database is open");
+    return this.#servers ?? broken("the database is open before clients are served");
   }
 
   #serveReaders(): ReadOnlyService {
@@ -417,7 +428,7 @@ export class QuorumPeer implements RunningServer {
       tickTimeMs: config.tickTimeMs,
       listener: this.#port.listener,
       newServer: () => this.#factory.forReading(),
-      onServing: () => logger.warn("no quorum: serving clients that only read", this.#port.where),
+      onServing: () => logger.warn("no quorum: serving read-only clients", this.#port.where),
     });
   }
 
@@ -425,7 +436,7 @@ export class QuorumPeer implements RunningServer {
     // The replay after a truncation can quarantine a member in the middle of a term.
     if (this.#isQuarantined) return this.#lookAgain({ reason: "it is quarantined", reload: false });
     invariant(!this.#repair.isActive, "a member under repair serves no clients");
-    if (this.#isExcluded) return this.#lookAgain({ reason: "it has been admitted, and may vote again", reload: false });
+    if (this.#isExcluded) return this.#lookAgain({ reason: "the cluster has accepted this server, so it may vote again", reload: false });
     this.#isBlank = false;
     this.#hasSynced = true;
     this.#identity.beginService();
@@ -458,10 +469,10 @@ export class QuorumPeer implements RunningServer {
       .then(() => {
         if (this.#stopping === null) this.#look(successor);
       })
-      .catch((error: Error) => this.#outcome.fail("the log cannot be brought to rest", error));
+      .catch((error: Error) => this.#outcome.fail("cannot drain the transaction log at the end of the term", error));
   }
 
-  /** Ends the term, and brings memory and disk to the same point. */
+  /** Ends the term, and brings the tree and the log to the same zxid. */
   async #settle(term: Term | null, end: EndOfTerm): Promise<void> {
     const { database } = this;
     const { damage, repairedInEpoch } = end;
@@ -484,7 +495,7 @@ export class QuorumPeer implements RunningServer {
     const term = this.#term;
     const refusal = this.#observerMasters.prefer(id, this.role === "observer" ? term : null);
     if (refusal !== null || term === null || term.masterId === id) return refusal;
-    this.#lookAgain({ reason: `it is to learn from server ${id}`, reload: false, successor: term.leaderId });
+    this.#lookAgain({ reason: `switching to observer master ${id}`, reload: false, successor: term.leaderId });
     return null;
   }
 
@@ -516,10 +527,10 @@ export class QuorumPeer implements RunningServer {
   }
 }
 
-/** The zxid of a vote by a server that knows nothing. */
+/** The zxid in the vote of a server that has no trusted history. */
 const NO_HISTORY = -1;
 
-/** A server that is kept out tries again every second; whoever must see to it is told this often. */
+/** The minimum interval between repeats of an alarm in the log. A refused server retries every second. */
 const ALARM_INTERVAL_MS = 60_000;
 
 const STATE_NAMES = { 1: "following", 2: "leading", 3: "observing" } as const;

@@ -1,4 +1,4 @@
-// Which callers get past the handshakes of the election and quorum ports. TLS needs the real network.
+// Tests which peers pass the TLS handshakes of the election and quorum ports. TLS needs the real network.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
@@ -14,7 +14,9 @@ import { PeerHandshakes } from "./peer-handshakes.ts";
 
 const testdata = (name: string) => fileURLToPath(new URL(`../../src/tls/testdata/${name}`, import.meta.url));
 
-/** No name resolves. server.pem is for 127.0.0.1, elsewhere.pem for elsewhere.example, and bob.pem for bob.example. */
+/**
+ * No host name resolves. server.pem is for 127.0.0.1, elsewhere.pem for elsewhere.example, and bob.pem for bob.example.
+ */
 const SETTINGS = {
   dataDir: "/data",
   clientPort: "2181",
@@ -76,7 +78,10 @@ async function openPort(t: TestContext, port: keyof typeof firstBytes, settings:
     await listener.close();
   });
 
-  /** Sends the bytes in two parts and ends. Resolves to "accepted" if the protocol got them all, or to the refusal. */
+  /**
+   * Sends the bytes in two parts and closes. Resolves to "accepted" if all bytes passed the handshake, or to the reason
+   * for the refusal.
+   */
   const call = async (certificate: string, bytes: Uint8Array): Promise<string> => {
     const outcome = new Promise<string>((resolve) => (report = resolve));
     const pem = readFileSync(testdata(certificate));

@@ -1,14 +1,7 @@
-/**
- * Read-only mode: a member that has looked for a leader for a while serves those of its clients that are content to read
- * what it knew last. As soon as there is a leader they are let go, and come back to a server with a quorum.
- * @see QuorumPeer, readonlymode.enabled
- *
- *   began ─(2 s, or a tick if that is longer)─► serving ─► over
- */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import { type ClientListener, SessionExpiry, type ZooKeeperServer } from "../service/index.ts";
 
-/** An election mostly takes less, and then nobody should have to come back twice. */
+/** Most elections finish sooner. The grace period saves clients from having to reconnect twice. */
 const MIN_GRACE_MS = 2000;
 
 export interface ReadOnlyServiceOptions {
@@ -16,10 +9,19 @@ export interface ReadOnlyServiceOptions {
   readonly tickTimeMs: number;
   readonly listener: ClientListener;
   newServer(): ZooKeeperServer;
-  /** Clients may come. */
+  /** Called when read-only clients start being accepted. */
   onServing(): void;
 }
 
+/**
+ * Read-only mode (`readonlymode.enabled`). A member that has had no leader for a grace period serves its last known
+ * data to clients that allow read-only connections. When a leader is elected, it disconnects them so that they
+ * reconnect to a server with a quorum.
+ *
+ *   created ─(2 s, or a tick if that is longer)─► serving ─► ended
+ *
+ * @see Apache's ReadOnlyZooKeeperServer
+ */
 export class ReadOnlyService {
   readonly #options: ReadOnlyServiceOptions;
   readonly #timer: Timer;
@@ -32,7 +34,7 @@ export class ReadOnlyService {
     this.#timer = options.clock.setTimer(graceMs, () => this.#serve());
   }
 
-  /** Null until it serves. */
+  /** Null during the grace period. */
   get server(): ZooKeeperServer | null {
     return this.#server;
   }
@@ -48,7 +50,7 @@ export class ReadOnlyService {
   end(): void {
     this.#timer.cancel();
     this.#expiry?.stop();
-    if (this.#server !== null) this.#options.listener.endService("there is a leader again");
+    if (this.#server !== null) this.#options.listener.endService("read-only mode has ended");
     this.#server = null;
   }
 }

@@ -1,4 +1,4 @@
-/** Read-only mode: what a member without a quorum does for clients that are content to read, and for the others. */
+/** Read-only mode: how a member without a quorum treats read-only clients and other clients. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode, OpCode } from "@vivarium/core/protocol";
@@ -22,7 +22,7 @@ import type { Member } from "./testing/member.ts";
 const READER = { readOnly: true };
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 
-/** An ensemble with `/n`, of which one follower is left, and what was done there before. */
+/** Starts an ensemble, creates `/n`, runs `before`, and kills all members except one follower. */
 async function survivor(settings: Record<string, boolean> = {}, before = async (_: Ensemble, __: Member) => {}) {
   const ensemble = await Ensemble.start({ settings: { "readonlymode.enabled": true, ...settings } });
   const [left, ...others] = [...ensemble.followers, ensemble.leader] as [Member, Member, Member];
@@ -30,15 +30,15 @@ async function survivor(settings: Record<string, boolean> = {}, before = async (
   assert.equal(await writer.outcome(create("/n", { data: "known" })), "OK");
   await before(ensemble, left);
   for (const other of others) await other.kill();
-  await ensemble.until("it has lost its quorum", () => left.role === null);
+  await ensemble.until("the member has lost its quorum", () => left.role === null);
   return { ensemble, left, others };
 }
 
-test("after two seconds without a leader a member serves those who only read, and says so", async () => {
+test("after two seconds without a leader, a member serves read-only clients and reports read-only mode", async () => {
   const { ensemble, left } = await survivor();
   await ensemble.run(1500);
   assert.equal(await ensemble.word(left, "isro"), "null");
-  assert.equal(await (await ensemble.connect(left)).hello(READER), undefined, "an election mostly takes less");
+  assert.equal(await (await ensemble.connect(left)).hello(READER), undefined, "clients are refused during the grace period");
   await ensemble.run(1000);
   assert.equal(await ensemble.word(left, "isro"), "ro");
   assert.match(
@@ -56,11 +56,11 @@ test("after two seconds without a leader a member serves those who only read, an
   }
   assert.equal(reader.isClosed, false);
   await ensemble.run(3000);
-  assert.equal(reader.isClosed, true, "silence ends a session here, too");
+  assert.equal(reader.isClosed, true, "an idle session also expires in read-only mode");
   await ensemble.end();
 });
 
-test("writes and syncs are refused with NOTREADONLY, in their order, and change nothing", async () => {
+test("writes and syncs are refused with NOTREADONLY, in order, and change nothing", async () => {
   const { ensemble, left } = await survivor();
   await ensemble.run(2500);
   const digest = left.tree.digest();
@@ -84,7 +84,7 @@ test("writes and syncs are refused with NOTREADONLY, in their order, and change 
   await ensemble.end();
 });
 
-test("whoever wants more than reads, or comes with a session of the ensemble, has to try another server", async () => {
+test("read-only mode refuses read-write clients and clients with a global session", async () => {
   let owner: Awaited<ReturnType<Ensemble["client"]>> | undefined;
   const { ensemble, left, others } = await survivor({}, async (ensemble, member) => {
     owner = await ensemble.client(member, { timeOut: 4000 });
@@ -101,14 +101,14 @@ test("whoever wants more than reads, or comes with a session of the ensemble, ha
   for (const other of others) await other.start();
   await ensemble.serving();
   const again = await ensemble.client(left, owner.session);
-  assert.equal(await again.outcome(exists("/mine")), "OK", "no time has passed for it");
+  assert.equal(await again.outcome(exists("/mine")), "OK", "the session did not expire while there was no quorum");
   await ensemble.agree();
   await ensemble.end();
 });
 
 for (const localSessionsEnabled of [false, true]) {
-  const goesOn = localSessionsEnabled ? "goes on" : "has expired";
-  test(`when there is a leader again readers are let go; with localSessionsEnabled=${localSessionsEnabled} their session ${goesOn}`, async () => {
+  const goesOn = localSessionsEnabled ? "stays valid" : "has expired";
+  test(`read-only clients are disconnected when a leader is elected; with localSessionsEnabled=${localSessionsEnabled} their session ${goesOn}`, async () => {
     const { ensemble, left, others } = await survivor({ localSessionsEnabled });
     await ensemble.run(2500);
     const reader = await ensemble.client(left, READER);
@@ -128,7 +128,7 @@ for (const localSessionsEnabled of [false, true]) {
   });
 }
 
-test("a member that starts alone serves readers what its files say", async () => {
+test("a member that starts without a quorum serves its data on disk to read-only clients", async () => {
   const { ensemble, left } = await survivor();
   await ensemble.restart(left);
   await ensemble.run(2500);
@@ -140,11 +140,11 @@ test("a member that starts alone serves readers what its files say", async () =>
   left.wipe();
   await left.start();
   await ensemble.run(2500);
-  assert.equal(await ensemble.word(left, "isro"), "null", "whoever knows nothing has nothing to tell");
+  assert.equal(await ensemble.word(left, "isro"), "null", "a member without data does not enter read-only mode");
   await ensemble.end();
 });
 
-test("a member that has synced serves readers although nothing was ever written, also after a restart", async () => {
+test("a member that has synced an empty history serves read-only clients, also after a restart", async () => {
   const ensemble = await Ensemble.start({ settings: { "readonlymode.enabled": true } });
   const [left, ...others] = [...ensemble.followers, ensemble.leader] as [Member, Member, Member];
   assert.equal(left.tree.lastProcessedZxid, 0);
@@ -158,7 +158,7 @@ test("a member that has synced serves readers although nothing was ever written,
   await ensemble.end();
 });
 
-test("a member that has never synced serves no readers, also after a restart", async () => {
+test("a member that has never synced does not serve read-only clients, also after a restart", async () => {
   const ensemble = new Ensemble({ settings: { "readonlymode.enabled": true } });
   const alone = ensemble.member(1);
   for (let starts = 0; starts < 2; starts++) {

@@ -1,4 +1,4 @@
-/** The effect of `vivarium recover` on the data and configuration files of one stopped member. */
+/** Implements `vivarium recover`, which rewrites the data and configuration files of one stopped member. */
 
 import { broken } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
@@ -29,7 +29,7 @@ export interface RecoverMemberOptions extends NewHistorySettings {
 }
 
 export interface RecoveredMember extends NewHistory {
-  /** The files that hold the previous configuration; none if the configuration has no file. */
+  /** The backup copies of the previous configuration; empty if the server has no configuration file. */
   readonly keptFiles: readonly string[];
   /** The tree may contain parts of transactions after `baseZxid`. A warning has been logged. */
   readonly isFuzzy: boolean;
@@ -87,10 +87,11 @@ const isFuzzy = ({ digestEnabled, digests }: DataTree): boolean =>
   digestEnabled && (digests.awaited !== undefined || digests.isUnsettled);
 
 /**
- * A learner applies transactions before its own log has them, so after a power failure its newest snapshot can be ahead of
- * its log. A sync would complete that state, but a new history would keep it. An older snapshot gives the exact one.
+ * Returns a tree that matches the log exactly. A learner applies transactions before it has flushed them, so after a
+ * power failure its newest snapshot can be ahead of its log. A sync with a leader would complete that fuzzy state, but
+ * a new history would keep it. Replaying the log on an older snapshot gives the exact state.
  *
- * @returns null if no snapshot does
+ * @returns null if no snapshot gives the exact state
  */
 async function exactTree(database: Database, disk: Disk): Promise<DataTree | null> {
   const { tree, lastSnapshot, storage } = database;
@@ -114,12 +115,12 @@ async function exactTree(database: Database, disk: Disk): Promise<DataTree | nul
 
 async function writeConfiguration(disk: Disk, { file, id, membership }: ServerConfig): Promise<string[]> {
   if (file === undefined) return [];
-  const self = membership.members.find((member) => member.id === id) ?? broken("a recovered member is listed");
+  const self = membership.members.find((member) => member.id === id) ?? broken("a recovered member is listed in its own configuration");
   const text = (await readSmallFile(disk, file)) ?? "";
   const copy = await unusedName(disk, `${file}.${KEPT}`);
   await writeFileAtomically(disk, copy, text, { like: file });
   const kept = [copy];
-  // A pending reconfig of the old ensemble must not be waited for.
+  // The recovered server must not wait for a pending reconfig of the old ensemble.
   const next = `${file}.dynamic.next`;
   if ((await disk.stat(next)) !== null) {
     const moved = await unusedName(disk, `${next}.${KEPT}`);

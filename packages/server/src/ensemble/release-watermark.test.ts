@@ -7,9 +7,9 @@ import { Ensemble } from "./testing/ensemble.ts";
 import type { Member, Settings } from "./testing/member.ts";
 
 const SETTINGS = { reconfigEnabled: true, skipACL: "yes" };
-/** More than the committed log holds, by several chunks of entry memory. */
+/** Enough writes to exceed the committed log by several chunks of entry memory. */
 const WRITES = 800;
-/** Longer than all writes take, and shorter than syncLimit. */
+/** Longer than all the writes take, and shorter than syncLimit. */
 const STALL_MS = 600;
 
 /** Starts three voters and an observer, and a reconfig whose file is slow to write on the member with that role. */
@@ -39,7 +39,7 @@ for (const role of ["leader", "follower", "observer"]) {
     const first = slow.tree.lastProcessedZxid + 1;
     await write(ensemble, client);
     assert.equal(client.replies.filter(({ err }) => err === 0).length, 1 + WRITES);
-    assert.equal(slow.peer.database.storage.lastAppended, first - 1, "the entries still wait");
+    assert.equal(slow.peer.database.storage.lastAppended, first - 1, "the entries are still held back");
     await ensemble.run(2 * STALL_MS);
 
     const logged: number[] = [];

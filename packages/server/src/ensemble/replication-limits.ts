@@ -2,15 +2,16 @@ import { limitInBytes } from "@vivarium/core/base";
 import type { ServerConfig } from "../config/index.ts";
 import { MAX_CATCH_UP_BYTES } from "../zab/index.ts";
 
-/** Half of the send queue at which a connection between servers is closed in any case. */
+/** Half of the hard limit on the send queue of a connection between servers. */
 const MAX_BACKLOG_BYTES = 128 << 20;
 
 /**
- * The sizes of a member's replication buffers, in bytes. They are charged to the memory budget but never shed by it: a
- * client must not be able to push out a follower. So they bound themselves, and together stay near `replicationMemoryLimit`.
+ * The limits on a member's replication buffers, in bytes. The buffers are charged to the memory budget but never shed
+ * by it, because a client must not be able to get a follower disconnected. They enforce these limits instead, and
+ * together stay near `replicationMemoryLimit`.
  */
 export interface ReplicationLimits {
-  /** The committed log in memory, and what is read from the log on disk for one learner. */
+  /** The committed log in memory, and also the range read from the log on disk for one learner. */
   readonly catchUpBytes: number;
   /** The cap on `observerMaster.sizeLimit`. */
   readonly observerLogBytes: number;
@@ -20,7 +21,7 @@ export interface ReplicationLimits {
   readonly diskBacklogBytes: number;
   /** The writes in flight from this member's clients. The leader holds those of all members, in several copies. */
   readonly writeWindowBytes: number;
-  /** A leader with more than this proposed or waiting to be proposed stops reading learners that do not vote. */
+  /** When proposed and queued requests exceed this size, the leader stops reading from non-voting learners. */
   readonly outstandingBytes: number;
 }
 

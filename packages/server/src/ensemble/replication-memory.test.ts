@@ -12,9 +12,9 @@ const VALUE = "x".repeat(20_000);
 const NODES = 30;
 const SHED = "disconnected a learner to free memory";
 
-/** A client that keeps overwriting the same nodes as fast as the ensemble answers. */
+/** A client that keeps overwriting the same nodes as fast as the ensemble responds. */
 class Overwrites {
-  /** The most that any member has charged to its budget for replication. */
+  /** The highest replication memory usage seen on any member. */
   peakBytes = 0;
   readonly client: RawClient;
   readonly #ensemble: Ensemble;
@@ -35,7 +35,7 @@ class Overwrites {
     });
   }
 
-  /** Until so many more writes are answered. */
+  /** Resolves when `count` more writes have been acknowledged. */
   write(count: number): Promise<void> {
     const goal = this.client.replies.length + count;
     return this.until(`${count} writes`, () => this.client.replies.length >= goal);
@@ -70,7 +70,7 @@ for (const { role, observers, settings } of [
     await load.write(600);
     ensemble.heal();
     const isSynced = () => behind.role !== null && behind.tree.lastProcessedZxid > leader.tree.lastProcessedZxid - 10;
-    await load.until("it has caught up", isSynced);
+    await load.until("the learner has caught up", isSynced);
     await load.write(50);
 
     assert.ok(load.peakBytes > BUDGET_BYTES / 8 && load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
@@ -91,7 +91,7 @@ test("writers wait while a follower with a slow disk stores a snapshot, so that 
   await behind.start();
   // Storing the snapshot takes several ticks, in which the writes would fill the budget many times.
   behind.disk.syncDelayMs = 150;
-  await load.until("it serves", () => behind.role !== null);
+  await load.until("the follower serves", () => behind.role !== null);
   behind.disk.syncDelayMs = 0;
   await load.write(50);
 
@@ -127,7 +127,7 @@ for (const { readDelayMs, snapshots } of [
     // The committed log holds six of these.
     for (let i = 0; i < 9; i++) assert.equal(await load.client.outcome(setData("/n0", VALUE)), "OK");
     await behind.start();
-    // The leader also reads its log to answer FOLLOWERINFO. That read stays fast: it takes no virtual time.
+    // The leader also reads its log to respond to FOLLOWERINFO. That read stays fast, because it takes no virtual time.
     const { stats } = leader.peer.facts();
     leader.disk.fault = (operation) => {
       if (operation === "read") ensemble.clock.setTimer(1, () => Object.assign(leader.disk, { readDelayMs }));
@@ -139,7 +139,7 @@ for (const { readDelayMs, snapshots } of [
   });
 }
 
-test("a leader whose disk hangs does not hold the writers for ever", async () => {
+test("a leader whose disk hangs does not block writes forever", async () => {
   const { ensemble, leader, load } = await start();
   leader.disk.syncDelayMs = 20_000;
   await load.until("another server leads", () =>
@@ -177,7 +177,7 @@ test("a follower drops its tree before it receives a snapshot, and loads it agai
 
 for (const { when, isIntroduced } of [
   { when: "as their first packet", isIntroduced: false },
-  { when: "after an introduction", isIntroduced: true },
+  { when: "after OBSERVERINFO", isIntroduced: true },
 ]) {
   test(`connections to the quorum port that begin a huge packet ${when} are closed`, async () => {
     const { ensemble, leader } = await start();

@@ -1,6 +1,6 @@
 /**
- * A reply belongs to the request that it answers, also where one session sits on two servers and counts its xids anew on
- * each: kazoo does that at every connection.
+ * Each reply must match its request, even if a session is connected to two servers and restarts its xids on each
+ * connection, as kazoo does.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -24,7 +24,7 @@ import type { Member } from "./testing/member.ts";
 
 const SLOW_SYNC_MS = 200;
 
-/** Requests with one xid: the first is not committed yet when the session moves and the second is sent. */
+/** Two requests with the same xid. The session moves and sends the second before the first is committed. */
 const cases: readonly { name: string; first: Request; second: Request; answer: string }[] = [
   { name: "a delete, a setData", first: remove("/gone"), second: setData("/n", "1"), answer: "#1 OK" },
   { name: "a create, a refused setData", first: create("/x"), second: setData("/n", "1", 7), answer: "#1 BADVERSION" },
@@ -33,7 +33,7 @@ const cases: readonly { name: string; first: Request; second: Request; answer: s
 ];
 
 for (const { name, first, second, answer } of cases) {
-  test(`a session that moves with a request on its way gets its own answers: ${name}`, async () => {
+  test(`a session that moves with a request in flight gets the matching replies: ${name}`, async () => {
     const ensemble = await Ensemble.start();
     const [a, b] = ensemble.followers as [Member, Member];
     const old = await ensemble.client(a);
@@ -52,12 +52,12 @@ for (const { name, first, second, answer } of cases) {
   });
 }
 
-/** A request that no other is like, and the answers that it may get. */
+/** A unique request, with the replies that are valid for it. */
 interface Ask {
   readonly request: Request;
-  /** Whether a transaction carries out this request and no other. */
+  /** Whether a transaction results from exactly this request. */
   isDoneBy(body: TxnBody, reply: Reply): boolean;
-  /** With which error it may be refused. */
+  /** The errors with which the request may fail. */
   readonly refusals: readonly string[];
 }
 
@@ -94,7 +94,7 @@ function text(data: Uint8Array | null): string {
   return Buffer.from(data ?? []).toString();
 }
 
-/** One of the places where the session sits: its connection there, and what it has asked on it, by xid. */
+/** The session's connection to one member, with the requests sent on it in xid order. */
 interface Seat {
   readonly member: Member;
   client: RawClient;
@@ -106,15 +106,15 @@ function checkAnswers({ client, asked, member }: Seat, txns: ReadonlyMap<Zxid, T
   for (const reply of replies) {
     const ask = asked[reply.xid - 1];
     const body = txns.get(reply.zxid)?.body;
-    assert.ok(ask !== undefined && body !== undefined, `server ${member.id} answers what it was not asked`);
+    assert.ok(ask !== undefined && body !== undefined, `server ${member.id} sent a reply that matches no request or transaction`);
     const outcome = errorName(reply.err);
     if (outcome !== "OK") assert.ok(ask.refusals.includes(outcome), `${outcome} from server ${member.id}`);
-    else assert.ok(ask.isDoneBy(body, reply), `server ${member.id} answers by the transaction of another request`);
+    else assert.ok(ask.isDoneBy(body, reply), `server ${member.id} replied with the transaction of another request`);
   }
   return replies.length;
 }
 
-test("however one session's requests meet on several servers, each reply is of its own request", async () => {
+test("each reply matches its request, however one session's requests interleave across servers", async () => {
   let answered = 0;
   for (let seed = 1; seed <= 40; seed++) {
     const random = new SeededRandom(seed);
@@ -152,10 +152,10 @@ test("however one session's requests meet on several servers, each reply is of i
     await ensemble.agree();
     await ensemble.end();
   }
-  assert.ok(answered > 1000, `only ${answered} requests were answered`);
+  assert.ok(answered > 1000, `only ${answered} requests got a reply`);
 });
 
-test("a session that is closed through one server ends on the others too", async () => {
+test("closing a session through one server also closes its connections to other servers", async () => {
   const ensemble = await Ensemble.start();
   const [a, b] = ensemble.followers as [Member, Member];
   const first = await ensemble.client(a);

@@ -1,4 +1,3 @@
-/** Session timeouts of the clients of other servers, which this server hears of only through their reports. */
 import { ListeningClock } from "../service/index.ts";
 import type { Link } from "../zab/index.ts";
 
@@ -9,24 +8,28 @@ export interface ReportedSessionsOptions {
   readonly tickTimeMs: number;
   /** Whether the session still exists. Sessions that have ended are forgotten. */
   exists(sessionId: bigint): boolean;
-  /** The session must not expire within `remainingMs`: that much of its timeout is left if stalls are not counted. */
+  /**
+   * Extends the session so that it does not expire within `remainingMs`, which is its remaining timeout excluding
+   * stalls.
+   */
   keepAlive(sessionId: bigint, times: { readonly remainingMs: number; readonly timeoutMs: number }): void;
 }
 
 interface Learner {
   readonly listening: ListeningClock;
-  /** The sessions that it has reported, with their deadlines in its listening time. */
+  /** The sessions that the learner has reported, with their deadlines on the `listening` clock. */
   readonly sessions: Map<bigint, { readonly timeoutMs: number; readonly dueMs: number }>;
-  /** The part of its stalls that has been credited to those sessions. */
+  /** The stall time that has already been credited to those sessions. */
   creditedMs: number;
 }
 
 /**
- * Keeps the stall of a follower or an observer from counting against the sessions of its clients.
+ * Prevents the stall of a follower or observer from expiring the sessions of its clients.
  *
- * A learner reports the sessions that were active in its reply to each ping. While those replies are overdue, the
- * silence of its clients proves nothing, so their timeouts are suspended. Sessions of other servers are not affected.
- * The suspension ends with the next reply or with the connection, which is closed after `syncLimit` ticks of silence.
+ * A learner reports its active sessions in each ping response. While those responses are overdue, this server cannot
+ * know whether the learner's clients are active, so their timeouts are suspended. Sessions of other servers are not
+ * affected. The suspension ends with the next response or when the connection closes, at the latest after `syncLimit`
+ * ticks.
  *
  * A leader uses this for its learners, and a follower for the observers that it serves.
  */
@@ -38,12 +41,12 @@ export class ReportedSessions {
     this.#options = options;
   }
 
-  /** The learner has replied to a ping. Call this before {@link active} for the sessions in the reply. */
+  /** Records a ping response from the learner. Call this before {@link active} for the sessions in the response. */
   replied(link: Link, nowMs: number): void {
     this.#learner(link, nowMs).listening.heartbeat(nowMs);
   }
 
-  /** The learner has heard from the client of this session. */
+  /** Records that the learner has reported this session as active. */
   active(link: Link, { id, timeoutMs }: { id: bigint; timeoutMs: number }, nowMs: number): void {
     const { listening, sessions } = this.#learner(link, nowMs);
     sessions.set(id, { timeoutMs, dueMs: listening.at(nowMs) + timeoutMs });
@@ -54,7 +57,7 @@ export class ReportedSessions {
     for (const learner of this.#learners.values()) this.#credit(learner, nowMs);
   }
 
-  /** The learner's clients get the rest of their timeouts to reach another server. */
+  /** Credits any final stall, so that the learner's clients have the rest of their timeouts to reach another server. */
   disconnected(link: Link, nowMs: number): void {
     const learner = this.#learners.get(link);
     if (learner === undefined) return;

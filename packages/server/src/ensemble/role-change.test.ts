@@ -1,6 +1,6 @@
 /**
- * Role changes at every moment of a sync, on slow disks: what one term has begun never reaches into the next, and what
- * is on disk is always a history that the ensemble can go on from.
+ * Role changes at every stage of a sync, on slow disks. Work from one term never leaks into the next, and the disk
+ * always holds a history that the ensemble can continue from.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,10 +14,10 @@ import { type Member, QUORUM_PORT } from "./testing/member.ts";
 const SLOW_SYNC_MS = 30;
 
 const WRITES = 1000;
-/** More than are applied while a term ends. */
+/** More writes than the leader can apply while its term is ending. */
 const MANY_WRITES = 4000;
 
-test("a leader that is slow to apply answers a sync when it has applied all before it", async () => {
+test("a leader that applies slowly responds to a sync only after it has applied all earlier writes", async () => {
   const ensemble = await Ensemble.start();
   const { leader } = ensemble;
   const writer = await ensemble.client(leader);
@@ -26,7 +26,7 @@ test("a leader that is slow to apply answers a sync when it has applied all befo
   let looked = false;
   leader.onApplied = ({ header }) => {
     leader.slowDown();
-    // When the last write is committed, but most are not applied.
+    // At this point the last write is committed, but most writes are not applied yet.
     if (looked || header.cxid !== 100) return;
     looked = true;
     reader.sendTogether(sync("/n"), getData("/n"));
@@ -40,7 +40,7 @@ test("a leader that is slow to apply answers a sync when it has applied all befo
   await ensemble.end();
 });
 
-test("a leader that steps down with much to apply applies it once, and in the next role's time", async () => {
+test("a leader that steps down with many unapplied transactions applies each of them exactly once", async () => {
   const ensemble = await Ensemble.start({ settings: { globalOutstandingLimit: 100_000 } });
   const { leader, followers } = ensemble;
   const [twin] = followers as [Member, ...Member[]];
@@ -49,31 +49,31 @@ test("a leader that steps down with much to apply applies it once, and in the ne
     leader.slowDown();
     if (header.cxid !== 100) return;
     leader.onApplied = () => {};
-    // A voter that has accepted a later epoch makes the leader give way at once.
+    // A voter that has accepted a later epoch makes the leader step down immediately.
     const connection = ensemble.network.host("10.0.7.7").connect({ host: leader.host, port: QUORUM_PORT });
     new Impostor(connection, { id: twin.id, lastZxid: 0, currentEpoch: 0, acceptedEpoch: 9 });
   };
   writer.sendTogether(
     ...Array.from({ length: MANY_WRITES }, () => create("/n-", { mode: CreateMode.PERSISTENT_SEQUENTIAL })),
   );
-  await ensemble.until("the leader gives way", () => leader.said("warn").includes("looking for a leader again"));
+  await ensemble.until("the leader steps down", () => leader.said("warn").includes("looking for a leader again"));
   await ensemble.agree();
   assert.equal(leader.tree.nodes.numChildren(leader.tree.nodes.findPath("/")), MANY_WRITES + 1);
   await ensemble.end();
 });
 
-/** What the tree answers for a path that it does not have. */
+/** The result of `findPath` for a path that does not exist. */
 const NONE = -1;
 
-/** How a member has come to be behind, or beside, the others. */
+/** The states in which a member starts its sync. */
 const setbacks = {
   "is behind": async () => {},
   "has lost its disk": async (_: Ensemble, victim: Member) => victim.wipe(),
 } as const;
 
 for (const [what, setBack] of Object.entries(setbacks)) {
-  for (const how of ["cut off", "killed", "without power"] as const) {
-    test(`a member that ${what} is ${how} at every moment of its sync`, async () => {
+  for (const how of ["partitioned", "killed", "powered off"] as const) {
+    test(`a member that ${what} recovers after it is ${how} at any stage of its sync`, async () => {
       const ensemble = await Ensemble.start({
         latencyMs: 1,
         settings: { snapshotSizeFactor: -1, commitLogCount: 500 },
@@ -87,7 +87,7 @@ for (const [what, setBack] of Object.entries(setbacks)) {
         victim.disk.syncDelayMs = SLOW_SYNC_MS;
         await victim.start();
         await ensemble.run(afterMs);
-        if (how === "cut off") {
+        if (how === "partitioned") {
           ensemble.isolate(victim);
           await ensemble.run(1500);
           ensemble.heal();
@@ -107,7 +107,7 @@ for (const [what, setBack] of Object.entries(setbacks)) {
 }
 
 for (const seed of [1, 2, 3, 4]) {
-  test(`anything may happen to anyone while clients write: seed ${seed}`, async () => {
+  test(`acknowledged writes survive random faults on any member: seed ${seed}`, async () => {
     const random = new SeededRandom(seed);
     const settings = { snapCount: 10, snapshotSizeFactor: seed % 2 === 0 ? -1 : 0.33 };
     const ensemble = await Ensemble.start({ servers: seed % 2 === 0 ? 5 : 3, observers: 1, latencyMs: 1, settings });
@@ -168,7 +168,7 @@ async function mishap(ensemble: Ensemble, victim: Member, random: SeededRandom):
     case 4:
       return ensemble.isolate(victim);
     default: {
-      // One direction only, to one other.
+      // A one-way partition to one other member.
       const other = ensemble.members[random.int(ensemble.members.length)] as Member;
       if (other !== victim) ensemble.network.cut(victim.host, other.host);
     }

@@ -1,11 +1,13 @@
-/** Observers, groups, a leader without clients, and what four-letter words and /zookeeper/config say of an ensemble. */
+/**
+ * Observers, hierarchical quorums, leaderServes, and the ensemble's state in four-letter words and /zookeeper/config.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, dataOf, exists, getData, setData, sync } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import { CLIENT_PORT, type Member } from "./testing/member.ts";
 
-test("an observer serves reads and writes, follows leader changes, and never counts", async () => {
+test("an observer serves reads and writes, survives leader changes, and never counts towards a quorum", async () => {
   const ensemble = await Ensemble.start({ observers: 1 });
   const observer = ensemble.member(4);
   assert.equal(observer.role, "observer");
@@ -23,9 +25,9 @@ test("an observer serves reads and writes, follows leader changes, and never cou
   assert.equal(observer.role, "observer");
   assert.equal(await (await ensemble.client(observer)).outcome(setData("/n", "3")), "OK");
 
-  // One participant and the observer are two of four, but one of three.
+  // Two of four servers remain, but only one of the three voters.
   await (ensemble.followers[0] as Member).kill();
-  await ensemble.until("nobody serves", () => ensemble.up.every(({ role }) => role === null));
+  await ensemble.until("no member serves", () => ensemble.up.every(({ role }) => role === null));
   await ensemble.run(10_000);
   assert.ok(ensemble.up.every(({ role }) => role === null));
   for (const member of ensemble.members) if (!member.isUp) await member.start();
@@ -35,7 +37,7 @@ test("an observer serves reads and writes, follows leader changes, and never cou
   await ensemble.end();
 });
 
-test("an observer that missed much, or all, catches up", async () => {
+test("an observer catches up after missing writes or losing its disk", async () => {
   const ensemble = await Ensemble.start({ observers: 1, settings: { snapshotSizeFactor: -1 } });
   const observer = ensemble.member(4);
   const client = await ensemble.client(ensemble.leader);
@@ -51,7 +53,7 @@ test("an observer that missed much, or all, catches up", async () => {
   await ensemble.end();
 });
 
-test("groups decide: two of three groups are a quorum, and a majority of servers is none", async () => {
+test("with hierarchical quorums, two of three groups are a quorum, but a majority of servers in one group is not", async () => {
   const settings = { "group.1": "1:2:3", "group.2": "4", "group.3": "5" };
   const ensemble = await Ensemble.start({ servers: 5, settings });
   await ensemble.member(4).kill();
@@ -59,7 +61,7 @@ test("groups decide: two of three groups are a quorum, and a majority of servers
   const client = await ensemble.client(ensemble.leader);
   assert.equal(await client.outcome(create("/n")), "OK");
   await ensemble.member(5).kill();
-  await ensemble.until("three of five are no quorum", () => ensemble.up.every(({ role }) => role === null));
+  await ensemble.until("the three servers of group 1 stop serving", () => ensemble.up.every(({ role }) => role === null));
   await ensemble.run(5000);
   assert.ok(ensemble.up.every(({ role }) => role === null));
   await ensemble.member(4).start();
@@ -69,7 +71,7 @@ test("groups decide: two of three groups are a quorum, and a majority of servers
   await ensemble.end();
 });
 
-test("with leaderServes=no the leader takes no clients, and the others do", async () => {
+test("with leaderServes=no the leader refuses clients, and the followers accept them", async () => {
   const ensemble = await Ensemble.start({ settings: { "zookeeper.leaderServes": "no" } });
   const client = await ensemble.connect(ensemble.leader);
   await client.hello();
@@ -81,7 +83,7 @@ test("with leaderServes=no the leader takes no clients, and the others do", asyn
   await ensemble.end();
 });
 
-test("a client that was at the leader before the epoch's first transaction is welcome elsewhere", async () => {
+test("a follower accepts a client that last saw the leader before the epoch's first transaction", async () => {
   const ensemble = await Ensemble.start();
   const first = await ensemble.client(ensemble.leader, { timeOut: 4000 });
   const { session } = first;
@@ -93,7 +95,7 @@ test("a client that was at the leader before the epoch's first transaction is we
   assert.equal(third.greeting?.sessionId, session.sessionId);
   const epochsStart = Math.floor(zxid / 2 ** 32 + 1) * 2 ** 32;
   const fourth = await ensemble.client(ensemble.followers[0] as Member, { ...session, lastZxidSeen: epochsStart });
-  assert.equal(fourth.greeting?.sessionId, session.sessionId, "as after Apache's leader");
+  assert.equal(fourth.greeting?.sessionId, session.sessionId, "a zxid with counter 0, as reported by an Apache leader, is accepted");
   await ensemble.end();
 });
 
@@ -121,13 +123,13 @@ test("/zookeeper/config holds the membership on every server, also after a snaps
   await ensemble.end();
 });
 
-test("four-letter words tell of the ensemble", async () => {
+test("four-letter words report the state of the ensemble", async () => {
   const ensemble = await Ensemble.start({ observers: 1 });
   const { leader } = ensemble;
-  assert.match(await ensemble.word(leader, "srvr"), /Zxid: 0x100000000\n/, "before its first write");
+  assert.match(await ensemble.word(leader, "srvr"), /Zxid: 0x100000000\n/, "the zxid before the first write");
   const client = await ensemble.client(leader);
   await client.call(create("/n"));
-  // The session, and the node.
+  // One proposal creates the session, and one the node.
   const proposals = 2;
   await ensemble.agree();
   const member = ensemble.followers[0] as Member;
@@ -183,7 +185,7 @@ test("four-letter words tell of the ensemble", async () => {
   await ensemble.end();
 });
 
-test("a membership with a version, from a dynamic file, is one that others are compared by", async () => {
+test("the leader refuses a learner whose membership has a later version", async () => {
   const ensemble = await Ensemble.start({ settings: { version: "10000000a" } });
   const client = await ensemble.client(ensemble.leader);
   assert.match(dataOf(await client.call(getData("/zookeeper/config"))), /version=10000000a$/);
@@ -198,7 +200,7 @@ test("a membership with a version, from a dynamic file, is one that others are c
   await ensemble.end();
 });
 
-test("a member waits for its own name, for clients as for other servers, and then takes part", async () => {
+test("a member waits until its host name resolves for the client and election ports, and then joins the ensemble", async () => {
   const ensemble = new Ensemble();
   const { clock, network } = ensemble;
   const known = network.host.bind(network);
@@ -215,7 +217,7 @@ test("a member waits for its own name, for clients as for other servers, and the
   assert.equal(clock.monotonicMs(), 10_000);
   await ensemble.serving();
   const said = ensemble.member(1).said("warn");
-  assert.equal(said[0], "cannot listen for clients yet; tries again");
+  assert.equal(said[0], "cannot listen on the client port yet; retrying");
   assert.ok(said.includes("cannot listen on the election port yet; retrying"));
   await ensemble.end();
 });

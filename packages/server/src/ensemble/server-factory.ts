@@ -1,7 +1,3 @@
-/**
- * Makes what a member serves its clients with: a server for each term, and one for reads alone while there is no quorum.
- * What outlives terms is kept here: the ids that were given to sessions, and the sessions that no other server knows.
- */
 
 import { firstSessionId, makeZxid } from "@vivarium/core/protocol";
 import type { Logger } from "@vivarium/core/runtime";
@@ -34,6 +30,10 @@ export interface ServerFactoryOptions {
   readonly membership: Membership;
 }
 
+/**
+ * Creates the ZooKeeperServer for each term, and for read-only mode while there is no quorum. It owns the state that
+ * outlives a term: the session ID generator and the local sessions.
+ */
 export class ServerFactory {
   readonly sessionIds: SessionIds;
   readonly #options: ServerFactoryOptions;
@@ -55,14 +55,16 @@ export class ServerFactory {
   }
 
   /**
-   * The server for a term of this epoch.
-   * @param global how the term's role tracks the sessions that all members know
-   * @param writeWindowBytes the most that its clients' writes in flight may take
+   * Creates the server for a term.
+   *
+   * @param global the tracker of global sessions for the term's role
+   * @param writeWindowBytes the maximum size of in-flight writes from this server's clients
    */
   forTerm(epoch: number, global: SessionPolicy, writeWindowBytes: number): ZooKeeperServer {
     const { config, database, membership, ports } = this.#options;
     const { localSessionsUpgradingEnabled: canUpgrade } = config;
-    // Each server does this for itself, on whatever tree it has now. @see ZKDatabase.initConfigInZKDatabase
+    // Each server sets /zookeeper/config locally, without a transaction. @see Apache's
+    // ZKDatabase.initConfigInZKDatabase
     database.tree.setConfig(Buffer.from(membership.text), membership.version, ports.clock.wallMs());
     return this.#newServer(epoch, new Sessions({ local: this.#localSessions, global, canUpgrade }), {
       writeWindowBytes,
@@ -70,8 +72,8 @@ export class ServerFactory {
   }
 
   /**
-   * For clients that are content to read what this member knew last. Their sessions are local ones whatever
-   * localSessionsEnabled says, for nobody could be told of others.
+   * Creates the server for read-only mode. Its sessions are local regardless of localSessionsEnabled, because a global
+   * session needs a quorum.
    */
   forReading(): ZooKeeperServer {
     const { database } = this.#options;

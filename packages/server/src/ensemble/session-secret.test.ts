@@ -14,7 +14,10 @@ const SECRET_FILE = "/data/version-2/sessionSecret";
 const LONG_SESSIONS = { minSessionTimeout: 600_000, maxSessionTimeout: 600_000 };
 const GENERATES = { ...LONG_SESSIONS, "session.generateSecret": true };
 
-/** Moves a session to a member, as a client does. @returns it with the password issued there; undefined if refused */
+/**
+ * Resumes a session on a member, as a client does. @returns the session with the password issued there, or undefined if
+ * refused
+ */
 async function resume(ensemble: Ensemble, member: Member, session: HelloOptions): Promise<HelloOptions | undefined> {
   const client = await ensemble.connect(member);
   return (await client.hello(session))?.sessionId ? client.session : undefined;
@@ -60,7 +63,7 @@ for (const more of [{}, { observerMasterPort: 2191 }]) {
   });
 }
 
-test("an existing ensemble stays compatible and warns, then moves over without losing a session", async () => {
+test("an existing ensemble stays compatible and warns, then migrates to a secret without losing a session", async () => {
   const ensemble = await Ensemble.start({ settings: LONG_SESSIONS });
   let session = await roll(ensemble, GENERATES, (await ensemble.client(ensemble.leader)).session);
   await assertPasswords(ensemble, { isPredictable: true });
@@ -71,7 +74,7 @@ test("an existing ensemble stays compatible and warns, then moves over without l
   await assertPasswords(ensemble, { isPredictable: false });
   for (const passwords of ["both", "computed"])
     session = await roll(ensemble, { "session.passwords": passwords }, session);
-  assert.deepEqual(session.passwd, sessionPassword(session.sessionId ?? 0n), "it can go back to Apache");
+  assert.deepEqual(session.passwd, sessionPassword(session.sessionId ?? 0n), "the password is compatible with Apache again");
   await ensemble.end();
 });
 

@@ -1,4 +1,7 @@
-/** Sessions belong to the ensemble: they outlive servers, move between them, and end for all at once. */
+/**
+ * Global sessions belong to the ensemble: they survive server failures, move between servers, and expire on all servers
+ * at once.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CREATOR_ALL_ACL, CreateMode, OpCode } from "@vivarium/core/protocol";
@@ -26,7 +29,7 @@ import type { Member } from "./testing/member.ts";
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 const follower = (ensemble: Ensemble, index = 0): Member => ensemble.followers[index] as Member;
 
-/** Runs time on while these clients show signs of life. */
+/** Advances time while the clients send pings. */
 async function live(ensemble: Ensemble, ms: number, ...clients: RawClient[]): Promise<void> {
   for (let passed = 0; passed < ms; passed += 200) {
     for (const client of clients) client.send(ping);
@@ -34,13 +37,13 @@ async function live(ensemble: Ensemble, ms: number, ...clients: RawClient[]): Pr
   }
 }
 
-test("a session outlives the leader, and its server, with its ephemerals", async () => {
+test("a session and its ephemeral nodes survive leader failover and moves between servers", async () => {
   const ensemble = await Ensemble.start();
   const first = await ensemble.client(follower(ensemble), { timeOut: 4000 });
   assert.equal(await first.outcome(create("/mine", EPHEMERAL)), "OK");
   const { session } = first;
   await ensemble.leader.kill();
-  await ensemble.until("the client is let go", () => first.isClosed);
+  await ensemble.until("the client is disconnected", () => first.isClosed);
   await ensemble.serving();
   const second = await ensemble.client(ensemble.leader, session);
   assert.equal(second.greeting?.sessionId, session.sessionId);
@@ -54,7 +57,7 @@ test("a session outlives the leader, and its server, with its ephemerals", async
   await ensemble.end();
 });
 
-test("a session that moved: what its old connection asks for is not done, and that connection is closed", async () => {
+test("after a session has moved, a write on its old connection is not executed and that connection is closed", async () => {
   const ensemble = await Ensemble.start();
   const [a, b] = ensemble.followers as [Member, Member];
   const old = await ensemble.client(a);
@@ -76,7 +79,7 @@ for (const role of ["leader", "follower"]) {
     ["write", setData("/n", "old")],
     ["multi", multi({ type: OpCode.create, ...createBody("/m") })],
   ] as const) {
-    test(`a ${role} answers nothing behind a ${kind} that it drops because the session has moved`, async () => {
+    test(`a ${role} sends no replies after a ${kind} that it drops because the session has moved`, async () => {
       const ensemble = await Ensemble.start();
       const old = await ensemble.client(role === "leader" ? ensemble.leader : follower(ensemble));
       assert.equal(await old.outcome(create("/n")), "OK");
@@ -91,7 +94,7 @@ for (const role of ["leader", "follower"]) {
   }
 }
 
-test("a follower reports the session of a client that it holds back", async () => {
+test("a follower keeps the session of a throttled client alive", async () => {
   const ensemble = await Ensemble.start({ settings: { globalOutstandingLimit: 1, syncLimit: 50 } });
   const client = await ensemble.client(follower(ensemble), { timeOut: 1000 });
   for (const { disk } of ensemble.members) disk.syncDelayMs = 3000;
@@ -103,7 +106,7 @@ test("a follower reports the session of a client that it holds back", async () =
   await ensemble.end();
 });
 
-test("only silence ends a session, wherever its server is, and then for everyone", async () => {
+test("idle sessions expire and active sessions stay valid, on a server in any role", async () => {
   const ensemble = await Ensemble.start({ observers: 1 });
   for (const member of [ensemble.leader, follower(ensemble), ensemble.member(4)]) {
     const silent = await ensemble.client(member, { timeOut: 2000 });
@@ -115,7 +118,7 @@ test("only silence ends a session, wherever its server is, and then for everyone
     assert.equal(await lively.outcome(exists(`/lively${member.id}`)), "OK");
     assert.ok(silent.isClosed);
     const again = await ensemble.connect(follower(ensemble));
-    assert.equal((await again.hello(silent.session))?.timeOut, 0, "it is told that its session expired");
+    assert.equal((await again.hello(silent.session))?.timeOut, 0, "the client is informed that its session has expired");
     assert.equal(await lively.outcome(closeSession), "OK");
   }
   await ensemble.agree();
@@ -123,7 +126,7 @@ test("only silence ends a session, wherever its server is, and then for everyone
   await ensemble.end();
 });
 
-test("a new leader gives every session its whole timeout again", async () => {
+test("a new leader gives every session a full timeout", async () => {
   const ensemble = await Ensemble.start();
   const client = await ensemble.client(follower(ensemble), { timeOut: 4000 });
   await client.call(create("/mine", EPHEMERAL));
@@ -139,7 +142,7 @@ test("a new leader gives every session its whole timeout again", async () => {
   await ensemble.end();
 });
 
-test("a session that is closed by the leader loses its connection, wherever that is", async () => {
+test("when the leader closes a session, the follower closes its connection", async () => {
   const ensemble = await Ensemble.start();
   const client = await ensemble.client(follower(ensemble));
   await client.call(create("/mine", EPHEMERAL));
@@ -151,7 +154,7 @@ test("a session that is closed by the leader loses its connection, wherever that
   await ensemble.end();
 });
 
-test("a client of a follower closes its session: the answer comes, then the end of the connection", async () => {
+test("a follower replies to closeSession and then closes the connection", async () => {
   const ensemble = await Ensemble.start();
   const client = await ensemble.client(follower(ensemble));
   await client.call(create("/mine", EPHEMERAL));
@@ -163,7 +166,7 @@ test("a client of a follower closes its session: the answer comes, then the end 
   await ensemble.end();
 });
 
-test("a watch on a follower fires for a write elsewhere, before the data that it announces", async () => {
+test("a watch on a follower fires for a write through another server, before the client can read the new data", async () => {
   const ensemble = await Ensemble.start();
   const [a, b] = ensemble.followers as [Member, Member];
   const watcher = await ensemble.client(a);
@@ -190,7 +193,7 @@ function hasData(packet: Parameters<typeof dataOf>[0], text: string): boolean {
   return Buffer.from(packet.body).includes(Buffer.from(`\0\0\0\x01${text}`, "latin1"));
 }
 
-test("requests of one client are answered in order on a follower: writes, reads between them, multi and sync", async () => {
+test("a follower replies in request order to interleaved writes, reads, multi and sync", async () => {
   const ensemble = await Ensemble.start({ latencyMs: 2 });
   const client = await ensemble.client(follower(ensemble));
   client.sendTogether(
@@ -220,7 +223,7 @@ test("requests of one client are answered in order on a follower: writes, reads 
   await ensemble.end();
 });
 
-test("a write that cannot be decoded is refused to its sender, and harms nobody else", async () => {
+test("a malformed write fails with MARSHALLINGERROR and does not affect other clients", async () => {
   const ensemble = await Ensemble.start();
   const good = await ensemble.client(follower(ensemble));
   const bad = await ensemble.client(follower(ensemble));
@@ -238,7 +241,7 @@ test("a write that cannot be decoded is refused to its sender, and harms nobody 
   await ensemble.end();
 });
 
-test("who a client of a follower has proven to be counts at the leader", async () => {
+test("the leader checks ACLs against the identities that a client authenticated with on a follower", async () => {
   const ensemble = await Ensemble.start();
   const owner = await ensemble.client(follower(ensemble));
   await owner.call(auth("digest", "me:secret"));

@@ -1,4 +1,4 @@
-/** Where servers are reached: in two networks, of which one may fail; by a name that nobody knows yet. */
+/** Servers with addresses in two networks (multiAddress.enabled), and servers whose address is not reachable yet. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, getData, setData } from "@vivarium/test-support";
@@ -15,12 +15,12 @@ const settings: Settings = {
   ),
 };
 
-/** Between the servers; their clients have a network of their own. */
+/** Calls `act` for each ordered pair of servers in one network. Clients use a separate network. */
 function inNetwork(hostIn: (id: number) => string, act: (from: string, to: string) => void): void {
   for (const from of IDS) for (const to of IDS) if (from !== to) act(hostIn(from), hostIn(to));
 }
 
-test("each of two networks fails in turn, and the servers find each other in the other one", async () => {
+test("when each of two networks fails in turn, the servers reconnect over the other network", async () => {
   const ensemble = await Ensemble.start({ settings });
   const { network } = ensemble;
   const client = await ensemble.client(ensemble.leader);
@@ -28,10 +28,10 @@ test("each of two networks fails in turn, and the servers find each other in the
   for (let round = 1; round <= 6; round++) {
     const failing = networks[round % 2] ?? hostOf;
     inNetwork(failing, (from, to) => network.cut(from, to));
-    // Longer than the silence that a leader and its followers bear.
+    // Longer than syncLimit, so that connections in the failed network time out.
     await ensemble.run(2000);
     await ensemble.serving();
-    // Who leads now is elected anew without the old leader, over connections that were made in both networks.
+    // Force another election, which uses connections that were opened in both networks.
     const { leader } = ensemble;
     await ensemble.restart(leader);
     await ensemble.serving();
@@ -43,7 +43,7 @@ test("each of two networks fails in turn, and the servers find each other in the
   await ensemble.end();
 });
 
-test("a server whose first network is not there yet takes part, and listens there when it is", async () => {
+test("a server that cannot bind its first address joins the ensemble, and binds that address once it is available", async () => {
   const ensemble = new Ensemble({ settings });
   const { network, clock } = ensemble;
   const taken = await Promise.all(
@@ -69,7 +69,7 @@ test("a server whose first network is not there yet takes part, and listens ther
   await ensemble.end();
 });
 
-test("a member whose name gets no answer holds up neither elections nor a leader, and is found when it has one", async () => {
+test("a member with an unreachable address delays neither the election nor the leader, and joins once it is reachable", async () => {
   const name = secondHostOf(3);
   const ensemble = new Ensemble({ settings: { "server.3": `${name}:${QUORUM_PORT}:${ELECTION_PORT}` } });
   const { network, clock } = ensemble;

@@ -4,7 +4,7 @@ import { create, exists } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 for (const role of ["leader", "follower"]) {
-  test(`a ${role} whose disk hangs leaves before its memory is full, and comes back with all that was answered`, async () => {
+  test(`a ${role} whose disk hangs ends its term before memory runs out, and rejoins with all acknowledged writes`, async () => {
     const ensemble = await Ensemble.start({ servers: 3, settings: { maxUnflushedBytes: 10_000 } });
     const slow = role === "leader" ? ensemble.leader : ensemble.followers[0];
     assert.ok(slow);

@@ -1,8 +1,9 @@
 import type { PeerContext } from "./peer-context.ts";
 
 /**
- * A quorum commits without a member whose disk is slow or hangs, be it the leader, and what that has still to write would fill
- * its memory. It gives its role up instead; the next one begins when its log is drained.
+ * Ends the term if too many entries wait for the disk. A quorum can commit without a member whose disk is slow or
+ * hangs, even if it is the leader, so that member's unflushed entries would eventually fill its memory. The next term
+ * begins once the log is drained.
  */
 export function leaveIfDiskIsBehind(peer: PeerContext): void {
   if (peer.unflushedBytes() <= peer.config.maxUnflushedBytes) return;

@@ -1,4 +1,4 @@
-/** The door to being a member of an ensemble, behind which lies all that a standalone server does without. */
+/** The entry point of the ensemble code. It is imported lazily, so that a standalone server does not load it. */
 import type { ServerConfig } from "../config/index.ts";
 import type { StandaloneServerOptions } from "../service/index.ts";
 import { allRules, type Rules } from "../zab/index.ts";
@@ -7,7 +7,7 @@ import { ensembleSettings } from "./ensemble-settings.ts";
 import { canPeersRepair } from "./member-repair.ts";
 import { QuorumPeer } from "./quorum-peer.ts";
 
-/** @throws ConfigError */
+/** Creates a QuorumPeer without starting it. @throws ConfigError */
 export function newPeer(options: StandaloneServerOptions, rules: Partial<Rules> = {}): QuorumPeer {
   const { config } = options;
   const settings = ensembleSettings(config, { ...allRules, ...rules });

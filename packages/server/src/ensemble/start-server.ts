@@ -1,4 +1,4 @@
-/** The door by which a server comes to life from its configuration: alone, or as a member of an ensemble. */
+/** Starts a server from its configuration, either standalone or as a member of an ensemble. */
 
 import { type Logger, setNodeInternalsEnabled } from "@vivarium/core/runtime";
 import { buildAuth } from "../auth/index.ts";
@@ -19,15 +19,18 @@ export interface StartServerOptions {
   readonly config: ServerConfig;
   readonly logger: Logger;
   readonly ports?: Partial<ServerPorts>;
-  /** Is waited for before the server reads its files: for what is to tell how it is from the very beginning. */
+  /**
+   * Called and awaited after the server is created but before it reads its files, so that monitoring can cover the
+   * startup.
+   */
   readonly made?: (server: RunningServer, traffic: Traffic | undefined) => Promise<void>;
 }
 
 let membership: typeof Membership | null = null;
 
 /**
- * Loads what only members of an ensemble need, a fifth of all code, which a standalone server starts without. Where time
- * is virtual this has to be done first, because loading takes real time.
+ * Loads the ensemble code, about a fifth of the server, which a standalone server does not need. Tests with virtual
+ * time must call this first, because loading takes real time.
  */
 export async function loadMembership(): Promise<typeof Membership> {
   membership ??= await import("./start-peer.ts");
@@ -40,8 +43,10 @@ export function startServer(options: StartServerOptions): Promise<RunningServer>
 }
 
 /**
- * For tests alone, which show what each rule of agreement prevents: a server without some of them loses data.
- * @param rules those that are false are switched off
+ * Starts a server with some ZAB safety rules disabled. Only for tests that show which failure each rule prevents: such
+ * a server can lose data.
+ *
+ * @param rules the rules set to false are disabled
  */
 export async function startServerWithRules(
   { config, logger, ports, made }: StartServerOptions,
@@ -68,14 +73,21 @@ export async function startServerWithRules(
   return server;
 }
 
-/** Reads the key stores and loads the plug-ins that a start would, and opens neither port nor data. @throws ConfigError */
+/**
+ * Validates a configuration by reading its key stores and loading its plug-ins, without opening any port or data
+ * directory.
+ *
+ * @throws ConfigError
+ */
 export async function checkServer({ config, logger }: Pick<StartServerOptions, "config" | "logger">): Promise<void> {
   const ports = await secured(config, logger, portsOf(), undefined);
   ports.handshakes.close?.();
   await buildAuth({ config, ports, logger });
 }
 
-/** The ports with TLS where the configuration asks for it, whose code nobody else loads. */
+/**
+ * Adds TLS handshakes to the environment if the configuration enables TLS. The TLS code is only loaded in that case.
+ */
 async function secured(
   config: ServerConfig,
   logger: Logger,

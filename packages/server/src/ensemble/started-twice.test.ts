@@ -1,10 +1,10 @@
-// A member that somebody starts a second time by mistake, on the data of the one that runs.
+// An operator accidentally starts a second server on the data directory of a running member.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Ensemble } from "./testing/ensemble.ts";
 import { ELECTION_PORT, hostOf, Member, QUORUM_PORT } from "./testing/member.ts";
 
-test("the second one is refused, and has written nothing into the audit log of the first", async () => {
+test("a second server on the same data directory fails to start, and writes nothing to the first server's audit log", async () => {
   const settings = { "audit.enable": true, "audit.file": "/audit.log" };
   const { clock, network, members } = await Ensemble.start({ settings });
   const [first] = members;

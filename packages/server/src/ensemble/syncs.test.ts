@@ -1,4 +1,7 @@
-/** The two things called sync: bringing a learner into step, of which there is a limit, and a client's wish for a fresh read. */
+/**
+ * The two meanings of "sync": synchronizing a learner with the leader, which has a concurrency limit, and the client's
+ * sync request.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, dataOf, getData, type Reply, setData, sync } from "@vivarium/test-support";
@@ -13,7 +16,7 @@ const BEYOND_MEMORY = 600;
 async function writeMuch(ensemble: Ensemble, writes: number): Promise<void> {
   const client = await ensemble.client(ensemble.leader);
   client.sendTogether(...Array.from({ length: writes }, (_, i) => create(`/n${i}`)));
-  await ensemble.until("all is written", () => client.packets.length === writes);
+  await ensemble.until("all writes are acknowledged", () => client.packets.length === writes);
 }
 
 const limits = [
@@ -22,7 +25,7 @@ const limits = [
 ];
 
 for (const { name, settings, isWiped } of limits) {
-  test(`observers that come all at once are sent ${name} two at a time, and all get them`, async () => {
+  test(`observers that connect at the same time receive ${name} two at a time, and all of them sync`, async () => {
     const ensemble = await Ensemble.start({ observers: OBSERVERS, settings, latencyMs: 3 });
     const observers = ensemble.members.slice(3);
     for (const observer of observers) await observer.kill();
@@ -37,13 +40,13 @@ for (const { name, settings, isWiped } of limits) {
     const sentAway = leader.logs.records.filter(({ fields }) =>
       `${fields["reason"]}`.startsWith(`no more than 2 ${name} at a time`),
     );
-    assert.ok(sentAway.length > 0, "somebody was sent away");
-    assert.ok(ensemble.leader === leader, "and nobody else was disturbed");
+    assert.ok(sentAway.length > 0, "at least one observer was throttled");
+    assert.ok(ensemble.leader === leader, "the leader did not change");
     await ensemble.end();
   });
 }
 
-test("followers are brought into step however many there are", async () => {
+test("the limits on concurrent syncs do not apply to followers", async () => {
   const settings = { "leader.maxConcurrentSnapSyncs": 1, "leader.maxConcurrentDiffSyncs": 1, snapshotSizeFactor: -1 };
   const ensemble = await Ensemble.start({ servers: 5, settings, latencyMs: 3 });
   await writeMuch(ensemble, BEYOND_MEMORY);
@@ -53,13 +56,13 @@ test("followers are brought into step however many there are", async () => {
   for (const member of [one, two]) member.wipe();
   for (const member of [one, two]) await member.start();
   await ensemble.agree();
-  assert.ok(!leader.said("warn").includes("closed the connection of a learner"), "nobody was sent away");
+  assert.ok(!leader.said("warn").includes("closed the connection of a learner"), "no follower was disconnected");
   await ensemble.end();
 });
 
 /**
- * The leader of five and one follower are cut off from the three others, who elect another leader; but these two go on
- * for long, because their syncLimit says so. What do they answer to a sync and the read after it?
+ * Partitions the leader and one follower of five from the other three, which elect a new leader. A long syncLimit keeps
+ * the two serving. Returns their replies to a sync and a following read.
  */
 async function readAtDeposed(where: "leader" | "follower", rules: Partial<Rules>): Promise<(Reply | undefined)[]> {
   const ensemble = new Ensemble({ servers: 5, rules });
@@ -77,13 +80,13 @@ async function readAtDeposed(where: "leader" | "follower", rules: Partial<Rules>
       ensemble.network.cut(there.host, here.host);
     }
   }
-  await ensemble.until("another leads", () => others.some(({ role }) => role === "leader"));
+  await ensemble.until("another member leads", () => others.some(({ role }) => role === "leader"));
   await ensemble.serving(others);
   const writer = await ensemble.client(others[0] as Member);
   assert.equal(await writer.outcome(setData("/n", "new")), "OK");
-  assert.equal(old.role, "leader", "it does not know yet");
+  assert.equal(old.role, "leader", "the deposed leader has not stepped down yet");
   reader.sendTogether(sync("/n"), getData("/n"));
-  await ensemble.until("the deposed leader knows", () => old.role === null);
+  await ensemble.until("the deposed leader steps down", () => old.role === null);
   await ensemble.settle();
   ensemble.heal();
   await ensemble.agree();
@@ -92,17 +95,17 @@ async function readAtDeposed(where: "leader" | "follower", rules: Partial<Rules>
 }
 
 for (const where of ["leader", "follower"] as const) {
-  test(`a deposed leader answers no sync: a client at the ${where} reads nothing old after one`, async () => {
+  test(`a deposed leader does not complete a sync, so a client of the ${where} gets no stale read after it`, async () => {
     assert.deepEqual(await readAtDeposed(where, {}), []);
   });
 
-  test(`without syncAsksQuorum a client at the ${where} reads what is old after a sync`, async () => {
+  test(`without syncAsksQuorum, a client of the ${where} gets a stale read after a sync`, async () => {
     const [, read] = await readAtDeposed(where, { syncAsksQuorum: false });
     assert.equal(dataOf(read as Reply), "old");
   });
 }
 
-test("a read after a sync is fresh on every server, also where news come late", async () => {
+test("a read after a sync sees the latest write on every server, even over a slow link", async () => {
   let far = "";
   const latencyMs = (_: string, to: string) => (to === far ? 40 : 1);
   const ensemble = await Ensemble.start({ observers: 1, latencyMs });
@@ -114,9 +117,9 @@ test("a read after a sync is fresh on every server, also where news come late", 
     far = member.host;
     for (let i = 0; i < 5; i++) {
       writer.send(setData("/n", `${member.id}-${i}`));
-      await ensemble.until("it is acknowledged", () => writer.take().length === 1);
+      await ensemble.until("the write is acknowledged", () => writer.take().length === 1);
       reader.sendTogether(sync("/n"), getData("/n"));
-      await ensemble.until("the sync and the read are answered", () => reader.packets.length === 2);
+      await ensemble.until("the sync and the read have completed", () => reader.packets.length === 2);
       assert.equal(dataOf(reader.take()[1] as Reply), `${member.id}-${i}`);
     }
     far = "";

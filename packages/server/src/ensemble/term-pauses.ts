@@ -1,9 +1,8 @@
-/** How long a member waits after a term before it looks for a leader again. */
 import { Role } from "@vivarium/core/protocol";
 import type { Clock, Random } from "@vivarium/core/runtime";
 import type { Membership } from "../zab/index.ts";
 
-/** Between a term that came to nothing and the next election, from the second such term on. */
+/** The bounds of the backoff, which starts with the second consecutive term that ends. */
 const MIN_PAUSE_MS = 10;
 const MAX_PAUSE_MS = 1000;
 
@@ -11,25 +10,29 @@ export interface TermPausesOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly membership: Membership;
-  /** The voters elect undisturbed by observers, of which there may be hundreds: each waits up to so long. */
+  /**
+   * The upper bound of an observer's additional random delay. It keeps hundreds of observers from slowing down the
+   * voters' election.
+   */
   readonly observerElectionDelayMs: number;
 }
 
+/** Exponential backoff between the end of a term and the next election. */
 export class TermPauses {
   readonly #options: TermPausesOptions;
-  /** Terms in a row that came to nothing. */
+  /** The number of terms that have ended since this member last served. */
   #failures = 0;
 
   constructor(options: TermPausesOptions) {
     this.#options = options;
   }
 
-  /** A term has come to something. */
+  /** Resets the backoff when a term starts serving. */
   served(): void {
     this.#failures = 0;
   }
 
-  /** Whoever is turned away again and again must not keep everyone busy with elections. */
+  /** Waits before the next election, so that a repeatedly refused member does not flood the others with elections. */
   async next(): Promise<void> {
     const pauseMs = this.#failures === 0 ? 0 : Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** this.#failures);
     this.#failures++;

@@ -1,16 +1,19 @@
-/**
- * What the disk and the connections still do for a term of leading or learning. A term that is over hears no more of it,
- * but the next one begins only when all of it is done: two terms never work on the same files.
- */
 import { isFault } from "@vivarium/core/base";
 
-/** Neither throws: if one does, or the work itself by a fault of our own, the server ends. */
+/**
+ * The callbacks of an operation. The server shuts down if either throws, or if the operation fails with a programming
+ * error.
+ */
 export interface WorkOutcome<T> {
-  /** Not called once the term is over. */
+  /** Not called after the term has ended. */
   done(result: T): void;
   failed(error: Error): void;
 }
 
+/**
+ * Tracks the pending disk and network operations of a term. Results that arrive after the term has ended are ignored.
+ * The next term starts only when all operations have finished, so two terms never work on the same files.
+ */
 export class TermWork {
   readonly #running = new Set<Promise<void>>();
   readonly #onFault: (error: Error) => void;
@@ -36,7 +39,7 @@ export class TermWork {
     this.#running.add(running);
   }
 
-  /** The term is over. Resolves when nothing is under way any more. */
+  /** Ends the term. Resolves when all pending operations have finished. */
   async end(): Promise<void> {
     this.#isOver = true;
     while (this.#running.size > 0) await Promise.all(this.#running);

@@ -1,4 +1,7 @@
-/** A burst of large transactions from another server is cut into turns, so that clients are answered in between. */
+/**
+ * A burst of large transactions from another server is split across event-loop turns, so that clients are served in
+ * between.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { brief, create, dataOf, getData, ping } from "@vivarium/test-support";
@@ -17,7 +20,7 @@ const cases = [
 ];
 
 for (const { who, does, progress } of cases) {
-  test(`a ${who} answers pings while it ${does} a burst of large writes, and keeps their order`, async () => {
+  test(`a ${who} responds to pings while it ${does} a burst of large writes, and keeps their order`, async () => {
     const ensemble = await Ensemble.start({ settings: SETTINGS });
     const [forwarding, other] = ensemble.followers as [Member, Member];
     const slow = who === "leader" ? ensemble.leader : other;
@@ -34,7 +37,7 @@ for (const { who, does, progress } of cases) {
     bystander.send(ping);
     await ensemble.run(100);
     const inBetween = [...seen].filter((done) => done > 0 && done < WRITES);
-    assert.ok(inBetween.length >= 2, `pings were answered after ${[...seen]} writes`);
+    assert.ok(inBetween.length >= 2, `ping responses came after ${[...seen]} writes`);
     assert.deepEqual(
       brief(writer.take()),
       Array.from({ length: WRITES }, (_, i) => `#${i + 1} OK`),

@@ -1,14 +1,14 @@
 import type { Clock, TurnClock } from "@vivarium/core/runtime";
 import { LIGHT_WRITE_BYTES } from "../service/index.ts";
 
-/** How long one turn of the event loop works on the packets of other servers before clients are read again. */
+/** The time that one event-loop turn may spend on packets from other servers before clients are read again. */
 const SLICE_MS = 50;
 /** The number of small transactions between two reads of the clock. */
 const SMALL_PER_CHECK = 16;
 
 /**
- * Tells when a turn of the event loop has spent enough time on other servers' transactions. One read from a peer can
- * bring many large ones. If they were all handled at once, pings would go unanswered until clients gave up.
+ * Detects when an event-loop turn has used up its time slice for transactions from other servers. One read from a peer
+ * can deliver many large transactions. Handling them all at once would delay ping responses until clients time out.
  */
 export class TurnSlice {
   readonly #clock: Clock;

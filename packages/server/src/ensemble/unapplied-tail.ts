@@ -1,7 +1,7 @@
 /**
- * What this member has appended to its log in this term and not applied to its tree. When the term ends it is applied,
- * committed or not, so that the next vote speaks for all that is on disk. The log has it too, but takes as long to read
- * as it is long, and nobody can write meanwhile.
+ * The entries that this member has logged in the current term but not yet applied. When the term ends they are applied,
+ * committed or not, so that the next vote reflects everything on disk. They are kept in memory because rereading a long
+ * log would prolong the failover.
  */
 import { Fifo, internalSizes, invariant } from "@vivarium/core/base";
 import { Reader } from "@vivarium/core/jute";
@@ -13,10 +13,10 @@ import type { CommittedLog, LogEntry } from "../zab/index.ts";
 export class UnappliedTail {
   readonly #entries = new Fifo<LogEntry>();
 
-  /** @param applied the zxid at which the tree stands */
+  /** @param applied the last zxid applied to the tree */
   push(entry: LogEntry, applied: Zxid): void {
     this.#forget(applied);
-    invariant(entry.zxid > (this.#entries.last()?.zxid ?? -1), "the log grows in the order of zxids");
+    invariant(entry.zxid > (this.#entries.last()?.zxid ?? -1), "entries are appended in zxid order");
     this.#entries.push(entry);
   }
 
@@ -24,7 +24,7 @@ export class UnappliedTail {
     while ((this.#entries.peek()?.zxid ?? Number.POSITIVE_INFINITY) <= applied) this.#entries.shift();
   }
 
-  /** What a role that ends has logged and nobody has committed yet: the next one begins with it, in the tree and in `log`. */
+  /** Applies the remaining entries to the tree and adds them to `log`, so that the next term starts from them. */
   async applyTo(tree: DataTree, log: CommittedLog, clock: Clock): Promise<void> {
     let applied = 0;
     for (let next = this.#take(tree); next !== undefined; next = this.#take(tree)) {
@@ -35,13 +35,13 @@ export class UnappliedTail {
     }
   }
 
-  /** Takes out, oldest first, what the tree does not have; undefined when it has all. */
+  /** Removes and returns the oldest entry that the tree has not applied, or undefined if there is none. */
   #take({ lastProcessedZxid }: DataTree): LogEntry | undefined {
     this.#forget(lastProcessedZxid);
     return this.#entries.shift();
   }
 
-  /** The tree was made anew from the log. */
+  /** Discards all entries, for example after the tree was reloaded from disk. */
   clear(): void {
     this.#entries.clear();
   }

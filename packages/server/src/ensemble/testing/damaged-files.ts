@@ -1,4 +1,4 @@
-/** For tests of repair: ensembles with some data, and ways to damage a member's files. */
+/** Helpers for repair tests: ensembles with some data, and ways to damage a member's files. */
 import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { create, exists } from "@vivarium/test-support";
@@ -35,7 +35,7 @@ export function dataFiles(member: Member): Map<string, Uint8Array> {
   return new Map([...member.disk.contents()].filter(([path]) => /^\/\w+\/version-2\//.test(path)));
 }
 
-/** The content of the files in the member's first quarantine, by the path that each had before. */
+/** The content of the files in the member's first quarantine, by original path. */
 export function quarantinedFiles(member: Member): Map<string, Uint8Array> {
   const first = /\/quarantine\/1-[^/]+/;
   const files = [...member.disk.contents()].filter(([path]) => first.test(path));
@@ -52,11 +52,11 @@ export function assertQuarantined(member: Member, files: ReadonlyMap<string, Uin
 
 function pathsOf(member: Member, name: RegExp): string[] {
   const paths = [...dataFiles(member).keys()].filter((path) => name.test(basename(path)));
-  assert.notEqual(paths.length, 0, `server ${member.id} has no file like ${name}`);
+  assert.notEqual(paths.length, 0, `server ${member.id} has no file that matches ${name}`);
   return paths;
 }
 
-/** Flips a bit in the middle of every file with such a name. */
+/** Flips a bit in the middle of every file whose name matches. */
 export function corrupt(member: Member, name: RegExp): void {
   for (const path of pathsOf(member, name)) {
     const content = dataFiles(member).get(path) as Uint8Array;

@@ -1,7 +1,3 @@
-/**
- * A whole ensemble on virtual time: real QuorumPeers, each on a host, a disk and a clock of its own, in one process.
- * Nothing here waits for real time, and one test's run is like the next.
- */
 import assert from "node:assert/strict";
 import { MemoryNetwork, VirtualClock } from "@vivarium/core/runtime";
 import { type HelloOptions, RawClient } from "@vivarium/test-support";
@@ -10,33 +6,40 @@ import type { Rules } from "../../zab/index.ts";
 import { CLIENT_PORT, ELECTION_PORT, hostOf, Member, QUORUM_PORT, type Settings } from "./member.ts";
 
 const CLIENT_HOST = "10.0.9.9";
-/** How far the clock moves between looks. */
+/** The polling interval of `until`, in virtual time. */
 const STEP_MS = 10;
-/** What a request may take when nothing is wrong. */
+/** Enough virtual time for a request to complete in a healthy ensemble. */
 const SETTLE_MS = 20;
 const PATIENCE_MS = 30_000;
 
 export interface EnsembleOptions {
-  /** Participants, ids from 1 on. Default 3. */
+  /** The number of voting members, with IDs from 1. Default 3. */
   readonly servers?: number;
-  /** Observers, ids after the participants'. Default 0. */
+  /** The number of observers, with IDs after the voters'. Default 0. */
   readonly observers?: number;
-  /** More servers, ids after all others', which nobody starts. Each lists itself beside those who do not know it. Default 0. */
+  /**
+   * The number of additional servers, with the highest IDs, which are not started. Each lists itself and the initial
+   * members, which do not list it. Default 0.
+   */
   readonly joiners?: number;
   readonly settings?: Settings;
-  /** The text of their JAAS file. */
+  /** The content of every member's JAAS file. */
   readonly jaas?: string;
-  /** Between any two hosts, or as a function of them. Default 0. */
+  /** The network latency, either constant or per pair of hosts. Default 0. */
   readonly latencyMs?: number | ((from: string, to: string) => number);
-  /** Rules of agreement that are switched off. */
+  /** The ZAB safety rules to disable, set to false. */
   readonly rules?: Partial<Rules>;
 }
 
+/**
+ * A deterministic in-process test ensemble on virtual time. It runs real QuorumPeers, each with its own host, disk and
+ * clock.
+ */
 export class Ensemble {
   readonly clock = new VirtualClock();
   readonly network: MemoryNetwork;
   readonly members: readonly Member[];
-  /** All but joiners. */
+  /** All members except the joiners. */
   readonly #first: readonly Member[];
 
   constructor(options: EnsembleOptions = {}) {
@@ -57,7 +60,7 @@ export class Ensemble {
     this.#first = this.members.slice(0, known);
   }
 
-  /** All members up and in service. */
+  /** Starts all members except the joiners, and waits until they serve. */
   static async start(options?: EnsembleOptions): Promise<Ensemble> {
     const ensemble = new Ensemble(options);
     for (const member of ensemble.#first) await member.start();
@@ -75,15 +78,15 @@ export class Ensemble {
     return this.members.filter(({ isUp }) => isUp);
   }
 
-  /** The one member that leads. */
+  /** The current leader. Asserts that there is exactly one. */
   get leader(): Member {
     const [leader, ...others] = this.members.filter(({ role }) => role === "leader");
-    assert.ok(leader !== undefined, "nobody leads");
+    assert.ok(leader !== undefined, "no member leads");
     assert.equal(others.length, 0, "several members lead");
     return leader;
   }
 
-  /** Those in service that do not lead, by id. */
+  /** The serving followers, ordered by ID. */
   get followers(): Member[] {
     return this.members.filter(({ role }) => role === "follower");
   }
@@ -96,12 +99,12 @@ export class Ensemble {
 
   async until(what: string, isSo: () => boolean, patienceMs = PATIENCE_MS): Promise<void> {
     for (let waitedMs = 0; !isSo(); waitedMs += STEP_MS) {
-      if (waitedMs >= patienceMs) assert.fail(`${what}: not within ${patienceMs} ms\n${this.#story()}`);
+      if (waitedMs >= patienceMs) assert.fail(`timed out after ${patienceMs} ms waiting for: ${what}\n${this.#story()}`);
       await this.clock.run(STEP_MS);
     }
   }
 
-  /** Until these members, by default all that are up, serve clients, one of them as leader. */
+  /** Waits until these members (by default all running members) serve clients and one of them leads. */
   async serving(members: readonly Member[] = this.up): Promise<void> {
     const leads = ({ role }: Member): boolean => role === "leader";
     const isServing = (): boolean => members.every(({ role }) => role !== null) && members.some(leads);
@@ -127,7 +130,7 @@ export class Ensemble {
     await member.start();
   }
 
-  /** Nothing passes between this member and the other servers; `clients` too are cut off if asked for. */
+  /** Partitions this member from the other servers, and also from the clients if `clients` is set. */
   isolate(member: Member, { clients = false } = {}): void {
     for (const other of this.members) {
       if (other === member) continue;
@@ -146,7 +149,7 @@ export class Ensemble {
 
   // Clients
 
-  /** A connection that has said nothing yet. */
+  /** Opens a connection without sending a ConnectRequest. */
   async connect(member: Member, port = CLIENT_PORT): Promise<RawClient> {
     const connection = this.network.host(CLIENT_HOST).connect({ host: member.host, port });
     const client = new RawClient(connection, this.settle);
@@ -154,7 +157,7 @@ export class Ensemble {
     return client;
   }
 
-  /** A connection with a session, new or resumed. */
+  /** Opens a connection with a new or resumed session. */
   async client(member: Member, hello: HelloOptions = {}): Promise<RawClient> {
     const client = await this.connect(member);
     await client.hello(hello);
@@ -162,7 +165,7 @@ export class Ensemble {
     return client;
   }
 
-  /** The whole answer to a four-letter word. */
+  /** Sends a four-letter word and returns the complete response. */
   async word(member: Member, word: string): Promise<string> {
     const client = await this.connect(member);
     client.sendBytes(word);
@@ -170,22 +173,22 @@ export class Ensemble {
     return client.text;
   }
 
-  // What must be true at the end
+  // Final assertions
 
   /**
-   * Until all members that are up stand at the same transaction; then everything they hold is equal, and nobody but the
-   * `excused` has logged an error.
+   * Waits until all running members have applied the same zxid. Then asserts that their trees are equal, and that no
+   * member except `excused` has logged an error.
    */
   async agree({ excused }: { excused?: Member } = {}): Promise<void> {
     await this.serving();
     await this.until(
-      "all stand at one zxid",
+      "all members have applied the same zxid",
       () => new Set(this.up.map(({ tree }) => tree.lastProcessedZxid)).size === 1,
     );
     const [first, ...others] = this.up;
     const expected = contentOf((first as Member).tree);
     for (const { id, tree } of others)
-      assert.deepEqual(contentOf(tree), expected, `server ${id} differs from the first`);
+      assert.deepEqual(contentOf(tree), expected, `server ${id} differs from the first running member`);
     for (const member of this.members)
       if (member !== excused) assert.deepEqual(member.said("error"), [], `errors of server ${member.id}`);
   }

@@ -1,4 +1,3 @@
-/** Somebody who speaks to a leader as a learner does, and can be made to say anything. */
 import { encode, Writer } from "@vivarium/core/jute";
 import {
   encodeInt,
@@ -18,7 +17,7 @@ export interface ImpostorOptions {
   readonly acceptedEpoch?: number;
 }
 
-/** A learner that does everything right until it is in service. */
+/** A fake learner that completes the sync protocol correctly, after which a test can send any packet to the leader. */
 export class Impostor {
   readonly connection: Connection;
   readonly #reader = new PacketReader(1 << 20);

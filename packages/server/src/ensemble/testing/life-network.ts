@@ -1,4 +1,7 @@
-/** The network of one life of a server: when the process is killed, its ports and connections go, and it hears nothing of that. */
+/**
+ * The network of one server process. `end` simulates a kill: it closes all listeners and connections without calling
+ * the server's callbacks.
+ */
 import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/core/runtime";
 
 export class LifeNetwork implements Network {

@@ -1,4 +1,3 @@
-/** One server of a test ensemble: its machine with disk, address and log, and the process that comes and goes on it. */
 import assert from "node:assert/strict";
 import type { Txn } from "@vivarium/core/protocol";
 import {
@@ -22,7 +21,7 @@ import { LifeNetwork } from "./life-network.ts";
 // Loading takes real time, which a virtual clock does not wait for.
 await loadMembership();
 
-/** Settings of zoo.cfg by their names. */
+/** zoo.cfg settings by name. */
 export type Settings = Readonly<Record<string, string | number | boolean>>;
 
 export const ZOO_CFG = "/conf/zoo.cfg";
@@ -34,10 +33,10 @@ export interface MemberOptions {
   readonly id: number;
   readonly clock: VirtualClock;
   readonly network: MemoryNetwork;
-  /** Of all members, but for what tells them apart. */
+  /** The settings shared by all members. */
   readonly settings: Settings;
   readonly rules?: Partial<Rules>;
-  /** The text of its JAAS file. */
+  /** The content of the JAAS file. */
   readonly jaas?: string | undefined;
 }
 
@@ -51,18 +50,22 @@ export function hostOf(id: number): string {
   return `10.0.0.${id}`;
 }
 
-/** Every server is in a second network too, which only those heed whose `server.N` lines name it. */
+/** Returns a server's address in the second network, which is only used if the `server.N` lines list it. */
 export function secondHostOf(id: number): string {
   return `10.1.0.${id}`;
 }
 
+/**
+ * One server of a test ensemble. Its disk, address and collected logs persist while its process is started, stopped and
+ * killed.
+ */
 export class Member {
   readonly id: number;
   readonly logs: CollectedLogs = collectLogs();
-  /** More settings, for this member alone and from its next start on. */
+  /** Additional settings for this member only. They take effect at its next start. */
   settings: Settings = {};
   disk: MemoryDisk;
-  /** Told of every transaction that this member's tree has applied. */
+  /** Called for every transaction that this member applies to its tree. */
   onApplied: (txn: Txn) => void = () => {};
   readonly #options: MemberOptions;
   #life: Life | null = null;
@@ -91,17 +94,17 @@ export class Member {
     return this.#life.peer;
   }
 
-  /** "leader", "follower" or "observer"; null while it serves nobody, or is down. */
+  /** "leader", "follower" or "observer"; null while the member is down or not serving. */
   get role(): string | null {
     return this.#life?.peer.role ?? null;
   }
 
-  /** From now on it is so slow that one turn of its event loop cannot apply many transactions. */
+  /** Makes each clock read take time, so that the server can apply only a few transactions per event-loop turn. */
   slowDown(): void {
     if (this.#life !== null) this.#life.clock.lookMs = 3;
   }
 
-  /** The server throws when it has looked at its clock so many times. */
+  /** Makes the server throw after it has read its clock this many times. */
   plantFault(looks: number): void {
     if (this.#life !== null) this.#life.clock.looksToFault = looks;
   }
@@ -110,13 +113,13 @@ export class Member {
     return this.peer.database.tree;
   }
 
-  /** What it says of how it came up to date: the kinds of sync since the last look. */
+  /** Returns the messages that this member has logged at this level. */
   said(level: "error" | "warn" | "info" | "debug"): string[] {
     return this.logs.records.filter((record) => record.level === level).map(({ message }) => message);
   }
 
   async start(): Promise<void> {
-    assert.ok(this.#life === null, `server ${this.id} is running already`);
+    assert.ok(this.#life === null, `server ${this.id} is already running`);
     const { clock, network, settings, rules = {} } = this.#options;
     const given: Settings = {
       tickTime: 200,
@@ -142,7 +145,10 @@ export class Member {
     this.#life = { ...life, peer };
   }
 
-  /** A server whose members may change has a zoo.cfg on its disk, which is written once, and by the server after that. */
+  /**
+   * Builds the configuration. With reconfigEnabled, zoo.cfg is written to the member's disk once, and the server
+   * maintains it from then on.
+   */
   async #configFrom(given: Settings): Promise<ServerConfig> {
     const overrides = Object.entries(given).map(([name, value]) => ({ name, value: String(value) }));
     const myid = `${given["myid"] ?? this.id}`;
@@ -164,7 +170,7 @@ export class Member {
     return (await loadConfig({ file: ZOO_CFG, disk })).config;
   }
 
-  /** What it has on disk; null when there is no such file. */
+  /** Reads a file from the member's disk. Resolves to null if the file does not exist. */
   read(path: string): Promise<string | null> {
     return this.#options.clock.runUntil(readSmallFile(this.disk, path));
   }
@@ -173,7 +179,7 @@ export class Member {
     return this.#options.clock.runUntil(writeFileAtomically(this.disk, path, text));
   }
 
-  /** Names of the files beside its zoo.cfg, and that itself. */
+  /** Lists the files in the configuration directory. */
   configFiles(): Promise<string[]> {
     return this.#options.clock.runUntil(this.disk.readDirectory("/conf").then((names) => names.sort()));
   }
@@ -183,7 +189,7 @@ export class Member {
     this.#life = null;
   }
 
-  /** SIGKILL: nothing is flushed, closed or said. */
+  /** Simulates SIGKILL: nothing is flushed, closed cleanly or logged. */
   async kill(): Promise<void> {
     const life = this.#life;
     if (life === null) return;
@@ -193,15 +199,15 @@ export class Member {
     await life.network.end();
   }
 
-  /** As `kill`, and what was not synced may be lost. */
+  /** Like `kill`, but data that was not fsynced may be lost. */
   async powerFailure(): Promise<void> {
     await this.kill();
     this.disk.crash();
   }
 
-  /** Loses everything but its id. */
+  /** Replaces the disk with an empty one. The member keeps its server ID. */
   wipe(): void {
-    assert.ok(this.#life === null, "kill it before its disk is wiped");
+    assert.ok(this.#life === null, "kill the member before wiping its disk");
     this.disk = this.#newDisk();
   }
 }
