@@ -11,13 +11,13 @@ import { openServerGateway } from "./server-gateway.ts";
  */
 export const startFullServer: StartServer = async ({ config, logger }) => {
   let admin: Admin | undefined;
-  const made: StartServerOptions["made"] = async (server, traffic) => {
+  const onCreated: StartServerOptions["onCreated"] = async (server, traffic) => {
     if (config.isMonitored)
       admin = await (await import("@vivarium/server/internal/admin")).openAdmin(server, logger, traffic);
   };
   try {
     const inside = new InsideNetwork(new NodeClock());
-    const server = await startServer({ config, logger, made, ports: { inside } });
+    const server = await startServer({ config, logger, onCreated, ports: { inside } });
     const gateway = await openServerGateway(
       { address: server.address, commands: admin?.commands, inside, budget: server.facts().budget },
       config,

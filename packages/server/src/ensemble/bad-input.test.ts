@@ -85,7 +85,11 @@ test("the leader disconnects a learner that sends malformed data, and turns an u
   writer.int(4711);
   impostor.send(quorumPacket(QuorumPacketType.REQUEST, -1, writer.copy()));
   await ensemble.settle();
-  assert.equal(leader.tree.lastProcessedZxid % 2 ** 32, 1, "exactly one transaction, the error transaction, is committed");
+  assert.equal(
+    leader.tree.lastProcessedZxid % 2 ** 32,
+    1,
+    "exactly one transaction, the error transaction, is committed",
+  );
   assert.match(warnings(leader), /closed the connection of a learner/);
   await goesOn(ensemble, "/n");
 });
@@ -151,7 +155,7 @@ test("a server that only its own configuration lists does not count towards a qu
 test("a server with an invalid or unlisted myid fails to start, and the error explains the fix", async () => {
   const ensemble = new Ensemble();
   const member = ensemble.member(1);
-  member.settings = { myid: "nonsense" };
+  member.settings = { myid: "invalid" };
   await assert.rejects(member.start(), /myid.*Write the number alone/s);
   member.settings = { myid: 4 };
   await assert.rejects(member.start(), /no server\.4 is configured/);

@@ -241,7 +241,9 @@ test("a new cluster has one confirmed ID, which a wiped member and an observer a
 
 async function untilOneConfirmedId(ensemble: Ensemble): Promise<string | undefined> {
   await ensemble.agree();
-  await ensemble.until("all members have a confirmed ID", () => ensemble.up.every((member) => idOf(member)?.isConfirmed));
+  await ensemble.until("all members have a confirmed ID", () =>
+    ensemble.up.every((member) => idOf(member)?.isConfirmed),
+  );
   assert.equal(new Set(ensemble.up.map((member) => idOf(member)?.id)).size, 1);
   return idOf(ensemble.leader)?.id;
 }

@@ -1,4 +1,3 @@
-
 import { broken } from "@vivarium/core/base";
 import { CONFIG_PATH, parseMembership } from "@vivarium/core/protocol";
 import { ConfigError, CUT_SHORT, isAlone, type ServerConfig } from "../config/index.ts";

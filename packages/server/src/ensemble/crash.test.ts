@@ -98,7 +98,10 @@ test("proposals that only the old leader logged are truncated when it joins the 
   ensemble.isolate(old);
   for (let i = 0; i < 5; i++) client.send(create(`/alone${i}`));
   await ensemble.run(50);
-  assert.ok(old.peer.database.storage.lastFlushed > old.tree.lastProcessedZxid, "the isolated leader has logged proposals that it cannot commit");
+  assert.ok(
+    old.peer.database.storage.lastFlushed > old.tree.lastProcessedZxid,
+    "the isolated leader has logged proposals that it cannot commit",
+  );
   await old.kill();
   ensemble.heal();
   await ensemble.until("a new leader", () => ensemble.members.some(({ role }) => role === "leader"));

@@ -90,7 +90,10 @@ export class DigestWitness {
       // A new comparison would abandon a scan that is still running.
       if ((this.#comparison?.scan ?? null) === null) this.#channel.request();
     } else if (zxidEpoch(tree.digests.matchedZxid) === this.#epoch) {
-      digestAlarm.confirm(tree.digests.matchedZxid, "the digest of a later transaction from the leader matches this server's tree");
+      digestAlarm.confirm(
+        tree.digests.matchedZxid,
+        "the digest of a later transaction from the leader matches this server's tree",
+      );
     }
   }
 

@@ -1,4 +1,3 @@
-
 import { ProtocolError } from "@vivarium/core/jute";
 import {
   decodeNotification,
@@ -182,9 +181,12 @@ export class ElectionDriver {
     }
     const { problem, ...screened } = this.#screen.screen(from, notification, this.#voter(), this.#now());
     if (problem !== null) {
-      log.warn("ignored the vote of a server whose history is incompatible with this server's; see docs/cluster-identity.md", {
-        problem,
-      });
+      log.warn(
+        "ignored the vote of a server whose history is incompatible with this server's; see docs/cluster-identity.md",
+        {
+          problem,
+        },
+      );
     }
     if (problem !== null && notification.state === ServerState.LEADING && this.#machine.state === ServerState.LOOKING) {
       this.#foreignLeader = `server ${from} leads a cluster with a different history (${problem}); see docs/cluster-identity.md`;

@@ -24,8 +24,14 @@ async function takesWrites(ensemble: Ensemble, leader: Member): Promise<void> {
 }
 
 for (const { what, request } of [
-  { what: "names that follower as the leader", request: (silent: Member) => ({ joiningServers: `leader=${silent.id}` }) },
-  { what: "needs that follower for a quorum", request: (_: Member, other: Member) => ({ leavingServers: `${other.id}` }) },
+  {
+    what: "names that follower as the leader",
+    request: (silent: Member) => ({ joiningServers: `leader=${silent.id}` }),
+  },
+  {
+    what: "needs that follower for a quorum",
+    request: (_: Member, other: Member) => ({ leavingServers: `${other.id}` }),
+  },
 ]) {
   test(`a reconfig that ${what} is refused when a follower has stopped responding to pings`, async () => {
     const { ensemble, leader, first, second, admin } = await start();

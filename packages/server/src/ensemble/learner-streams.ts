@@ -1,4 +1,3 @@
-
 import { ProtocolError } from "@vivarium/core/jute";
 import {
   copyOfPacket,

@@ -408,8 +408,8 @@ export class LearnerTerm implements Term {
         epoch: database.storage.epochs.currentEpoch,
         zxid: `0x${zxidHex(Math.max(0, committedLog.last))}`,
         leader,
-        leadersEpoch: peerEpoch,
-        leadersZxid: `0x${zxidHex(Math.max(0, zxid))}`,
+        leaderEpoch: peerEpoch,
+        leaderZxid: `0x${zxidHex(Math.max(0, zxid))}`,
       },
     );
   }
@@ -521,7 +521,9 @@ export class LearnerTerm implements Term {
     this.#reader.over(entry);
     const txn = readTxn(this.#reader);
     if (txn.header.zxid !== zxid) {
-      throw new ProtocolError(`the leader sent a transaction with zxid ${zxidHex(txn.header.zxid)} in a packet with zxid ${zxidHex(zxid)}`);
+      throw new ProtocolError(
+        `the leader sent a transaction with zxid ${zxidHex(txn.header.zxid)} in a packet with zxid ${zxidHex(zxid)}`,
+      );
     }
     const membership = proposedMembership(txn);
     if (membership !== null) this.#peer.membership.propose(membership);

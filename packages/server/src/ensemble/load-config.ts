@@ -42,7 +42,10 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
   const dynamic =
     dynamicFile === undefined
       ? undefined
-      : { file: dynamicFile, text: await readText(disk, dynamicFile, "Correct dynamicConfigFile, or create the file.") };
+      : {
+          file: dynamicFile,
+          text: await readText(disk, dynamicFile, "Correct dynamicConfigFile, or create the file."),
+        };
   const beside = async (ending: string) => {
     const text = dynamic === undefined ? undefined : await readOptional(disk, `${file}.${ending}`);
     return text === undefined ? undefined : { file: `${file}.${ending}`, text };

@@ -120,7 +120,11 @@ test("a local session can be resumed on its own server, and is reported as expir
     for (const other of ensemble.members) {
       if (other === member) continue;
       const lost = await ensemble.connect(other);
-      assert.equal((await lost.hello(first.session))?.timeOut, 0, `session of server ${member.id} on server ${other.id}`);
+      assert.equal(
+        (await lost.hello(first.session))?.timeOut,
+        0,
+        `session of server ${member.id} on server ${other.id}`,
+      );
     }
     assert.equal(await second.outcome(getData("/")), "OK", "the attempts on other servers do not close the session");
     second.connection.destroy();

@@ -92,7 +92,9 @@ export class MachineDriver<Input, Output> {
     } catch (error) {
       this.stop();
       // The caller may be reading from a peer, and would mistake a ProtocolError for malformed input from that peer.
-      throw error instanceof ProtocolError ? new InvariantError(`unexpected protocol error in a state machine: ${error.message}`) : error;
+      throw error instanceof ProtocolError
+        ? new InvariantError(`unexpected protocol error in a state machine: ${error.message}`)
+        : error;
     }
     this.#isRunning = false;
     if (this.#isStopped) return;

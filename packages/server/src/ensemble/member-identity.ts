@@ -1,4 +1,3 @@
-
 import { isFault } from "@vivarium/core/base";
 import {
   type ClusterId,
@@ -219,7 +218,9 @@ export class MemberIdentity {
   #liftRefusal(): void {
     if (this.#refusal === null) return;
     this.#refusal = null;
-    this.#writeOrFail("the removal of the refusal record", () => removeRefusal(this.#options.ports.disk, this.#directory));
+    this.#writeOrFail("the removal of the refusal record", () =>
+      removeRefusal(this.#options.ports.disk, this.#directory),
+    );
   }
 
   // The commit point

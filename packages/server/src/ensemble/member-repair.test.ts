@@ -128,7 +128,10 @@ test("a member under repair does not help an elected leader to establish its epo
   };
   await leader.start();
   await restartDamaged(damaged);
-  await ensemble.until("the damaged member has connected to the leader", () => damaged.peer.facts().ensemble?.masterId === leader.id);
+  await ensemble.until(
+    "the damaged member has connected to the leader",
+    () => damaged.peer.facts().ensemble?.masterId === leader.id,
+  );
   await ensemble.run(1000);
   assert.equal(leader.role, null);
   assert.ok(damaged.tree.nodes.findPath("/n9") >= 0, "the damaged member has acknowledged NEWLEADER");

@@ -138,7 +138,9 @@ test("a follower whose observerMasterPort is in use still follows, and serves ob
   await clock.run(3000);
   assert.equal(ensemble.member(4).role, null);
   assert.ok(
-    ensemble.followers.every((member) => member.said("warn").includes("cannot listen on observerMasterPort yet; retrying")),
+    ensemble.followers.every((member) =>
+      member.said("warn").includes("cannot listen on observerMasterPort yet; retrying"),
+    ),
   );
   for (const listener of taken) await listener.close();
   await ensemble.agree();

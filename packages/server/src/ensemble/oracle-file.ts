@@ -78,7 +78,7 @@ export class OracleFile {
     const { oracle, logger, changed } = this.#options;
     if (oracle.permits === permits) return;
     oracle.permits = permits;
-    logger.info("the oracle's decision has changed", { mayGoOnAlone: permits });
+    logger.info("the oracle's decision has changed", { mayContinueAlone: permits });
     changed();
   }
 }

@@ -1,4 +1,3 @@
-
 import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, type LogThrottle } from "@vivarium/core/runtime";
 import { KerberosMissingError, SaslError } from "@vivarium/core/sasl";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
@@ -72,7 +71,8 @@ export class PeerHandshakes {
     } catch (error) {
       if (!(error instanceof KerberosMissingError || error instanceof SaslError)) throw error;
       const key = `section ${this.#config.quorumServerSection}`;
-      const hint = error instanceof SaslError ? "Correct principal and keyTab; `klist -k` lists the principals in a keytab." : "";
+      const hint =
+        error instanceof SaslError ? "Correct principal and keyTab; `klist -k` lists the principals in a keytab." : "";
       throw new ConfigError([{ file: this.#config.jaasFile, line: undefined, key, message: error.message, hint }]);
     }
   }

@@ -1,4 +1,3 @@
-
 import { broken, invariant, isFault, type MemoryAccount } from "@vivarium/core/base";
 import { Role, ServerState } from "@vivarium/core/protocol";
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
@@ -280,7 +279,8 @@ export class QuorumPeer implements RunningServer {
     await listenPersistently(() => this.#port.listen(hasMoved ? this.#membership.self.client : undefined), {
       clock: this.#options.ports.clock,
       attempts: hasMoved ? 0 : 1,
-      onFailure: ({ message: problem }) => this.#log.warn("cannot listen on the client port yet; retrying", { problem }),
+      onFailure: ({ message: problem }) =>
+        this.#log.warn("cannot listen on the client port yet; retrying", { problem }),
       isOver: () => this.#stopping !== null,
     });
   }
@@ -436,7 +436,8 @@ export class QuorumPeer implements RunningServer {
     // The replay after a truncation can quarantine a member in the middle of a term.
     if (this.#isQuarantined) return this.#lookAgain({ reason: "it is quarantined", reload: false });
     invariant(!this.#repair.isActive, "a member under repair serves no clients");
-    if (this.#isExcluded) return this.#lookAgain({ reason: "the cluster has accepted this server, so it may vote again", reload: false });
+    if (this.#isExcluded)
+      return this.#lookAgain({ reason: "the cluster has accepted this server, so it may vote again", reload: false });
     this.#isBlank = false;
     this.#hasSynced = true;
     this.#identity.beginService();

@@ -38,7 +38,11 @@ test("after two seconds without a leader, a member serves read-only clients and 
   const { ensemble, left } = await survivor();
   await ensemble.run(1500);
   assert.equal(await ensemble.word(left, "isro"), "null");
-  assert.equal(await (await ensemble.connect(left)).hello(READER), undefined, "clients are refused during the grace period");
+  assert.equal(
+    await (await ensemble.connect(left)).hello(READER),
+    undefined,
+    "clients are refused during the grace period",
+  );
   await ensemble.run(1000);
   assert.equal(await ensemble.word(left, "isro"), "ro");
   assert.match(

@@ -115,7 +115,9 @@ async function exactTree(database: Database, disk: Disk): Promise<DataTree | nul
 
 async function writeConfiguration(disk: Disk, { file, id, membership }: ServerConfig): Promise<string[]> {
   if (file === undefined) return [];
-  const self = membership.members.find((member) => member.id === id) ?? broken("a recovered member is listed in its own configuration");
+  const self =
+    membership.members.find((member) => member.id === id) ??
+    broken("a recovered member is listed in its own configuration");
   const text = (await readSmallFile(disk, file)) ?? "";
   const copy = await unusedName(disk, `${file}.${KEPT}`);
   await writeFileAtomically(disk, copy, text, { like: file });

@@ -80,7 +80,7 @@ const kinds: readonly ((name: string) => Ask)[] = [
     refusals: [],
   }),
   () => ({ request: setData("/n", "", 1 << 30), isDoneBy: () => false, refusals: ["BADVERSION"] }),
-  () => ({ request: remove("/nobody"), isDoneBy: () => false, refusals: ["NONODE"] }),
+  () => ({ request: remove("/missing"), isDoneBy: () => false, refusals: ["NONODE"] }),
   () => ({ request: create("/n"), isDoneBy: () => false, refusals: ["NODEEXISTS"] }),
   (name) => ({
     request: multi({ type: OpCode.create2, ...createBody(`/${name}`) }),
@@ -106,7 +106,10 @@ function checkAnswers({ client, asked, member }: Seat, txns: ReadonlyMap<Zxid, T
   for (const reply of replies) {
     const ask = asked[reply.xid - 1];
     const body = txns.get(reply.zxid)?.body;
-    assert.ok(ask !== undefined && body !== undefined, `server ${member.id} sent a reply that matches no request or transaction`);
+    assert.ok(
+      ask !== undefined && body !== undefined,
+      `server ${member.id} sent a reply that matches no request or transaction`,
+    );
     const outcome = errorName(reply.err);
     if (outcome !== "OK") assert.ok(ask.refusals.includes(outcome), `${outcome} from server ${member.id}`);
     else assert.ok(ask.isDoneBy(body, reply), `server ${member.id} replied with the transaction of another request`);

@@ -61,7 +61,9 @@ test("with hierarchical quorums, two of three groups are a quorum, but a majorit
   const client = await ensemble.client(ensemble.leader);
   assert.equal(await client.outcome(create("/n")), "OK");
   await ensemble.member(5).kill();
-  await ensemble.until("the three servers of group 1 stop serving", () => ensemble.up.every(({ role }) => role === null));
+  await ensemble.until("the three servers of group 1 stop serving", () =>
+    ensemble.up.every(({ role }) => role === null),
+  );
   await ensemble.run(5000);
   assert.ok(ensemble.up.every(({ role }) => role === null));
   await ensemble.member(4).start();
@@ -95,7 +97,11 @@ test("a follower accepts a client that last saw the leader before the epoch's fi
   assert.equal(third.greeting?.sessionId, session.sessionId);
   const epochsStart = Math.floor(zxid / 2 ** 32 + 1) * 2 ** 32;
   const fourth = await ensemble.client(ensemble.followers[0] as Member, { ...session, lastZxidSeen: epochsStart });
-  assert.equal(fourth.greeting?.sessionId, session.sessionId, "a zxid with counter 0, as reported by an Apache leader, is accepted");
+  assert.equal(
+    fourth.greeting?.sessionId,
+    session.sessionId,
+    "a zxid with counter 0, as reported by an Apache leader, is accepted",
+  );
   await ensemble.end();
 });
 

@@ -1,4 +1,3 @@
-
 import { firstSessionId, makeZxid } from "@vivarium/core/protocol";
 import type { Logger } from "@vivarium/core/runtime";
 import type { AuditTrail, ServerAuth } from "../auth/index.ts";

@@ -74,7 +74,11 @@ test("an existing ensemble stays compatible and warns, then migrates to a secret
   await assertPasswords(ensemble, { isPredictable: false });
   for (const passwords of ["both", "computed"])
     session = await roll(ensemble, { "session.passwords": passwords }, session);
-  assert.deepEqual(session.passwd, sessionPassword(session.sessionId ?? 0n), "the password is compatible with Apache again");
+  assert.deepEqual(
+    session.passwd,
+    sessionPassword(session.sessionId ?? 0n),
+    "the password is compatible with Apache again",
+  );
   await ensemble.end();
 });
 

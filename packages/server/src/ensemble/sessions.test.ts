@@ -118,7 +118,11 @@ test("idle sessions expire and active sessions stay valid, on a server in any ro
     assert.equal(await lively.outcome(exists(`/lively${member.id}`)), "OK");
     assert.ok(silent.isClosed);
     const again = await ensemble.connect(follower(ensemble));
-    assert.equal((await again.hello(silent.session))?.timeOut, 0, "the client is informed that its session has expired");
+    assert.equal(
+      (await again.hello(silent.session))?.timeOut,
+      0,
+      "the client is informed that its session has expired",
+    );
     assert.equal(await lively.outcome(closeSession), "OK");
   }
   await ensemble.agree();

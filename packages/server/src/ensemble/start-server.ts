@@ -23,7 +23,7 @@ export interface StartServerOptions {
    * Called and awaited after the server is created but before it reads its files, so that monitoring can cover the
    * startup.
    */
-  readonly made?: (server: RunningServer, traffic: Traffic | undefined) => Promise<void>;
+  readonly onCreated?: (server: RunningServer, traffic: Traffic | undefined) => Promise<void>;
 }
 
 let membership: typeof Membership | null = null;
@@ -49,7 +49,7 @@ export function startServer(options: StartServerOptions): Promise<RunningServer>
  * @param rules the rules set to false are disabled
  */
 export async function startServerWithRules(
-  { config, logger, ports, made }: StartServerOptions,
+  { config, logger, ports, onCreated }: StartServerOptions,
   rules: Partial<Rules>,
 ): Promise<RunningServer> {
   if (!config.useNodeInternals) setNodeInternalsEnabled(false);
@@ -64,7 +64,7 @@ export async function startServerWithRules(
     ? (membership ?? (await loadMembership())).newPeer(options, rules)
     : new StandaloneServer(options);
   if (traffic !== undefined) void server.stopped.catch(() => {}).then(() => traffic.close());
-  await made?.(server, traffic);
+  await onCreated?.(server, traffic);
   await started(server);
   if (config.pauseMonitor) {
     const stop = watchForPauses({ config, logger, clock: options.ports.clock, stats: server.facts().stats });

@@ -332,7 +332,7 @@ export class ServerNode {
       truth.report(violation("a server that nothing ails logs no error", `${this.name}: ${text}`, this.name));
     }
     if (message === "local session expired") this.#options.onLocalExpiry?.(BigInt(String(fields["session"])));
-    if (message === "a new membership is in force") this.#options.onMembership?.(this.membership);
+    if (message === "a new membership is active") this.#options.onMembership?.(this.membership);
     if (message === "serving clients") world.loop.after(0, null, () => this.#serves(fields, life));
     if (message === "looking for a leader again") {
       this.#serving = false;

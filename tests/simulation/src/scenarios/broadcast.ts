@@ -246,7 +246,7 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "its connection stays open",
         file: "ensemble/learner-term.ts",
-        from: 'this.#stream?.close("this server looks for another leader");',
+        from: 'this.#stream?.close("this server is starting a new election");',
         to: "",
         fails: /the leader knows that it is alone: not within/,
       },

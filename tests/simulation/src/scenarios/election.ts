@@ -52,8 +52,8 @@ export const scenarios: readonly Scenario[] = [
       {
         broken: "one of them ends the hearing",
         file: "ensemble/election-driver.ts",
-        from: 'log.warn("dropped a notification that makes no sense"',
-        to: 'this.#driver.stop(); log.warn("dropped a notification that makes no sense"',
+        from: 'log.warn("dropped a malformed election notification"',
+        to: 'this.#driver.stop(); log.warn("dropped a malformed election notification"',
         fails: /serve: not within/,
       },
     ],

@@ -4,7 +4,7 @@ import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Rules, Scenario } from "./scenario.ts";
 import { Stage } from "./stage.ts";
 
-const REFUSED = "this server's data is not that of the ensemble";
+const REFUSED = "this server's history differs from the ensemble's";
 
 export const scenarios: readonly Scenario[] = [
   {

@@ -99,7 +99,8 @@ export class Ensemble {
 
   async until(what: string, isSo: () => boolean, patienceMs = PATIENCE_MS): Promise<void> {
     for (let waitedMs = 0; !isSo(); waitedMs += STEP_MS) {
-      if (waitedMs >= patienceMs) assert.fail(`timed out after ${patienceMs} ms waiting for: ${what}\n${this.#story()}`);
+      if (waitedMs >= patienceMs)
+        assert.fail(`timed out after ${patienceMs} ms waiting for: ${what}\n${this.#story()}`);
       await this.clock.run(STEP_MS);
     }
   }
