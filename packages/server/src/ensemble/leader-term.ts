@@ -26,13 +26,12 @@ import { LearnerStreams, withOwnPacket } from "./learner-streams.ts";
 import { LifeSigns } from "./life-signs.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions, storeEpoch } from "./machine-epochs.ts";
+import { proposedMembership } from "./membership-keeper.ts";
 import type { PeerContext, Term } from "./peer-context.ts";
-import { ProposalSizes } from "./proposal-sizes.ts";
-import { ProposalTimes } from "./proposal-times.ts";
-import { proposedMembership } from "./proposed-membership.ts";
+import { ProposalSizes, ProposalTimes } from "./proposal-metrics.ts";
 import { releaseWatermark } from "./release-watermark.ts";
 import { ReportedSessions } from "./reported-sessions.ts";
-import { leaveIfDiskIsBehind } from "./slow-disk.ts";
+import { leaveIfDiskIsBehind } from "./term-guards.ts";
 import { TermWork } from "./term-work.ts";
 import { TurnSlice } from "./turn-slice.ts";
 

@@ -41,11 +41,11 @@ import { LearnerSessions } from "./learner-sessions.ts";
 import { LifeSigns } from "./life-signs.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions, storeEpoch } from "./machine-epochs.ts";
+import { proposedMembership } from "./membership-keeper.ts";
 import { ObserverPort } from "./observer-port.ts";
 import type { PeerContext, Term } from "./peer-context.ts";
-import { proposedMembership } from "./proposed-membership.ts";
 import { NOTHING_RELEASED, releaseWatermark } from "./release-watermark.ts";
-import { leaveIfDiskIsBehind } from "./slow-disk.ts";
+import { leaveIfDiskIsBehind } from "./term-guards.ts";
 import { TermWork } from "./term-work.ts";
 import { TurnSlice } from "./turn-slice.ts";
 

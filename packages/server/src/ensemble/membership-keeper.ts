@@ -1,5 +1,6 @@
 import { Fifo } from "@vivarium/core/base";
-import { formatHostAndPort, type HostAndPort, type Member } from "@vivarium/core/protocol";
+import { utf8Read } from "@vivarium/core/jute";
+import { formatHostAndPort, type HostAndPort, type Member, OpCode, type Txn } from "@vivarium/core/protocol";
 import type { Logger } from "@vivarium/core/runtime";
 import type { LogEntry, Membership } from "../zab/index.ts";
 import type { MembershipFiles } from "./membership-files.ts";
@@ -185,4 +186,10 @@ function oneAtATime(move: () => Promise<void>, failed: (error: Error) => void): 
 
 function electionDoors({ addresses }: Member): string {
   return addresses.map(({ host, electionPort }) => formatHostAndPort({ host, port: electionPort })).join();
+}
+
+/** Returns the membership text that a reconfig transaction proposes, or null for any other transaction. */
+export function proposedMembership({ body }: Txn): string | null {
+  if (body.type !== OpCode.reconfig || body.data === null) return null;
+  return utf8Read(body.data, 0, body.data.length);
 }

@@ -23,7 +23,6 @@ import { checkAgainstData } from "./configured-membership.ts";
 import { ElectionDriver } from "./election-driver.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import { ForwardedCxids } from "./forwarded-cxids.ts";
-import { watchHandover } from "./handover-deadline.ts";
 import { HistoryMarks } from "./history-marks.ts";
 import { LeaderTerm } from "./leader-term.ts";
 import { LearnerConnections } from "./learner-connections.ts";
@@ -40,6 +39,7 @@ import { PeerHandshakes } from "./peer-handshakes.ts";
 import { ReadOnlyService } from "./read-only-service.ts";
 import { type ReplicationLimits, replicationLimits } from "./replication-limits.ts";
 import { ServerFactory } from "./server-factory.ts";
+import { watchHandover } from "./term-guards.ts";
 import { TermPauses } from "./term-pauses.ts";
 import { UnappliedTail } from "./unapplied-tail.ts";
 

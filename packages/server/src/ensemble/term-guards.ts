@@ -1,3 +1,5 @@
+/** Checks that end a term early: a stalled leadership handover, and a disk that is too far behind. */
+
 import { Role } from "@vivarium/core/protocol";
 import type { PeerContext, Term } from "./peer-context.ts";
 
@@ -22,4 +24,14 @@ export function watchHandover(term: Term, peer: PeerContext): void {
   };
   // Deferred, so that packets that arrived while this server was busy are read first.
   clock.setTimer(limitMs, () => clock.defer(check), { background: true });
+}
+
+/**
+ * Ends the term if too many entries wait for the disk. A quorum can commit without a member whose disk is slow or
+ * hangs, even if it is the leader, so that member's unflushed entries would eventually fill its memory. The next term
+ * begins once the log is drained.
+ */
+export function leaveIfDiskIsBehind(peer: PeerContext): void {
+  if (peer.unflushedBytes() <= peer.config.maxUnflushedBytes) return;
+  peer.lookAgain({ reason: "this server's disk is behind by more than maxUnflushedBytes", reload: false });
 }
