@@ -51,11 +51,11 @@ export async function startBed(
   const { logger, records } = collectLogs();
   let admin: Admin | undefined;
   const ask = (path: string, init?: RequestInit) => fetch(`http://127.0.0.1:${admin?.adminPort}${path}`, init);
-  const made = async (server: RunningServer, traffic: Traffic | undefined) => {
+  const onCreated = async (server: RunningServer, traffic: Traffic | undefined) => {
     admin = await openAdmin(server, logger, traffic);
     await early?.({ ask });
   };
-  const server = await startServer({ config, logger, made }).catch(async (error: unknown) => {
+  const server = await startServer({ config, logger, onCreated }).catch(async (error: unknown) => {
     // An open port would keep the failed test's process alive for ever.
     await admin?.close();
     throw error;
