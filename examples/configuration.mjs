@@ -1,32 +1,32 @@
-// Configuration: one process writes it, all others follow it without asking again and again.
+// Shared configuration: one process writes it, and the others watch it instead of polling.
 import { BadVersionError, connect, json, NoNodeError } from "@vivarium/client";
 import { runIfMain } from "./lib/run-if-main.mjs";
 
 const settings = json();
 
 /**
- * Calls `use` with the configuration as it is, and again after each change, until `signal` fires.
+ * Calls `use` with the current configuration, and again after each change, until `signal` is aborted.
  * @param {import("@vivarium/client").ZooKeeper} zk
  */
 export async function follow(zk, path, use, signal) {
-  // The watch is set first, so that no change can fall between reading and watching.
+  // Set the watch before the first read, so that no change is missed in between.
   const watch = await zk.addWatch(path, { signal });
   const read = async () => {
     try {
       use((await zk.getData(path, { codec: settings })).data);
     } catch (error) {
-      // Not there yet, or just deleted: `created` will tell. Until then the last one holds.
+      // The node does not exist yet or was just deleted. Keep the last value until a `created` event arrives.
       if (!(error instanceof NoNodeError)) throw error;
     }
   };
   await read();
   for await (const event of watch) {
-    // After a gap (a lost connection, say) nobody knows what happened: reading again is right in every case.
+    // A `gap` means that events may have been missed, for example during a reconnect, so read again.
     if (event.type === "dataChanged" || event.type === "created" || event.type === "gap") await read();
   }
 }
 
-/** Changes the configuration without overwriting what somebody else changed meanwhile. */
+/** Updates the configuration with compare-and-set, retrying if another client changed it first. */
 export async function change(zk, path, edit) {
   for (;;) {
     const { data, stat } = await zk.getData(path, { codec: settings });

@@ -1,4 +1,4 @@
-// A first use: a setting that is read, watched and changed. Start a server with `npm start`, then
+// Getting started: read, watch and update a node. Start a server with `npm start`, then run:
 //
 //   node examples/first-use.mjs
 import { connect, text } from "@vivarium/client";
@@ -11,7 +11,7 @@ await zk.create("/app/greeting", "hello", { codec: text });
 
 const watch = await zk.addWatch("/app/greeting");
 const { data, stat } = await zk.getData("/app/greeting", { codec: text });
-console.log(`it says "${data}", version ${stat.version}`);
+console.log(`read "${data}", version ${stat.version}`);
 
 await zk.setData("/app/greeting", "good evening", { codec: text, version: stat.version });
 for await (const event of watch) {

@@ -1,16 +1,18 @@
-// Leader election by hand: the candidate with the lowest number leads, each other one watches only its predecessor.
+// Leader election without the recipes package. The candidate with the lowest sequence number is the leader. Every other
+// candidate watches only its predecessor.
 import { CreateMode, connect } from "@vivarium/client";
 import { runIfMain } from "./lib/run-if-main.mjs";
 
 const sequence = (name) => name.slice(-10);
 
 /**
- * Resolves with our node's path when we lead. Throws when our node is gone: with its session, or by somebody's hand.
+ * Joins the election and resolves with this candidate's path once it is the leader. Throws if the candidate's node
+ * disappears, because its session ended or another client deleted it.
  * @param {import("@vivarium/client").ZooKeeper} zk
  */
 export async function campaign(zk, election, name) {
   await zk.ensurePath(election);
-  // Protected: if the connection breaks before the answer, the node is found again instead of made twice.
+  // With `protected`, a lost response makes the client look for the node instead of creating a second one.
   const { path } = await zk.create(`${election}/candidate-`, name, {
     mode: CreateMode.EPHEMERAL_SEQUENTIAL,
     protected: true,
@@ -18,18 +20,18 @@ export async function campaign(zk, election, name) {
   const own = path.slice(election.length + 1);
   for (;;) {
     const { children } = await zk.getChildren(election);
-    if (!children.includes(own)) throw new Error(`${path} is gone, and our candidacy with it`);
+    if (!children.includes(own)) throw new Error(`candidate node ${path} no longer exists`);
     const before = children.filter((child) => sequence(child) < sequence(own));
     if (before.length === 0) return path;
     const predecessor = before.sort((a, b) => sequence(a).localeCompare(sequence(b))).at(-1);
     await new Promise((resolve, reject) => {
-      // The watch is told, too, when the session ends: then our own node is looked for in vain, or the call is refused.
+      // The watch also fires when the session ends. The next iteration then throws.
       zk.exists(`${election}/${predecessor}`, { watch: resolve }).then((stat) => stat ?? resolve(), reject);
     });
   }
 }
 
-/** Leadership is only as good as the session: stop work when it may be gone, without waiting for the server to say so. */
+/** Calls `stop` as soon as the session may have expired. A leader must not wait for the server to confirm that. */
 export function onPossibleLoss(zk, stop) {
   return zk.onSessionEvent((event) => {
     if (event.type === "maybeExpired" || event.type === "expired" || event.type === "closed") stop();
@@ -47,7 +49,7 @@ export async function leaderElection(servers, print = console.log) {
         leaders.push(i);
         print(`candidate ${i} leads`);
         onPossibleLoss(zk, () => print(`candidate ${i} stops`));
-        // Leaving is enough: the ephemeral node goes with the session.
+        // Closing the session deletes the ephemeral node, which gives up leadership.
         await zk.close();
       }),
     );

@@ -1,4 +1,4 @@
-// Presence: who is there? Each member holds an ephemeral node, which goes when its session does.
+// Group membership: each member holds an ephemeral node, which is deleted when its session ends.
 import { CreateMode, connect, NodeExistsError } from "@vivarium/client";
 import { runIfMain } from "./lib/run-if-main.mjs";
 
@@ -11,13 +11,13 @@ export async function join(zk, group, name, address) {
       return;
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error;
-      // Our own node of a session before this one may still be there for a moment, and may go at any.
+      // The node from this member's previous session may still exist, and may be deleted at any time.
       await zk.delete(path, { ifExists: true, idempotent: true });
     }
   }
 }
 
-/** Calls `changed` with the sorted names of the members now and after each change, until the watch is closed. */
+/** Calls `changed` with the sorted member names, now and after each change, until the watch is closed. */
 export async function members(zk, group, changed) {
   const list = async () => changed((await zk.getChildren(group)).children.sort());
   const watch = await zk.addWatch(group, {
@@ -46,7 +46,7 @@ export async function presence(servers, print = console.log) {
     await observer.ensurePath("/workers");
     await members(observer, "/workers", (names) => {
       present = names.join(" ");
-      print(`present: ${present || "nobody"}`);
+      print(`present: ${present || "none"}`);
       whenChanged();
     });
     await join(ada, "/workers", "ada", "10.0.0.1:80");

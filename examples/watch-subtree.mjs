@@ -1,9 +1,9 @@
-// Watching a subtree: a copy of it in memory that follows every change, and is built anew when something was missed.
+// Watching a subtree: keeps an in-memory copy up to date, and reloads it when events were missed.
 import { connect, NoNodeError } from "@vivarium/client";
 import { runIfMain } from "./lib/run-if-main.mjs";
 
 /**
- * A map from path to text that `changed` is told about; closed by closing what it returns.
+ * Mirrors the subtree at `root` into a map from path to text, and calls `changed` after each update.
  * @param {import("@vivarium/client").ZooKeeper} zk
  */
 export async function mirror(zk, root, changed) {
@@ -15,7 +15,7 @@ export async function mirror(zk, root, changed) {
       const { data } = await zk.getData(path);
       copy.set(path, data?.toString() ?? "");
     } catch (error) {
-      // Deleted since: its own event follows.
+      // The node has been deleted in the meantime. Its `deleted` event will follow.
       if (!(error instanceof NoNodeError)) throw error;
     }
   };

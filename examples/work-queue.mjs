@@ -1,4 +1,4 @@
-// A queue of work: producers append, workers take the oldest item, and an item whose worker died is taken by another.
+// A work queue: producers append items and workers take the oldest. If a worker dies, another worker takes its item.
 import { CreateMode, connect, json, NodeExistsError, NoNodeError } from "@vivarium/client";
 import { runIfMain } from "./lib/run-if-main.mjs";
 
@@ -10,8 +10,8 @@ export async function put(zk, queue, work) {
 }
 
 /**
- * Takes items and gives them to `handle`, oldest first, until it returns false. When it throws, close `zk`: a claim whose
- * answer was lost goes with the session, and another worker takes the item.
+ * Passes items to `handle`, oldest first, until it returns false. If this function throws, close `zk`. Ending the
+ * session releases any claim whose response was lost, so that another worker can take the item.
  */
 export async function worker(zk, queue, handle) {
   const watch = await zk.addWatch(`${queue}/items`);
@@ -24,11 +24,11 @@ export async function worker(zk, queue, handle) {
         claimed = true;
         const { data } = await zk.getData(`${queue}/items/${name}`, { codec: job });
         const more = await handle(data);
-        // Item and claim go together: done work can neither come back nor stay claimed.
+        // Delete the item and its claim atomically, so that a finished item is never redelivered or left claimed.
         await zk.multi().delete(`${queue}/items/${name}`).delete(`${queue}/claims/${name}`).commit();
         if (more === false) return;
       }
-      // Nothing left that is free: wait until something changes.
+      // No unclaimed item is left, so wait for a change.
       if (!claimed) await watch.next();
     }
   } finally {
@@ -36,7 +36,7 @@ export async function worker(zk, queue, handle) {
   }
 }
 
-/** A claim is ephemeral: it goes with its worker. False: somebody else has it, or has done it. */
+/** Claims an item with an ephemeral node. Returns false if another worker has claimed or finished it. */
 async function claim(zk, queue, name) {
   try {
     await zk

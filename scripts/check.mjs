@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
+import { docCommentProblems, docExampleProblems } from "./doc-comments.mjs";
 import { hygieneProblems } from "./repository-hygiene.mjs";
 import { install, root, typeScriptProjects } from "./setup.mjs";
 
@@ -20,6 +21,8 @@ const sourceFolders = typeScriptProjects.map((folder) => `${folder}/src`);
 const steps = {
   lint: tool("biome", "check", "--error-on-warnings", "."),
   types: tool("tsc", "-b"),
+  docComments: docCommentProblems,
+  docExamples: docExampleProblems,
   purity: tool("tsc", "-p", "tsconfig.pure.json"),
   layering: tool("depcruise", ...sourceFolders),
   unused: tool("knip", "--no-progress", "--reporter", "compact"),

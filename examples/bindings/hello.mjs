@@ -7,7 +7,7 @@ const watch = (event) => console.log(`${event.path} has changed`);
 const { data, stat } = await zk.getData("/greeting", { codec: text, watch });
 console.log(`read ${data}, version ${stat.version}`);
 
-// The watch is called before this returns: an event always comes before what follows from it.
+// The watch fires before this call returns: a watch event always arrives before any later response.
 await zk.setData("/greeting", "good evening", { version: stat.version });
 try {
   await zk.setData("/greeting", "too late", { version: stat.version });

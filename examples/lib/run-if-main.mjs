@@ -1,4 +1,4 @@
-// `node examples/<name>.mjs [host:port]`: an example is a function, and a program when it is started as one.
+// Each example exports a function, and also runs as a program: `node examples/<name>.mjs [host:port]`.
 import { pathToFileURL } from "node:url";
 
 /**

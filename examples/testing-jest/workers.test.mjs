@@ -2,25 +2,25 @@
 import { serverTest } from "@vivarium/testkit/jest";
 import { register, workers } from "./workers.mjs";
 
-// Each test gets a server of its own, and a client. In virtual time, waiting takes no time.
+// Each test gets a new server and a client. With virtual time, tests do not wait for real timeouts.
 const test = serverTest({ time: "virtual" });
 
-test("workers are known by their names", async ({ server, client }) => {
+test("lists registered workers by name", async ({ server, client }) => {
   await server.seed({ workers: null });
   await register(client, "grace");
   await register(client, "ada");
   expect(await workers(client)).toEqual(["ada", "grace"]);
 });
 
-test("a worker whose registration was answered into the void is registered once", async ({ server, client }) => {
+test("registers a worker only once when the response is lost", async ({ server, client }) => {
   await server.seed({ workers: null });
   server.dropNextReply("create");
-  // The client waits a moment before it connects again: time has to pass.
+  // The client backs off before it reconnects, so virtual time must advance.
   await server.advanceUntil(register(client, "ada"));
   expect(await workers(client)).toEqual(["ada"]);
 });
 
-test("a worker that was silent for 30 seconds is gone", async ({ server }) => {
+test("removes a worker whose session has expired", async ({ server }) => {
   await server.seed({ workers: null });
   const worker = await server.connect({ sessionTimeoutMs: 30_000 });
   await register(worker, "ada");
@@ -29,11 +29,11 @@ test("a worker that was silent for 30 seconds is gone", async ({ server }) => {
   expect(server.dump()).toEqual({ "/workers": null });
 });
 
-// One server for all tests of the file; each gets a chroot of its own.
+// All of these tests share one server. Each test gets a separate chroot.
 const sharedTest = serverTest({ shared: true });
 
 for (const name of ["ada", "grace"]) {
-  sharedTest(`on a shared server ${name} is alone`, async ({ server, chroot, client }) => {
+  sharedTest(`${name} is the only worker in this chroot of a shared server`, async ({ server, chroot, client }) => {
     await server.seed({ workers: null }, chroot);
     await register(client, name);
     expect(await workers(client)).toEqual([name]);

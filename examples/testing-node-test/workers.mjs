@@ -1,9 +1,9 @@
-// The code under test: workers that make themselves known while they live.
+// The code under test: a registry of live workers.
 import { CreateMode } from "@vivarium/client";
 
 /**
- * Registers a worker below /workers for as long as its session lives. `protected`: if the answer is lost, the node is
- * looked for instead of made twice.
+ * Registers a worker under /workers for the lifetime of its session. With `protected`, a lost response makes the client
+ * look for the node instead of creating a second one.
  * @param {import("@vivarium/client").ZooKeeper} zk
  * @param {string} name
  */
@@ -16,7 +16,7 @@ export async function register(zk, name) {
 }
 
 /**
- * The names of the workers that live, sorted.
+ * Returns the sorted names of the live workers.
  * @param {import("@vivarium/client").ZooKeeper} zk
  */
 export async function workers(zk) {

@@ -3,25 +3,25 @@ import assert from "node:assert/strict";
 import { serverTest } from "@vivarium/testkit/node-test";
 import { register, workers } from "./workers.mjs";
 
-// Each test gets a server of its own, and a client. In virtual time, waiting takes no time.
+// Each test gets a new server and a client. With virtual time, tests do not wait for real timeouts.
 const test = serverTest({ time: "virtual" });
 
-test("workers are known by their names", async ({ server, client }) => {
+test("lists registered workers by name", async ({ server, client }) => {
   await server.seed({ workers: null });
   await register(client, "grace");
   await register(client, "ada");
   assert.deepEqual(await workers(client), ["ada", "grace"]);
 });
 
-test("a worker whose registration was answered into the void is registered once", async ({ server, client }) => {
+test("registers a worker only once when the response is lost", async ({ server, client }) => {
   await server.seed({ workers: null });
   server.dropNextReply("create");
-  // The client waits a moment before it connects again: time has to pass.
+  // The client backs off before it reconnects, so virtual time must advance.
   await server.advanceUntil(register(client, "ada"));
   assert.deepEqual(await workers(client), ["ada"]);
 });
 
-test("a worker that was silent for 30 seconds is gone", async ({ server }) => {
+test("removes a worker whose session has expired", async ({ server }) => {
   await server.seed({ workers: null });
   const worker = await server.connect({ sessionTimeoutMs: 30_000 });
   await register(worker, "ada");
@@ -30,7 +30,7 @@ test("a worker that was silent for 30 seconds is gone", async ({ server }) => {
   assert.deepEqual(server.dump(), { "/workers": null });
 });
 
-test("a worker is still known after the server's death", async ({ server, client }) => {
+test("keeps a worker registered across a server crash", async ({ server, client }) => {
   await server.seed({ workers: null });
   await register(client, "ada");
   await server.kill();

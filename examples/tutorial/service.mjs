@@ -13,7 +13,7 @@ await serve(zk, Number(port));
 await new Group(zk, "/copies").join(name, `127.0.0.1:${port}`);
 console.log(`${name} serves`);
 
-/** Deletes all links but the newest. */
+/** Deletes all links except the newest `keep`. */
 async function sweep(leadership) {
   const { children } = await zk.getChildren("/links");
   for (const link of children.sort().slice(0, -settings.value.keep)) {

@@ -5,14 +5,14 @@ import { CreateMode, NoNodeError, text } from "@vivarium/client";
 
 async function shorten(zk, request, response) {
   const url = URL.parse(await bodyOf(request));
-  if (url === null) return response.writeHead(400).end("that is no URL\n");
+  if (url === null) return response.writeHead(400).end("invalid URL\n");
   const { path } = await zk.create("/links/to-", url.href, { mode: CreateMode.PERSISTENT_SEQUENTIAL });
   response.writeHead(201).end(`/${Number(path.slice(-10))}\n`);
 }
 
 async function redirect(zk, request, response) {
   const path = `/links/to-${String(Number(request.url.slice(1))).padStart(10, "0")}`;
-  // Another copy may have made the link a moment ago, at a server that is ahead of ours.
+  // Another instance may have just created the link through a server that is ahead of this one.
   await zk.sync(path);
   const { data } = await zk.getData(path, { codec: text });
   response.writeHead(302, { location: data }).end(`${data}\n`);

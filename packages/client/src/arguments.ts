@@ -1,6 +1,7 @@
 /**
- * Looks at what callers give before anything reaches the wire. A request that was refused here has failed already, and
- * is not sent: so its error takes the same way to the caller as any other.
+ * Validates call arguments before anything is sent. An invalid request is failed instead of throwing, so that its error
+ * reaches the caller in the same way as a server error. Each `…Problem` function returns a message, or undefined if the
+ * value is valid.
  */
 import { errorMessage } from "@vivarium/core/base";
 import {
@@ -23,7 +24,7 @@ const MAX_INT = 0x7fffffff;
 
 export function problemOf(path: unknown, sequential: boolean): string | undefined {
   if (typeof path !== "string") return `a path must be a string, not ${typeof path}`;
-  // The sequence number completes the name, so "/a/" is good.
+  // The server appends the sequence number, so "/a/" is a valid sequential path.
   return pathProblem(sequential ? `${path}0` : path);
 }
 
@@ -43,7 +44,7 @@ export function giveVersion(request: Request, version = -1): void {
   else refuse(request, problem);
 }
 
-/** What a create is told beside its path and data. */
+/** The arguments of a create other than path and data. */
 export interface CreateArguments {
   mode: CreateMode;
   acl: readonly ACL[];
@@ -51,9 +52,10 @@ export interface CreateArguments {
 }
 
 export function createProblem({ mode, acl, ttlMs }: CreateArguments): string | undefined {
-  if (!isCreateMode(mode)) return `mode is ${mode}; take one of CreateMode`;
+  if (!isCreateMode(mode)) return `mode is ${mode}; expected a CreateMode value`;
   const isGood = isTtl(mode) ? ttlMs !== undefined && ttlMs > 0 && ttlMs <= MAX_TTL_MS : ttlMs === undefined;
-  if (!isGood) return `ttlMs goes with the TTL modes, from 1 to ${MAX_TTL_MS}; mode is ${mode}, ttlMs ${ttlMs}`;
+  if (!isGood)
+    return `ttlMs must be set for TTL modes only, from 1 to ${MAX_TTL_MS}; got mode ${mode} and ttlMs ${ttlMs}`;
   return aclProblem(acl);
 }
 
@@ -72,7 +74,7 @@ function isAclEntry(entry: Partial<ACL> | null | undefined): boolean {
 
 const isTextOrNull = (value: unknown): boolean => typeof value === "string" || value === null;
 
-/** The deadline and the signal of any call. */
+/** Validates the timeout and abort signal of a call. */
 export function limitsProblem({ timeoutMs, signal }: { timeoutMs?: unknown; signal?: unknown }): string | undefined {
   if (timeoutMs !== undefined && !(typeof timeoutMs === "number" && timeoutMs > 0)) {
     return `timeoutMs is ${timeoutMs}; it must be more than 0, or Infinity for no deadline`;
@@ -81,36 +83,36 @@ export function limitsProblem({ timeoutMs, signal }: { timeoutMs?: unknown; sign
   return "signal must be an AbortSignal";
 }
 
-/** What is wrong with an identity to prove. */
+/** Validates the arguments of `addAuth`. */
 export function identityProblem({ scheme, auth }: { scheme: unknown; auth: unknown }): string | undefined {
   if (typeof scheme !== "string" || scheme === "") return 'the scheme must be a name, such as "digest"';
   if (typeof auth === "string" || typeof auth === "function" || auth instanceof Uint8Array) return undefined;
-  return `what proves the identity must be a string or bytes, or a function that gets them, not ${typeof auth}`;
+  return `the credential must be a string or bytes, or a function that returns them, not ${typeof auth}`;
 }
 
-/** Undefined for none. */
+/** Validates an optional listener. */
 export function listenerProblem(listener: unknown): string | undefined {
   return listener === undefined || typeof listener === "function" ? undefined : "a listener must be a function";
 }
 
 export function dataProblem(data: unknown): string | undefined {
   if (typeof data === "string" || data === null || data instanceof Uint8Array) return undefined;
-  return `data must be bytes, a string or null, not ${typeof data}; give a codec for anything else`;
+  return `data must be bytes, a string or null, not ${typeof data}; pass a codec for other types`;
 }
 
-/** Data as bytes or text, or what is wrong with it. */
+/** Encodes a value with the codec, if any, and validates the result. */
 function encode(value: unknown, codec: MaybeCodec["codec"]): { data: Data } | { problem: string } {
   let data = value;
   try {
     if (codec !== undefined) data = codec.encode(value);
   } catch (error) {
-    return { problem: `its codec cannot encode the data: ${errorMessage(error)}` };
+    return { problem: `the codec cannot encode the data: ${errorMessage(error)}` };
   }
   const problem = dataProblem(data);
   return problem === undefined ? { data: data as Data } : { problem };
 }
 
-/** For writes that compare their data with what is found. @throws BadArgumentsError */
+/** Encodes a value up front, for writes that need the bytes before they build a request. @throws BadArgumentsError */
 export function encoded(op: string, path: string, value: unknown, codec: MaybeCodec["codec"]): Data {
   const result = encode(value, codec);
   if ("data" in result) return result.data;

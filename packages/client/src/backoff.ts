@@ -1,14 +1,16 @@
-/** How long to wait before the next round of attempts: doubling, with full jitter, so that clients do not come in step. */
 import type { Random } from "@vivarium/core/runtime";
 
-/** The waits between rounds of attempts to reach a server: doubling, with jitter. */
+/** Configures the exponential backoff, with jitter, between rounds of connection attempts. */
 export interface BackoffOptions {
-  /** Longest wait before the second round, in milliseconds. Default 100. */
+  /** Maximum delay before the second round, in milliseconds. Default: 100. */
   firstMs?: number;
-  /** Longest wait of all, in milliseconds. Default 10 000; about 1 000 at most while there is a session to be saved. */
+  /**
+   * Maximum delay in milliseconds. Default: 10,000. While a session can be resumed, the delay is at most about 1,000.
+   */
   maxMs?: number;
 }
 
+/** Exponential backoff between rounds of connection attempts. Jitter keeps clients from reconnecting all at once. */
 export class Backoff {
   readonly #random: Random;
   readonly #firstMs: number;
@@ -21,7 +23,10 @@ export class Backoff {
     this.#maxMs = maxMs;
   }
 
-  /** Between half and all of the current limit, which `longestMs` can lower: never nothing, so that no loop can be hot. */
+  /**
+   * Returns a delay between half and all of the current limit, capped by `longestMs`. It is never zero, to avoid a busy
+   * loop.
+   */
   nextMs(longestMs = this.#maxMs): number {
     const limit = Math.min(longestMs, this.#maxMs, this.#firstMs * 2 ** Math.min(this.#rounds, 30));
     this.#rounds++;

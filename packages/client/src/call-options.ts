@@ -1,98 +1,106 @@
-/** What each kind of call can be told, beside its deadline and its signal. */
 import type { ACL, CreateMode } from "@vivarium/core/protocol";
 import type { WatchListener } from "./watch-event.ts";
 
-/** What every call can be told: when to give up. */
+/** Options that every call accepts. */
 export interface CallOptions {
-  /** Settles the call early; a write that was sent may be made all the same. */
+  /** Rejects the call with an `AbortError` when aborted. A write that was already sent may still be applied. */
   signal?: AbortSignal;
-  /** Deadline from now, in milliseconds; default `requestTimeoutMs`. */
+  /** Timeout in milliseconds: greater than 0, or Infinity for none. Default: the client's `requestTimeoutMs`. */
   timeoutMs?: number;
 }
 
-/** Of the creates in a `multi`. */
+/** Options for a create inside a `multi`. */
 export interface MultiCreateOptions {
+  /** The kind of node. Default: `CreateMode.PERSISTENT`. */
   mode?: CreateMode;
+  /** The node's ACL. Default: the client's `defaultAcl`. */
   acl?: ACL[];
+  /** Time to live in milliseconds. Required for the TTL modes and invalid for the others. */
   ttlMs?: number;
 }
 
-/** Of `getData`, `exists`, `getChildren` and `getConfig`. */
+/** Options for `getData`, `exists`, `getChildren` and `getConfig`. */
 export interface ReadOptions extends CallOptions {
-  /** Called once, at the next change of what was read. Given twice for one path, it is called once. */
+  /** Sets a one-shot watch that fires at the next change. A listener set twice on one path is called once. */
   watch?: WatchListener;
 }
 
-/** Of writes that can ask for a version. */
+/** Options for conditional writes. */
 export interface VersionOptions extends CallOptions {
-  /** The version that the node must have; default any. */
+  /** The version that the node must have, or the call fails with `BadVersionError`. Default: any version. */
   version?: number;
 }
 
-/** Of `create`: what kind of node, who may use it, and what happens when something is in the way. */
+/** Options for `create`. */
 export interface CreateOptions extends CallOptions {
-  /** Default CreateMode.PERSISTENT. */
+  /** The kind of node. Default: `CreateMode.PERSISTENT`. */
   mode?: CreateMode;
-  /** Default: the client's `defaultAcl`. */
+  /** The node's ACL. Default: the client's `defaultAcl`. */
   acl?: ACL[];
-  /** Milliseconds without change or children after which a TTL node goes; only for the two TTL modes. */
+  /**
+   * Time to live in milliseconds. The server deletes the node once it has no children and has not been modified for
+   * this long. Required for the TTL modes and invalid for the others.
+   */
   ttlMs?: number;
   /**
-   * True: the name begins with `_c_<guid>-`, and when the connection breaks before the answer, the node is looked for
-   * instead of made twice. The right way to make ephemeral sequential nodes.
+   * Prefixes the name with `_c_<guid>-`, like Curator's protected mode. After a connection loss, the client looks for
+   * that node instead of creating a second one. Recommended for ephemeral sequential nodes.
    */
   protected?: boolean;
-  /** True: repeated when the connection breaks; a node that is there with this very data then counts as made. */
+  /** Retries after a connection loss. If the retry finds a node with the same data, the call succeeds. */
   idempotent?: boolean;
   /**
-   * True: parents that are missing are made first, as plain nodes with the client's `defaultAcl` and no data. They stay if
-   * the create then fails.
+   * Creates missing parents first, as persistent nodes with the client's `defaultAcl` and no data. They remain if the
+   * create then fails.
    */
   makeParents?: boolean;
   /**
-   * True: a node that is there already gets the data instead of an error; its mode and ACL stay as they are. Not for
-   * sequential and protected nodes, whose names are always new.
+   * Sets the data if the node already exists, instead of failing. Its mode and ACL are unchanged. Not allowed for
+   * sequential or protected nodes, whose names are always new.
    */
   orSet?: boolean;
 }
 
-/** Of `setData`. */
+/** Options for `setData`. */
 export interface SetDataOptions extends VersionOptions {
   /**
-   * True: repeated when the connection breaks; the next version with this very data then counts as set. Without
-   * `version` a repetition may overwrite what somebody else wrote in between.
+   * Retries after a connection loss. If the retry finds the same data at `version + 1`, the call succeeds. Without
+   * `version`, a retry may overwrite another client's write.
    */
   idempotent?: boolean;
 }
 
-/** Of `delete`. */
+/** Options for `delete`. */
 export interface DeleteOptions extends VersionOptions {
-  /** True: repeated when the connection breaks; a node that is gone then counts as deleted. */
+  /** Retries after a connection loss. If the retry finds no node, the call succeeds. */
   idempotent?: boolean;
-  /** True: as `idempotent`, and goes on in the background if the call fails without certainty. */
+  /** Like `idempotent`, and keeps retrying in the background if the call fails with an unknown outcome. */
   guaranteed?: boolean;
-  /** True: a node that is not there is no error. */
+  /** Succeeds if the node does not exist. */
   ifExists?: boolean;
 }
 
-/** Of `addWatch`. */
+/** Options for `addWatch`. */
 export interface AddWatchOptions extends CallOptions {
-  /** True: the node and everything below it, but no childrenChanged. Default false: only the node and its children. */
+  /**
+   * Watches the node and all its descendants, without `childrenChanged` events. Default: false, which watches the node
+   * and its list of children.
+   */
   recursive?: boolean;
-  /** Called for each event, instead of iterating. */
+  /** Receives each event. When set, events are not delivered through the watch's iterator. */
   listener?: WatchListener;
 }
 
-/** Of `reconfig`: either `joining` and `leaving`, or `newMembers`. */
+/** Options for `reconfig`. Set either `joining` and `leaving`, or `newMembers`. */
 export interface ReconfigOptions extends CallOptions {
-  /** Servers to add, "server.4=host:2888:3888;2181", separated by commas. */
+  /** Comma-separated servers to add, such as "server.4=host:2888:3888;2181". */
   joining?: string;
-  /** Ids of servers to remove, separated by commas. */
+  /** Comma-separated ids of servers to remove. */
   leaving?: string;
-  /** The whole new membership, instead of the two above. */
+  /** The complete new membership, for a non-incremental reconfiguration. */
   newMembers?: string;
-  /** Id of the server that is to lead next, alone or beside `joining` and `leaving`. Apache ZooKeeper refuses it. */
+  /** Id of the server to transfer leadership to. Can be combined with `joining` and `leaving`. Vivarium only. */
   leader?: number;
-  /** Version of the configuration that this is meant to change; default any. */
+  /** The configuration version that must be current, or the call fails with `BadVersionError`. Default: any version. */
   fromConfig?: number;
 }

@@ -1,4 +1,4 @@
-/** What every call has in common, and how a client is held. */
+/** Behaviour shared by all calls, and the client's lifecycle. */
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { AbortError, NoNodeError, RequestTimeoutError } from "./index.ts";
 import { startBench } from "./testing/bench.ts";
 import { type ScriptedServer, someStat } from "./testing/scripted-server.ts";
 
-test("helpers and addAuth obey a deadline and a signal", async () => {
+test("helpers and addAuth respect a timeout and an abort signal", async () => {
   const { zk, server, run } = await startBench();
   server.answers = false;
   server.on("auth", () => undefined);
@@ -28,7 +28,7 @@ test("helpers and addAuth obey a deadline and a signal", async () => {
   for (const call of await aborted) assert.ok(call.status === "rejected" && call.reason instanceof AbortError);
 });
 
-test("one signal for many calls is no leak, and nobody is warned of one", async () => {
+test("many calls share one abort listener and cause no MaxListeners warning", async () => {
   const { zk, server, run } = await startBench();
   server.answers = false;
   const warnings: Error[] = [];
@@ -38,7 +38,7 @@ test("one signal for many calls is no leak, and nobody is warned of one", async 
   const listeners = (): number => getEventListeners(controller.signal, "abort").length;
   const calls = Array.from({ length: 20 }, () => zk.exists("/a", { signal: controller.signal }));
   await run(10);
-  // Adding the n-th listener takes n steps.
+  // One listener per call would take quadratic time.
   assert.equal(listeners(), 1);
   controller.abort();
   for (const call of await Promise.allSettled(calls)) assert.equal(call.status, "rejected");
@@ -47,7 +47,7 @@ test("one signal for many calls is no leak, and nobody is warned of one", async 
   assert.deepEqual(warnings, []);
 });
 
-test("who waits for the queue to drain hears of it when all that waited is given up", async () => {
+test("drained() resolves when all queued calls are aborted or time out", async () => {
   const prepare = (server: ScriptedServer): void => {
     server.greets = "hangs";
   };
@@ -69,7 +69,7 @@ test("who waits for the queue to drain hears of it when all that waited is given
   }
 });
 
-test("addAuth and connected that fail say where they were called", async () => {
+test("errors from addAuth and connected have the caller in their stack", async () => {
   const prepare = (server: ScriptedServer): void => {
     server.greets = "closes";
   };
@@ -93,13 +93,13 @@ test("addAuth and connected that fail say where they were called", async () => {
   }
 });
 
-test("a call made right after a reconnect has all of its time, however long the client was idle", async () => {
+test("a call made right after a reconnect gets its full timeout, even after a long idle period", async () => {
   const { zk, server, run } = await startBench({ auth: [{ scheme: "digest", auth: "a:b" }] });
   server.on("auth", (_, connection) => connection.reply(-4));
   await run(120_000);
   let read: Promise<unknown> | undefined;
   zk.onSessionEvent((event) => {
-    // By then the identity lies in the output, and waits for the turn to end.
+    // At this point the auth packet is buffered and not yet flushed.
     if (event.type === "connected") queueMicrotask(() => (read = zk.exists("/")));
   });
   server.last.close();
@@ -107,9 +107,9 @@ test("a call made right after a reconnect has all of its time, however long the 
   assert.deepEqual(await read, someStat);
 });
 
-test("the deadline of a helper is that of the whole, not of each step", async () => {
+test("a helper's timeout covers all of its steps together", async () => {
   const { zk, server, run, clock } = await startBench();
-  // Each step takes 80 ms, and no parent is there.
+  // Each step takes 80 ms, and no parent exists.
   server.on("create2", ({ xid }, connection) => void clock.setTimer(80, () => connection.reply(xid, -101)));
   const call = assert.rejects(zk.ensurePath("/a".repeat(50), { timeoutMs: 100 }), RequestTimeoutError);
   await run(300);
@@ -117,7 +117,7 @@ test("the deadline of a helper is that of the whole, not of each step", async ()
   assert.equal(server.ops.length, 2);
 });
 
-test("ensurePath below a chroot that is missing says so, and does not ask again and again", async () => {
+test("ensurePath fails without retrying when the chroot does not exist", async () => {
   const { zk, server, run } = await startBench({ connectString: "10.0.0.1:2181/missing" });
   server.on("create2", ({ xid }, connection) => connection.reply(xid, -101));
   const call = assert.rejects(zk.ensurePath("/a/b"), NoNodeError);
@@ -127,7 +127,7 @@ test("ensurePath below a chroot that is missing says so, and does not ask again 
   assert.equal(server.ops.length, 2);
 });
 
-test("an identity whose call was given up is not proven on the next connection", async () => {
+test("a credential whose addAuth timed out is not sent on the next connection", async () => {
   const { zk, server, run } = await startBench();
   server.on("auth", () => undefined);
   const call = assert.rejects(zk.addAuth("digest", "a:b", { timeoutMs: 50 }), RequestTimeoutError);
@@ -138,7 +138,7 @@ test("an identity whose call was given up is not proven on the next connection",
   assert.equal(server.ops.filter((op) => op === "auth").length, 1);
 });
 
-test("session events are kept from the call on", async () => {
+test("sessionEvents buffers events from the time it is called", async () => {
   const { zk, server, run } = await startBench();
   const events = zk.sessionEvents();
   server.last.close();
@@ -149,7 +149,7 @@ test("session events are kept from the call on", async () => {
   assert.deepEqual(seen, ["suspended", "connected", "closed"]);
 });
 
-test("await using ends the session, and a watch at the server", async () => {
+test("await using closes the session and removes a watch from the server", async () => {
   const { zk, server, run } = await startBench();
   const set = zk.addWatch("/a");
   await run(1);
@@ -161,7 +161,7 @@ test("await using ends the session, and a watch at the server", async () => {
   assert.deepEqual([zk.state, server.ops.at(-1)], ["closed", "closeSession"]);
 });
 
-test("64-bit ids and zxids come back bit by bit", async () => {
+test("64-bit session ids and zxids keep their precision", async () => {
   const id = 0x8765432112345678n - (1n << 64n);
   const { zk, server, run } = await startBench({ session: { id, password: new Uint8Array(16) } });
   assert.deepEqual([server.connects[0]?.sessionId, zk.session.id], [id, id]);
@@ -172,7 +172,7 @@ test("64-bit ids and zxids come back bit by bit", async () => {
   assert.deepEqual(await call, far);
 });
 
-test("ephemerals of a chroot are those below it, not those of a node whose name begins alike", async () => {
+test("getEphemerals under a chroot excludes paths that only share its prefix", async () => {
   const { zk, server, run } = await startBench({ connectString: "10.0.0.1:2181/x" });
   server.on("getEphemerals", ({ xid }, connection) => {
     connection.reply(xid, 0, (writer) => {
@@ -186,7 +186,7 @@ test("ephemerals of a chroot are those below it, not those of a node whose name 
   assert.deepEqual(await call, ["/mine"]);
 });
 
-test("the logger and the counters tell what happened", async () => {
+test("the logger and the counters record session activity", async () => {
   const lines: string[] = [];
   const log = (level: string) => (message: string, fields?: Record<string, unknown>) => {
     lines.push(`${level} ${message} ${fields?.["server"] ?? ""}`.trim());

@@ -1,10 +1,13 @@
-/** Names that users give become nodes: one name, one node. */
-
-/** @throws TypeError for what would be no child of `parent`, or a child's child */
+/**
+ * Joins a parent path and a child name. Use it for untrusted names, because it prevents path traversal.
+ * @throws TypeError if `name` is empty, "." or "..", or contains "/".
+ * @example
+ * await zk.create(childPath("/users", "alice"));
+ */
 export function childPath(parent: string, name: string): string {
   if (name === "" || name === "." || name === ".." || name.includes("/")) {
     throw new TypeError(
-      `"${name}" cannot name a node below ${parent}: it must not be empty, "." or "..", or have a "/"`,
+      `invalid child name "${name}" under ${parent}: it must not be empty, "." or "..", or contain "/"`,
     );
   }
   return `${parent === "/" ? "" : parent}/${name}`;

@@ -1,23 +1,33 @@
-/** Codecs turn a node's bytes into values and back: text, JSON, JSON checked by any Standard Schema validator, gzip. */
-
 import { gunzipSync, gzipSync } from "node:zlib";
 import { errorMessage } from "@vivarium/core/base";
 import type { Data } from "./request.ts";
 
-/** Turns values into the data of a node and back; ready ones are `text`, `json()`, `schema()` and `gzip()`. */
+/** Converts between values and node data. The built-in codecs are `text`, `json()`, `schema()` and `gzip()`. */
 export interface DataCodec<T> {
+  /** Converts a value to node data. If it throws, the call fails with a `BadArgumentsError`. */
   encode(value: T): Data;
-  /** `path` is for error messages. May throw: the call then rejects. */
+  /** Converts node data to a value. If it throws, the call rejects with that error. `path` is for error messages. */
   decode(data: Buffer | null, path: string): T | Promise<T>;
 }
 
-/** A node's data that is not what its codec expects. */
+/**
+ * A node's data could not be decoded or failed validation.
+ * @example
+ * try {
+ *   await zk.getData("/config", { codec: json() });
+ * } catch (error) {
+ *   if (error instanceof CodecError) console.error(error.path, error.issues);
+ * }
+ */
 export class CodecError extends Error {
+  /** Always "CodecError". */
   override readonly name = "CodecError";
+  /** The path of the node. */
   readonly path: string;
-  /** What a validator objected to, if one did. */
+  /** The issues reported by the schema validator. Empty for other failures. */
   readonly issues: readonly SchemaIssue[];
 
+  /** Creates an error whose message is prefixed with `path`. */
   constructor(path: string, message: string, options: { issues?: readonly SchemaIssue[]; cause?: unknown } = {}) {
     super(`${path}: ${message}`, options.cause === undefined ? {} : { cause: options.cause });
     this.path = path;
@@ -25,25 +35,35 @@ export class CodecError extends Error {
   }
 }
 
-/** UTF-8 text; a node without data reads as "". */
+/**
+ * A codec for UTF-8 text. A node without data decodes to "".
+ * @example
+ * const { data } = await zk.getData("/greeting", { codec: text });
+ */
 export const text: DataCodec<string> = {
   encode: (value) => value,
   decode: (data) => (data === null ? "" : data.toString("utf8")),
 };
 
-/** JSON of any shape: the type is the caller's claim. Use `schema` to have it checked. */
+/**
+ * Creates a JSON codec. The type `T` is not checked at run time; use {@link schema} for validation.
+ * @example
+ * const codec = json<{ port: number }>();
+ * await zk.create("/service", { port: 8080 }, { codec });
+ * const { data } = await zk.getData("/service", { codec });
+ */
 export function json<T = unknown>(): DataCodec<T> {
   return { encode: encodeJson, decode: (data, path) => parseJson(data, path) as T };
 }
 
 function encodeJson(value: unknown): string {
   const encoded = JSON.stringify(value);
-  if (encoded === undefined) throw new TypeError(`a ${typeof value} has no JSON form`);
+  if (encoded === undefined) throw new TypeError(`a ${typeof value} cannot be serialized as JSON`);
   return encoded;
 }
 
 function parseJson(data: Buffer | null, path: string): unknown {
-  if (data === null || data.length === 0) throw new CodecError(path, "no data where JSON is expected");
+  if (data === null || data.length === 0) throw new CodecError(path, "expected JSON, but the node has no data");
   try {
     return JSON.parse(data.toString("utf8"));
   } catch (cause) {
@@ -52,9 +72,14 @@ function parseJson(data: Buffer | null, path: string): unknown {
 }
 
 /**
- * JSON that `validator` accepts, after whatever defaults and transformations it makes. A value whose JSON it would not
- * accept is not written either, unless the validator is asynchronous: a write cannot wait for it without losing its
- * place among the calls.
+ * Creates a JSON codec that validates with any Standard Schema library, such as Zod or Valibot. Reads return the
+ * validator's output, including defaults and transformations.
+ *
+ * Writes are validated too, unless the validator is asynchronous: waiting for it would reorder the write among other
+ * calls.
+ * @example
+ * declare const serviceSchema: StandardSchema<unknown, { port: number }>;
+ * const { data } = await zk.getData("/service", { codec: schema(serviceSchema) });
  */
 export function schema<Output>(validator: StandardSchema<unknown, Output>): DataCodec<Output> {
   return {
@@ -73,14 +98,18 @@ export function schema<Output>(validator: StandardSchema<unknown, Output>): Data
   };
 }
 
-/** The first thing that a validator objects to, and where: `port: must be a number`. */
+/** Formats the first issue with its location, such as `port: must be a number`. */
 function objection([first]: readonly SchemaIssue[]): string {
   const place = (first?.path ?? []).map((part) => String(typeof part === "object" ? part.key : part)).join(".");
-  const message = first?.message ?? "refused by its schema";
+  const message = first?.message ?? "schema validation failed";
   return place === "" ? message : `${place}: ${message}`;
 }
 
-/** Compresses what another codec makes, in the gzip format that Curator's compression provider uses too. */
+/**
+ * Wraps a codec with gzip compression. Compatible with Curator's `GzipCompressionProvider`.
+ * @example
+ * await zk.create("/report", { rows: [1, 2, 3] }, { codec: gzip(json()) });
+ */
 export function gzip<T>(codec: DataCodec<T>): DataCodec<T> {
   return {
     encode: (value) => {
@@ -101,6 +130,7 @@ function unzipped(data: Buffer, path: string): Buffer {
 
 /** The interface that Zod, Valibot, ArkType and others share. @see https://standardschema.dev */
 export interface StandardSchema<Input = unknown, Output = Input> {
+  /** The Standard Schema properties, including the `validate` function. */
   readonly "~standard": {
     readonly version: 1;
     readonly vendor: string;
@@ -109,9 +139,11 @@ export interface StandardSchema<Input = unknown, Output = Input> {
   };
 }
 
-/** What a validator objects to, and where in the value. */
+/** One validation failure. */
 export interface SchemaIssue {
+  /** The validator's description of the failure. */
   readonly message: string;
+  /** The location of the failure within the value. */
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 

@@ -12,13 +12,13 @@ const good: [text: string, hosts: string[], chroot: string][] = [
   ["a:1/", ["a:1"], ""],
 ];
 for (const [text, hosts, chroot] of good) {
-  test(`${text} is understood`, () => {
+  test(`parses ${text}`, () => {
     const target = parseConnectString(text);
     assert.deepEqual([target.hosts.map(hostText), target.chroot, target.srvName], [hosts, chroot, undefined]);
   });
 }
 
-test("dns-srv:// names a record", () => {
+test("parses the SRV record name from dns-srv://", () => {
   assert.deepEqual(parseConnectString("dns-srv://_zk._tcp.example.org/app"), {
     hosts: [],
     srvName: "_zk._tcp.example.org",
@@ -42,7 +42,7 @@ const bad: [text: string, says: RegExp][] = [
   ["a:1/x,b:2/x", /once, at the end; write a:1,b:2\/x/],
 ];
 for (const [text, says] of bad) {
-  test(`${JSON.stringify(text)} is refused with what to write`, () => {
+  test(`rejects ${JSON.stringify(text)} and suggests a fix`, () => {
     assert.throws(
       () => parseConnectString(text),
       (error) => error instanceof ClientOptionError && says.test(error.message),
@@ -50,7 +50,7 @@ for (const [text, says] of bad) {
   });
 }
 
-test("the ensemble's configuration gives client addresses, with names in place of wildcards", () => {
+test("reads client addresses from the ensemble configuration and replaces wildcards with host names", () => {
   const config = `server.1=zk1.example.org:2888:3888:participant;0.0.0.0:2181
 server.2=10.0.0.2:2888:3888:participant;10.1.0.2:2182
 server.3=zk3a:2888:3888|zk3b:2888:3888:observer;2183
@@ -66,7 +66,7 @@ version=100000000`;
   ]);
 });
 
-test("the user's own servers stay, whatever the configuration says", () => {
+test("keeps the user's servers when merging in the ensemble configuration", () => {
   const own = [{ host: "zk.example.org", port: 2181 }];
   const merged = mergeHosts(own, [{ host: "10.0.0.1", port: 2181 }, ...own]);
   assert.deepEqual(merged.map(hostText), ["zk.example.org:2181", "10.0.0.1:2181"]);

@@ -1,32 +1,36 @@
-/**
- * `host:port,host:port/chroot`, `[::1]:2181`, or `dns-srv://service.name/chroot`.
- * @see ConnectStringParser, and DnsSrvHostProvider of ZooKeeper 3.10
- */
+/** Connect string parsing. See Apache's ConnectStringParser, and DnsSrvHostProvider in ZooKeeper 3.10. */
 
 import { redactUrl } from "@vivarium/core/base";
 import { pathProblem } from "@vivarium/core/protocol";
 import { ClientOptionError } from "./errors.ts";
 
-/** Where a server listens for clients. */
+/** The client address of a server. */
 export interface Host {
+  /** A host name or IP address, without brackets. */
   readonly host: string;
+  /** The TCP port. */
   readonly port: number;
 }
 
-/** What a connect string says. */
+/** A parsed connect string. */
 export interface ConnectTarget {
-  /** Empty when `srvName` is given. */
+  /** The listed servers. Empty when `srvName` is set. */
   hosts: Host[];
   /** Name of the SRV record that lists the servers. */
   srvName: string | undefined;
-  /** "" for none, otherwise a path such as "/app". */
+  /** The chroot path, such as "/app", or "" for none. */
   chroot: string;
 }
 
 export const DEFAULT_PORT = 2181;
 const SRV_PREFIX = "dns-srv://";
 
-/** @throws ClientOptionError that says what is wrong and what to write instead. */
+/**
+ * Parses `host:port,host:port/chroot`, `[::1]:2181` or `dns-srv://service.name/chroot`. The default port is 2181.
+ * @throws {@link ClientOptionError} if the string is invalid. The message suggests a fix.
+ * @example
+ * const { hosts, chroot } = parseConnectString("zk1:2181,zk2:2181/app");
+ */
 export function parseConnectString(text: string): ConnectTarget {
   if (typeof text !== "string" || text.trim() === "") {
     throw new ClientOptionError('the connect string is empty; write "host:port" or "host:port,host:port/chroot"');
@@ -45,7 +49,7 @@ export function parseConnectString(text: string): ConnectTarget {
   if (/[,;][^/]*:\d+/.test(path)) {
     const hosts = rest.split(/[,;]/).map((each) => each.split("/")[0]?.trim());
     const chroot = /^[^,;]*/.exec(path)?.[0];
-    throw new ClientOptionError(`${text}: the chroot stands once, at the end; write ${hosts.join(",")}${chroot}`);
+    throw new ClientOptionError(`${text}: the chroot must appear once, at the end; write ${hosts.join(",")}${chroot}`);
   }
   const chroot = chrootOf(path);
   if (srv) {
@@ -70,11 +74,11 @@ export function parseHosts(text: string): Host[] {
   return hosts;
 }
 
-/** "" for the root, so that it can simply be put before any path. */
+/** Validates a chroot. Returns "" for the root, so that the result can be prepended to any path. */
 export function chrootOf(path: string): string {
   if (path === "/") return "";
   const problem = typeof path === "string" ? pathProblem(path) : "it must be a string";
-  if (problem !== undefined) throw new ClientOptionError(`the chroot ${JSON.stringify(path)}: ${problem}`);
+  if (problem !== undefined) throw new ClientOptionError(`invalid chroot ${JSON.stringify(path)}: ${problem}`);
   return path;
 }
 
@@ -99,7 +103,7 @@ function parsePort(text: string | undefined, whole: string): number {
   return port;
 }
 
-/** "host:port", and "[::1]:2181" for addresses of IPv6. */
+/** Formats an address as "host:port", or "[::1]:2181" for IPv6. */
 export function hostText(host: Host): string {
   return host.host.includes(":") ? `[${host.host}]:${host.port}` : `${host.host}:${host.port}`;
 }

@@ -1,7 +1,4 @@
-/**
- * What all views of one client share: the session, its driver, its listeners. A view adds a chroot to the paths and
- * nothing else.
- */
+/** The state shared by a client and all its chroot views: the session, its driver and its listeners. */
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
 import { limitsProblem, refuse } from "./arguments.ts";
 import type { CallOptions } from "./call-options.ts";
@@ -28,7 +25,7 @@ export class Core {
   readonly #signalled = new SignalledCalls((requests, signal) =>
     this.driver.cancel(requests, (request) => aborted(request, signal)),
   );
-  /** The last failure per server, for the error of a `connect` that gives up. */
+  /** The last failure for each server, reported when `connect` times out. */
   readonly failures = new Map<string, Error>();
 
   constructor(target: ConnectTarget, settings: Settings) {
@@ -36,7 +33,7 @@ export class Core {
     this.driver = new Driver(settings, (event) => this.#onEvent(event));
     if (settings.onSessionEvent !== undefined) this.#listeners.add(settings.onSessionEvent);
     for (const { scheme, auth } of settings.auth) {
-      // A refusal shows as the session event authFailed.
+      // A rejected credential is reported through the `authFailed` session event.
       const credential = new Credential(scheme, auth);
       credential.promise.catch(() => undefined);
       this.driver.addAuth(credential);
@@ -56,7 +53,7 @@ export class Core {
     this.#servers.replace(hosts);
   }
 
-  /** Reads the configuration and watches it; the watch outlives connections, so one read at a time is enough. */
+  /** Reads /zookeeper/config with a watch. The watch survives reconnects, so one read per change is enough. */
   #trackConfig(): void {
     const request = new Request(operations.getData, CONFIG_PATH, 0);
     request.watch = true;
@@ -64,7 +61,7 @@ export class Core {
     this.driver.submit(request, Number.POSITIVE_INFINITY);
     request.promise.then(
       (found) => this.#servers.learn((found as GetDataResult).data?.toString("utf8") ?? ""),
-      // Servers before 3.5 have none, others may refuse to show it: then the given list is all there is.
+      // Servers before 3.5 have no such node, and others may deny access. The client then uses only the given list.
       () => undefined,
     );
   }
@@ -84,7 +81,7 @@ export class Core {
     return request.promise;
   }
 
-  /** False when the options are wrong, or the signal has fired already. */
+  /** Validates the options and attaches the signal. Returns false if that failed the request. */
   #obey(options: CallOptions, request: Request): boolean {
     const problem = limitsProblem(options) ?? callOptionsProblem(request.operation.name, options);
     if (problem !== undefined) {
@@ -101,10 +98,10 @@ export class Core {
     return true;
   }
 
-  /** Proves an identity; a call that is given up withdraws it from the connections to come. */
+  /** Adds a credential. If the call is aborted or times out, the credential is not sent on later connections. */
   addAuth(scheme: string, proof: IdentityProof, options: CallOptions): Promise<void> {
     const credential = new Credential(scheme, proof);
-    // Calls that follow in the same turn are made as whom this one proves.
+    // Send a static credential synchronously, so that calls made in the same event-loop turn are authenticated.
     if (!credential.isRenewable) return this.#prove(credential, options);
     return credential.renew().then(() => this.#prove(credential, options));
   }
@@ -117,7 +114,7 @@ export class Core {
     if (signal?.aborted === true) onAbort();
     else this.driver.addAuth(credential);
     signal?.addEventListener("abort", onAbort, { once: true });
-    const detail = `no answer after ${timeoutMs} ms`;
+    const detail = `no response after ${timeoutMs} ms`;
     const timer =
       timeoutMs === Number.POSITIVE_INFINITY
         ? undefined
@@ -164,9 +161,12 @@ export class Core {
     logger[calm ? "info" : "warn"](`session ${type}`, fields);
   }
 
-  // --- beginning and end
+  // --- connecting and closing
 
-  /** Resolves when there is a session; rejects when there is none in time, or never will be. Goes on connecting. */
+  /**
+   * Resolves once a session is established. Rejects on timeout or if the client has terminated. A timeout does not stop
+   * connection attempts.
+   */
   async connected({ signal, timeoutMs = this.settings.connectTimeoutMs }: CallOptions): Promise<void> {
     const problem = limitsProblem({ signal, timeoutMs });
     if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "connect", detail: problem });
@@ -207,7 +207,7 @@ export class Core {
   #notConnected(afterMs: number): Error {
     const reasons = [...this.failures].map(([server, error]) => `${server}: ${error.message}`);
     const trying = this.machine.hosts.hosts.map(hostText).join(", ");
-    const why = reasons.length === 0 ? `no answer from ${trying || "any server"}` : reasons.join("; ");
+    const why = reasons.length === 0 ? `no response from ${trying || "any server"}` : reasons.join("; ");
     return requestError(ErrorCode.CONNECTIONLOSS, {
       op: "connect",
       detail: `no session within ${afterMs} ms (connectTimeoutMs): ${why}`,

@@ -1,23 +1,28 @@
-/** Running totals of one client; read them as often as you like. */
+/** Running totals for one client. Reading them is cheap. */
 export interface Counters {
-  /** Calls made, settled or not. */
+  /** Requests submitted, including pending ones. */
   requests: number;
-  /** Answers that said OK. */
+  /** Successful responses. */
   succeeded: number;
-  /** Answers that refused. */
+  /** Error responses. */
   refused: number;
-  /** Reads sent again after their connection broke. */
+  /** Reads that were resent after a connection loss. */
   resent: number;
+  /** Bytes written to servers. */
   sentBytes: number;
+  /** Bytes received from servers. */
   receivedBytes: number;
   /** Writes to the socket. */
   flushes: number;
+  /** Watch notifications received. */
   watchEvents: number;
+  /** Pings (heartbeats) sent. */
   pings: number;
-  /** Round trip of the last answered ping in milliseconds; 0 before the first. */
+  /** Round-trip time of the last ping in milliseconds, or 0 before the first ping response. */
   lastPingMs: number;
+  /** Connection attempts, including failed ones. */
   connectAttempts: number;
-  /** Sessions given by servers, resumed ones included. */
+  /** Successful connections, whether they created or resumed a session. */
   connects: number;
 }
 

@@ -1,21 +1,17 @@
-/**
- * The identities that a connection has to prove: each connection anew, in the order they were given. A server that
- * refuses one closes the connection, and so would every other, so a refusal is final.
- */
 import { Fifo } from "@vivarium/core/base";
 import type { Writer } from "@vivarium/core/jute";
 import { AuthPacket, ErrorCode, OpCode, SpecialXid } from "@vivarium/core/protocol";
 import { AuthFailedError } from "./errors.ts";
 import { rejectInCallersStack } from "./request.ts";
 
-/** What proves an identity, or, for what ends such as a token, a function that gets a fresh one for each connection. */
+/** A credential for `addAuth`. For one that expires, such as a token, pass a function that fetches a fresh value. */
 export type IdentityProof = string | Uint8Array | (() => string | Uint8Array | Promise<string | Uint8Array>);
 
 export class Credential {
   readonly scheme: string;
   readonly isRenewable: boolean;
   readonly #proof: IdentityProof;
-  /** Empty until the first `renew` where it can be renewed. */
+  /** The bytes to send. For a renewable credential, empty until the first `renew`. */
   auth: Uint8Array;
   readonly promise: Promise<void>;
   #resolve: ((value: unknown) => void) | undefined;
@@ -30,13 +26,13 @@ export class Credential {
     });
   }
 
-  /** Rejects with what the function throws, or with what is wrong about its result. */
+  /** Fetches a fresh value. Rejects if the function throws or returns the wrong type. */
   async renew(): Promise<void> {
     if (typeof this.#proof !== "function") return;
     const proof: unknown = await this.#proof();
     if (typeof proof !== "string" && !(proof instanceof Uint8Array)) {
       throw new TypeError(
-        `what proves the identity (${this.scheme}) came out as ${typeof proof}, not a string or bytes`,
+        `the credential function for scheme ${this.scheme} returned ${typeof proof}; expected a string or bytes`,
       );
     }
     this.auth = bytesOf(proof);
@@ -60,6 +56,10 @@ function bytesOf(proof: string | Uint8Array): Uint8Array {
   return Buffer.from(proof as string);
 }
 
+/**
+ * The credentials that the client sends on every connection, in the order they were added. A rejection is final: the
+ * server closes the connection, and every other server would do the same.
+ */
 export class Credentials {
   readonly #all: Credential[] = [];
   readonly #unanswered = new Fifo<Credential>();
@@ -72,7 +72,7 @@ export class Credentials {
     this.#all.push(credential);
   }
 
-  /** It is not proven on further connections; the answer on this one is still waited for. */
+  /** Stops sending the credential on later connections. A pending response on this connection is still expected. */
   withdraw(credential: Credential): void {
     const at = this.#all.indexOf(credential);
     if (at !== -1) this.#all.splice(at, 1);
@@ -91,7 +91,7 @@ export class Credentials {
     this.#unanswered.push(credential);
   }
 
-  /** The credential that the next answer belongs to. */
+  /** Removes and returns the credential that the next auth response belongs to. */
   answered(): Credential | undefined {
     return this.#unanswered.shift();
   }
@@ -109,6 +109,6 @@ export class Credentials {
 export function authFailed(scheme: string): Error {
   return new AuthFailedError(ErrorCode.AUTHFAILED, {
     op: "addAuth",
-    detail: `the server refuses the scheme "${scheme}" or what was given for it`,
+    detail: `the server rejected the scheme "${scheme}" or its credential`,
   });
 }

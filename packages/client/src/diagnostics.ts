@@ -1,29 +1,39 @@
-/**
- * One message per settled call on the diagnostics channel `vivarium.client.request`. Nothing is computed while nobody
- * listens.
- */
 import { channel } from "node:diagnostics_channel";
 import type { Request } from "./request.ts";
 import type { SessionMachine } from "./session-machine.ts";
 
-/** Name of the node:diagnostics_channel that gets a RequestTrace for each settled call. */
+/**
+ * The `node:diagnostics_channel` that receives a {@link RequestTrace} for each completed call. Tracing costs nothing
+ * while the channel has no subscribers.
+ * @example
+ * import { subscribe } from "node:diagnostics_channel";
+ *
+ * subscribe(REQUEST_CHANNEL, (message) => {
+ *   const { op, path, latencyMs } = message as RequestTrace;
+ *   console.log(op, path, latencyMs);
+ * });
+ */
 export const REQUEST_CHANNEL = "vivarium.client.request";
 
-/** One call, when it has ended. */
+/** Describes one completed call. */
 export interface RequestTrace {
-  /** ZooKeeper's word: "create", "getData". */
+  /** The operation name, such as "create" or "getData". */
   op: string;
-  /** The server's path, chroot included. */
+  /** The full path, including the chroot. */
   path: string;
-  /** Bytes on the wire; 0 when it was not sent, or not answered. */
+  /** Size of the request in bytes, or 0 if it was not sent. */
   requestBytes: number;
+  /** Size of the response in bytes, or 0 if none arrived. */
   replyBytes: number;
-  /** From the call to its end. */
+  /** Milliseconds from the call to its completion. */
   latencyMs: number;
   /** "OK", or the name of the error's class. */
   result: string;
+  /** The error, if the call failed. */
   error: Error | undefined;
+  /** The "host:port" of the current or most recent server. */
   server: string;
+  /** The session id, or 0 without a session. */
   sessionId: bigint;
 }
 

@@ -1,4 +1,4 @@
-/** docs/client.md keeps its word: a "yes" of ours links to a test, and the file and the test of each link are there. */
+/** Checks that every feature that docs/client.md marks as supported links to an existing test. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -15,19 +15,19 @@ const rows = page
   .map((line) => line.split(" | "))
   .map(([feature = "", ours = ""]) => ({ feature: feature.slice(2), ours }));
 
-test("the table has every row of the features that others have", () => assert.equal(rows.length, 46));
+test("the comparison table has all of its rows", () => assert.equal(rows.length, 46));
 
 for (const { feature, ours } of rows.filter((row) => row.ours.startsWith("yes"))) {
   test(`"${feature}" links to tests that exist`, () => {
     const links = [...ours.matchAll(/\]\((\S+) "([^"]+)"\)/g)];
-    assert.ok(links.length > 0, "a yes without a test");
+    assert.ok(links.length > 0, "a supported feature has no test link");
     for (const [, path = "", name = ""] of links) {
       assert.ok(readFileSync(new URL(path, docs), "utf8").includes(name), `${path} has no test "${name}"`);
     }
   });
 }
 
-test("all other links of the page lead somewhere", () => {
+test("all relative links on the page resolve", () => {
   for (const [, path = ""] of page.matchAll(/\]\((\.\.?\/[^)\s#]+)/g)) {
     assert.ok(existsSync(fileURLToPath(new URL(path, docs))), path);
   }

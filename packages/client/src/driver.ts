@@ -1,9 +1,3 @@
-/**
- * Performs what the session machine asks for: one network connection, one timer, one write per turn of the event loop.
- *
- * Everything that a turn produces lies in the machine's output and leaves when the turn's promise continuations have
- * run, so that a thousand calls, or the thousand continuations of a thousand answers, become one write.
- */
 import type { Clock, Connection, Network, Timer } from "@vivarium/core/runtime";
 import type { Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
@@ -18,9 +12,15 @@ import { type Guarded, guard, unguard } from "./stall-guard.ts";
 /** A new output buffer is sized from the last write, within these bounds, so that an idle client holds little memory. */
 const MIN_OUTPUT_BYTES = 1024;
 const MAX_OUTPUT_BYTES = 64 * 1024;
-/** After a burst the output's memory is given back. */
+/** An output buffer that grew beyond this size is released after the write. */
 const OUTPUT_KEPT_BYTES = 1024 * 1024;
 
+/**
+ * Performs I/O for the session machine, with one connection and one timer.
+ *
+ * Output is flushed once per event-loop turn, after that turn's promise continuations have run. Many calls made in one
+ * turn therefore become a single socket write.
+ */
 export class Driver implements MachinePort, Guarded {
   readonly machine: SessionMachine;
   readonly #clock: Clock;
@@ -31,14 +31,14 @@ export class Driver implements MachinePort, Guarded {
   readonly #newLogin: (host: string) => Login | undefined;
   readonly #renewal: Renewal;
   #connection: Connection | undefined;
-  /** Counts the attempts to connect: what was begun for an earlier one is not gone on with. */
+  /** Identifies the current connection attempt, so that callbacks from an earlier one are ignored. */
   #attempt = 0;
   #login: Login | undefined;
   #timer: Timer | undefined;
   #timerAtMs = Number.POSITIVE_INFINITY;
-  /** True from the first request of a turn until its output leaves. */
+  /** True from the first request of an event-loop turn until the output is flushed. */
   #flushing = false;
-  /** The time of this turn, read once for all its requests. */
+  /** The clock reading shared by all requests of this event-loop turn. */
   #turnMs = 0;
 
   constructor(settings: Settings, onEvent: (event: SessionEvent) => void) {
@@ -74,7 +74,7 @@ export class Driver implements MachinePort, Guarded {
     return this.#clock.monotonicMs();
   }
 
-  // --- what the client asks for
+  // --- called by the client
 
   submit(request: Request, timeoutMs: number): void {
     if (!this.#flushing) this.#turnMs = this.nowMs;
@@ -105,7 +105,7 @@ export class Driver implements MachinePort, Guarded {
     this.#arm();
   }
 
-  // --- what the machine asks for
+  // --- called by the session machine
 
   connect(host: Host): void {
     const attempt = ++this.#attempt;
@@ -177,7 +177,7 @@ export class Driver implements MachinePort, Guarded {
     );
   }
 
-  /** `isro` is one of the four-letter words: a connection for itself, answered with "rw" or "ro". */
+  /** Sends the four-letter word `isro` on a separate connection. The server responds with "rw" or "ro". */
   probe(host: Host, timeoutMs: number): void {
     const connection = this.#network.connect({ host: host.host, port: host.port });
     const timer = this.#clock.setTimer(timeoutMs, () => connection.destroy(), { background: true });
@@ -201,13 +201,13 @@ export class Driver implements MachinePort, Guarded {
     this.#onEvent(event);
   }
 
-  // --- a process that was stopped
+  // --- process pauses
 
   guardAtMs(): number {
     return this.machine.lossAtMs;
   }
 
-  /** Before anybody reads the state, or goes on after a stop: it may have changed by time alone. */
+  /** Updates the session state from the clock. Called before the state is read and after a process pause. */
   look(): void {
     const { nowMs } = this;
     if (nowMs < this.machine.lossAtMs) return;
@@ -217,7 +217,7 @@ export class Driver implements MachinePort, Guarded {
 
   // --- time
 
-  /** The timer may fire too early, and is then set anew; it must never be late. */
+  /** Arms the timer. It may fire early and is then re-armed, but it must never be set too late. */
   #arm(): void {
     if (this.machine.over) {
       this.#stopTimer();
@@ -253,7 +253,7 @@ export class Driver implements MachinePort, Guarded {
     if (this.#flushing || this.machine.output.length === 0) return;
     this.#flushing = true;
     this.#turnMs = this.nowMs;
-    // Not within this turn: all its continuations come first.
+    // Defer the flush until this event-loop turn's promise continuations have run.
     this.#clock.defer(this.#flush);
   }
 
@@ -272,12 +272,12 @@ export class Driver implements MachinePort, Guarded {
     if (connection.bufferedBytes > 0 || output.bytes.length > OUTPUT_KEPT_BYTES) this.#useOutput();
     else output.reset();
     this.machine.sent(full && connection.bufferedBytes > 0, nowMs);
-    // A failure detector counts from what was just sent.
+    // The write may have made the failure detector's deadline earlier.
     if (this.#detects) this.#arm();
     this.#flushSoon();
   };
 
-  /** Gives the output fresh memory: the old still belongs to the network. */
+  /** Gives the output a new buffer, because the socket may still be using the old one. */
   #useOutput(): void {
     const { output } = this.machine;
     const bytes = Math.min(Math.max(2 * output.length, MIN_OUTPUT_BYTES), MAX_OUTPUT_BYTES);

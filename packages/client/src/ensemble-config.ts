@@ -1,12 +1,13 @@
 /**
- * The client addresses in /zookeeper/config, merged with those that the user gave.
+ * Extracts client addresses from /zookeeper/config and merges them with the user's server list.
  *
  *   server.1=host:2888:3888:participant;0.0.0.0:2181
  *   server.2=host-a:2888:3888|host-b:2888:3888;2181
  *
- * A server that listens on a wildcard says nothing about where it is reached: then it is the name it has in the
- * ensemble. The user's own list always stays, last in preference to nothing: what the servers call themselves need not
- * be reachable from here (containers, address translation). @see QuorumPeer.QuorumServer
+ * A wildcard client address is replaced by the server's quorum host name. The user's list is always kept, because the
+ * configured names may be unreachable from this client (containers, NAT).
+ *
+ * @see QuorumPeer.QuorumServer
  */
 import { type Member, parseServerLine } from "@vivarium/core/protocol";
 import { type Host, hostText } from "./connect-string.ts";
@@ -21,14 +22,14 @@ export function clientHosts(config: string): Host[] {
   });
 }
 
-/** Where clients reach it; undefined when its line does not say. */
+/** Returns a member's client address, replacing a wildcard with its quorum host. Undefined if none is configured. */
 export function memberHost({ client, addresses }: Member): Host | undefined {
   if (client === undefined || !WILDCARDS.has(client.host)) return client;
   const own = addresses[0]?.host ?? "";
   return WILDCARDS.has(own) ? undefined : { host: own, port: client.port };
 }
 
-/** The user's servers, then those of the configuration that are not among them. */
+/** Returns the user's servers followed by any additional servers from the configuration. */
 export function mergeHosts(seeds: readonly Host[], configured: readonly Host[]): Host[] {
   const known = new Set(seeds.map(hostText));
   return [...seeds, ...configured.filter((host) => !known.has(hostText(host)))];

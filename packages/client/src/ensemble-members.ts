@@ -1,23 +1,23 @@
-/** The members of an ensemble, read out of the text of /zookeeper/config. */
 import { ErrorCode, type Member, parseMembership, type Stat } from "@vivarium/core/protocol";
 import { requestError } from "./errors.ts";
 import type { GetDataResult } from "./operations.ts";
 
-/** One server: its id, whether it votes, where other servers reach it and where clients do, if its line says so. */
+/** One server in the ensemble configuration: its id, role, quorum addresses and optional client address. */
 export type EnsembleMember = Member;
 
-/** What `getConfig` and `reconfig` give. */
+/** The result of `getConfig` and `reconfig`. */
 export interface EnsembleConfig {
-  /** As in a dynamic configuration file, with the version as its last line; empty where a server runs alone. */
+  /** The text in dynamic configuration file format, ending with the version. Empty for a standalone server. */
   config: string;
-  /** The zxid of the change that made it: what `reconfig` takes as `fromConfig`. 0 before the first. */
+  /** The zxid of the last reconfiguration, or 0 if there was none. Pass it to `reconfig` as `fromConfig`. */
   version: number;
-  /** By id. */
+  /** The members, sorted by id. */
   members: readonly EnsembleMember[];
+  /** The Stat of /zookeeper/config. */
   stat: Stat;
 }
 
-/** @throws DataInconsistencyError when the text makes no sense */
+/** Parses the data of /zookeeper/config. @throws DataInconsistencyError if it is malformed. */
 export function ensembleConfig(op: string, { data, stat }: GetDataResult): EnsembleConfig {
   const config = data?.toString("utf8") ?? "";
   const membership = parseMembership(config);

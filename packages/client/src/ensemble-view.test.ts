@@ -1,4 +1,4 @@
-/** What members tell of themselves, put together: by servers that answer as Apache's do. */
+/** Starts a TCP server that sends a fixed response, and returns its port. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
@@ -16,7 +16,7 @@ async function answering(t: TestContext, answer: string): Promise<number> {
 const srvr = (zxid: number, mode: string): string =>
   `Zookeeper version: 3.9.5\nConnections: 1\nZxid: 0x${zxid.toString(16)}\nMode: ${mode}\nNode count: 5\n`;
 
-test("each member is shown with its role, epoch and lag, and a silent one with its last contact", async (t) => {
+test("reports each member's role, epoch and lag, and the last contact of an unreachable member", async (t) => {
   const last = makeZxid(5, 9);
   const ports = [
     await answering(t, srvr(last, "leader")),
@@ -25,7 +25,7 @@ test("each member is shown with its role, epoch and lag, and a silent one with i
     await answering(t, "This ZooKeeper instance is not currently serving requests\n"),
   ];
   const lines = ports.map((port, at) => `server.${at + 1}=127.0.0.${at + 1}:1:2;127.0.0.1:${port}`);
-  // Port 1 answers nobody, and the last one does not say where clients reach it.
+  // Nothing listens on port 1, and the last two members have no client address.
   const text = [...lines, "server.5=127.0.0.5:1:2;127.0.0.1:1", "server.6=127.0.0.1:1:2", "server.7=127.0.0.1:1:3"];
   const membership = parseMembership(text.join("\n"));
   assert.ok(!("problem" in membership));

@@ -1,6 +1,6 @@
 /**
- * An ensemble as its members tell of themselves. The membership comes from /zookeeper/config, and needs a quorum; what a
- * server does comes from its word `srvr`, which every server answers, so that there is something to see without one too.
+ * Ensemble status. The membership comes from /zookeeper/config, which requires a quorum. Each server's state comes from
+ * the four-letter word `srvr`, which also works without a quorum.
  */
 import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 import type { TlsOptions } from "@vivarium/core/runtime";
@@ -10,53 +10,55 @@ import { fourLetterWord } from "./four-letter-word.ts";
 import { locateMembers } from "./locate-members.ts";
 import type { ZooKeeper } from "./zookeeper.ts";
 
-/** One server of an ensemble, as it was when it was asked. */
+/** The status of one server at the time it was queried. */
 export interface ServerView {
-  /** Null when nobody could tell who the members are. */
+  /** The server id, or null if the membership could not be read. */
   readonly id: number | null;
-  /** What it is in the ensemble: "participant" votes, "observer" does not. Null as above. */
+  /**
+   * The configured role: a "participant" votes and an "observer" does not. Null if the membership could not be read.
+   */
   readonly role: EnsembleMember["role"] | null;
-  /** What it does: "leader", "follower", "observer", "standalone", "read-only"; otherwise "not serving", "no answer" or "unknown". */
+  /** "leader", "follower", "observer", "standalone", "read-only", "not serving", "no answer" or "unknown". */
   readonly state: string;
-  /** What it runs: "3.9.5-…", or "3.9.5-vivarium-…"; null as long as it does not say. */
+  /** The software version, such as "3.9.5-…" or "3.9.5-vivarium-…". Null if the server did not report it. */
   readonly version: string | null;
   /** Whether it serves clients and belongs to a quorum. */
   readonly isServing: boolean;
-  /** "host:port" for clients; null when its line does not say. */
+  /** The client address as "host:port", or null if unknown. */
   readonly client: string | null;
-  /** Of the last transaction that it has. */
+  /** The zxid of the server's last transaction, or null if unknown. */
   readonly zxid: Zxid | null;
-  /** The epoch of that one: it grows with every new leader. */
+  /** The epoch of `zxid`, which increases with every new leader. Null if unknown. */
   readonly epoch: number | null;
-  /** Transactions that the leader has and it has not; null where one of them is unknown, or from another epoch. */
+  /** How many transactions the server is behind the leader. Null if either zxid is unknown or their epochs differ. */
   readonly lag: number | null;
-  /** How long it took to answer, in milliseconds; null without an answer. */
+  /** The response time in milliseconds, or null if the server did not respond. */
   readonly answerMs: number | null;
-  /** When it answered last, in milliseconds since 1970; null when it never did. */
+  /** When the server last responded, in milliseconds since the Unix epoch. Null if it never did. */
   readonly lastContactMs: number | null;
-  /** Why there is no answer, as a sentence without its full stop. */
+  /** Why the status is unavailable, without a trailing period. Null if it is available. */
   readonly problem: string | null;
 }
 
-/** What `viewEnsemble` gives. */
+/** The result of {@link viewEnsemble}. */
 export interface EnsembleView {
-  /** Undefined when no quorum tells. */
+  /** The membership, or undefined if it could not be read. */
   readonly config: EnsembleConfig | undefined;
-  /** By id. */
+  /** The status of each server, sorted by id. */
   readonly servers: readonly ServerView[];
-  /** What is wrong with it, as sentences; none when all members serve. */
+  /** One sentence for each problem found. Empty if all members are serving. */
   readonly problems: readonly string[];
 }
 
-/** How servers are asked about themselves. */
+/** Options for {@link viewEnsemble} and {@link viewMembers}. */
 export interface ViewOptions {
-  /** Some of them, as in a connect string. They also help to find members whose lines have no port for clients. */
+  /** A connect string with known servers. Also used to locate members that have no configured client port. */
   hosts: string;
-  /** How those are reached. The port in a member's line is always a plain one. */
+  /** TLS options for `hosts`. Client ports from the ensemble configuration are always queried without TLS. */
   tls?: TlsOptions | undefined;
-  /** For each of them. Default 5 000 milliseconds. */
+  /** Timeout for each server in milliseconds. Default: 5,000. */
   timeoutMs?: number;
-  /** What was seen the last time: where the members are, and when a server that is silent now answered last. */
+  /** The result of the previous query. It supplies known addresses and the last contact time of unreachable servers. */
   before?: readonly ServerView[];
 }
 
@@ -67,8 +69,11 @@ const DEFAULT_TIMEOUT_MS = 5000;
 const SERVING: readonly string[] = ["leader", "follower", "observer", "standalone"];
 
 /**
- * Who belongs to the ensemble, and how each of them is. Without a quorum, it tells of the servers in `hosts`, and in
- * `problems` why there are no others; it does not reject.
+ * Returns the ensemble's membership and the status of each member. Without a quorum it does not reject: it reports on
+ * the servers in `hosts` and gives the reason in `problems`.
+ * @example
+ * const { servers, problems } = await viewEnsemble(zk, { hosts: "zk1:2181,zk2:2181" });
+ * for (const { id, state, lag } of servers) console.log(id, state, lag);
  */
 export async function viewEnsemble(zk: ZooKeeper, options: ViewOptions): Promise<EnsembleView> {
   const { hosts, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
@@ -82,10 +87,14 @@ export async function viewEnsemble(zk: ZooKeeper, options: ViewOptions): Promise
   }));
   const servers = members.length > 0 ? await viewMembers(members, options) : await viewAll(given, options);
   if (!(config instanceof Error)) return { config, servers, problems: problemsOf(servers) };
-  return { config: undefined, servers, problems: [`No quorum says who the members are: ${config.message}.`] };
+  return { config: undefined, servers, problems: [`Cannot read the membership without a quorum: ${config.message}.`] };
 }
 
-/** How each of these is, in their order; they need not belong to the ensemble yet. */
+/**
+ * Returns the status of the given members, in the same order. They need not have joined the ensemble yet.
+ * @example
+ * const servers = await viewMembers(await zk.members(), { hosts: "zk1:2181" });
+ */
 export async function viewMembers(members: readonly EnsembleMember[], options: ViewOptions): Promise<ServerView[]> {
   const { hosts, tls, timeoutMs = DEFAULT_TIMEOUT_MS, before = [] } = options;
   const known = new Map(before.map(({ id, client }) => [id, client]));
@@ -113,7 +122,7 @@ async function viewAll(asked: readonly Asked[], options: ViewOptions): Promise<S
       isServing: SERVING.includes(state),
       ...answer,
       epoch,
-      // The leader was not asked at the very same moment.
+      // The servers are not queried at the same instant, so a follower can appear to be ahead of the leader.
       lag: isComparable ? Math.max(0, zxidCounter(last) - zxidCounter(zxid)) : null,
       lastContactMs: answer.answerMs === null ? (before?.lastContactMs ?? null) : nowMs,
     };
@@ -123,7 +132,7 @@ async function viewAll(asked: readonly Asked[], options: ViewOptions): Promise<S
 async function ask({ client, isTls }: Asked, { timeoutMs = DEFAULT_TIMEOUT_MS, tls }: ViewOptions): Promise<Answer> {
   const silent = { state: "no answer", version: null, zxid: null, answerMs: null };
   if (client === null) {
-    return { ...silent, state: "unknown", problem: "its line in the configuration has no client port" };
+    return { ...silent, state: "unknown", problem: "its configuration entry has no client port" };
   }
   const startedMs = performance.now();
   try {
@@ -153,6 +162,6 @@ function problemsOf(servers: readonly ServerView[]): string[] {
       return `${name}: ${problem ?? state}.`;
     });
   const leaders = servers.filter(({ state }) => state === "leader" || state === "standalone").length;
-  if (leaders === 0) problems.push("None of them says that it leads.");
+  if (leaders === 0) problems.push("No server reports that it is the leader.");
   return problems;
 }

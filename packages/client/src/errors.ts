@@ -1,31 +1,45 @@
-/**
- * What a call may be refused with: one class per error code of the protocol, so that `instanceof` tells them apart, and
- * a few that only a client can know. Every error carries the operation, its path and whether the change it asked for
- * may have been made all the same: that is what decides if a retry is safe.
- */
+/** The client's errors: one class for each protocol error code, plus a few for client-side failures. */
 import { ErrorCode, errorName, ZooKeeperError } from "@vivarium/core/protocol";
 
-/** What an error knows beside its code. */
+/** Details for constructing a {@link RequestError}. */
 export interface ErrorContext {
-  /** The operation, in ZooKeeper's words: "create", "getData". */
+  /** The operation name, such as "create" or "getData". */
   op: string;
+  /** The path that the caller passed, if the operation has one. */
   path?: string | undefined;
-  /** True when the request was sent and no answer came, so that a write may have been applied. Default false. */
+  /** True if a write was sent but no response arrived, so it may have been applied. Default: false. */
   mayHaveHappened?: boolean;
-  /** What is wrong and what to do, for people. */
+  /** An explanation to append to the message. */
   detail?: string | undefined;
+  /** The underlying error. */
   cause?: unknown;
 }
 
-/** Base of everything a call rejects with. `code` is the protocol's number. */
+/**
+ * The base class of the errors that calls reject with. `code` is the protocol's error code. Check `mayHaveHappened`
+ * before retrying a write.
+ * @example
+ * try {
+ *   await zk.create("/jobs/job-", "payload", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+ * } catch (error) {
+ *   if (error instanceof RequestError && error.mayHaveHappened) console.warn("the job may have been created");
+ *   throw error;
+ * }
+ */
 export class RequestError extends ZooKeeperError {
+  /** The class name, such as "NoNodeError". */
   override readonly name: string;
+  /** The operation that failed, such as "create" or "getData". */
   readonly op: string;
-  /** True: the write may have been applied although no answer came. False for reads, and for refusals unless a safe write was repeated. */
+  /**
+   * True if the write may have been applied even though the call failed. Always false for reads. For an error response
+   * it is true only if an earlier attempt of a retried write got no response.
+   */
   readonly mayHaveHappened: boolean;
-  /** In a failed multi, the position of the operation at fault; otherwise undefined. */
+  /** In a failed multi, the zero-based index of the operation that failed. Otherwise undefined. */
   declare readonly index?: number;
 
+  /** Creates an error for a protocol error code. */
   constructor(code: number, context: ErrorContext & { index?: number }) {
     super(code, context.path);
     this.name = new.target.name;
@@ -34,14 +48,14 @@ export class RequestError extends ZooKeeperError {
     if (context.index !== undefined) this.index = context.index;
     this.message = messageOf(code, context);
     if (context.cause !== undefined) this.cause = context.cause;
-    // Again, because the first line of a stack is written when it is captured.
+    // Capture the stack again, because its first line holds the name and message at the time of capture.
     Error.captureStackTrace(this, new.target);
   }
 }
 
-const DOUBT = " (the change may have been made all the same)";
+const DOUBT = " (the change may still have been applied)";
 
-/** The error of a later attempt, which knows nothing of an earlier one that got no answer. */
+/** Marks the error of a retry as uncertain, because an earlier attempt got no response. */
 export function inDoubt(error: RequestError): RequestError {
   return error.mayHaveHappened
     ? error
@@ -55,76 +69,76 @@ function messageOf(code: number, context: ErrorContext): string {
   return `${errorName(code)} in ${where}${detail}${doubt}`;
 }
 
-/** SYSTEMERROR: the server failed at something that is not the caller's fault; its log says more. */
+/** SYSTEMERROR: an internal server error. See the server's log. */
 export class SystemError extends RequestError {}
-/** RUNTIMEINCONSISTENCY: in a multi, an operation behind the one at fault. */
+/** RUNTIMEINCONSISTENCY: an operation in a multi was skipped because an earlier one failed. */
 export class RuntimeInconsistencyError extends RequestError {}
-/** DATAINCONSISTENCY: the server found its own data to be wrong. */
+/** DATAINCONSISTENCY: the server's data is inconsistent or malformed. */
 export class DataInconsistencyError extends RequestError {}
-/** The connection broke before the answer came. */
+/** CONNECTIONLOSS: the connection was lost before the response arrived. */
 export class ConnectionLossError extends RequestError {}
-/** MARSHALLINGERROR: the request, or its answer, could not be read. */
+/** MARSHALLINGERROR: the request or its response could not be decoded. */
 export class MarshallingError extends RequestError {}
-/** UNIMPLEMENTED: this server does not know the operation, or a setting forbids it; the message says which. */
+/** UNIMPLEMENTED: the server does not support the operation, or a setting disables it. */
 export class UnimplementedError extends RequestError {}
-/** OPERATIONTIMEOUT: the server gave up waiting. */
+/** OPERATIONTIMEOUT: the operation timed out on the server. */
 export class OperationTimeoutError extends RequestError {}
-/** BADARGUMENTS: a path, an option or data is wrong. Most are refused by the client, and nothing was sent. */
+/** BADARGUMENTS: a path, option or data value is invalid. The client detects most of these without sending anything. */
 export class BadArgumentsError extends RequestError {}
 /** UNKNOWNSESSION: the server does not know the session. */
 export class UnknownSessionError extends RequestError {}
-/** NEWCONFIGNOQUORUM: too few of the new members are connected and in step. */
+/** NEWCONFIGNOQUORUM: no quorum of the new configuration is connected and synced with the leader. */
 export class NewConfigNoQuorumError extends RequestError {}
-/** RECONFIGINPROGRESS: another change of the membership is under way. */
+/** RECONFIGINPROGRESS: another reconfiguration is in progress. */
 export class ReconfigInProgressError extends RequestError {}
-/** APIERROR: the server cannot do this in this way. */
+/** APIERROR: the server reported a generic API error. */
 export class ApiError extends RequestError {}
-/** NONODE: the node does not exist, or for a create its parent; the message says which. */
+/** NONODE: the node does not exist. For a create, its parent does not exist. */
 export class NoNodeError extends RequestError {}
-/** NOAUTH: the node's ACL does not allow it to any identity that this client has proven. */
+/** NOAUTH: the ACL does not grant the required permission to any of this client's identities. */
 export class NoAuthError extends RequestError {}
-/** BADVERSION: somebody else has changed the node since its version was read. Read again, then decide. */
+/** BADVERSION: the node's version differs from the expected version. Read the node again before retrying. */
 export class BadVersionError extends RequestError {}
-/** NOCHILDRENFOREPHEMERALS: the parent is ephemeral, and those have no children. */
+/** NOCHILDRENFOREPHEMERALS: ephemeral nodes cannot have children. */
 export class NoChildrenForEphemeralsError extends RequestError {}
-/** NODEEXISTS: there is such a node already. */
+/** NODEEXISTS: the node already exists. */
 export class NodeExistsError extends RequestError {}
 /** NOTEMPTY: the node has children; `deleteSubtree` deletes them too. */
 export class NotEmptyError extends RequestError {}
-/** The session is over: its ephemeral nodes and watches are gone. */
+/** SESSIONEXPIRED: the session has expired. Its ephemeral nodes and watches are gone. */
 export class SessionExpiredError extends RequestError {}
-/** INVALIDCALLBACK: of the protocol; no server sends it. */
+/** INVALIDCALLBACK: defined by the protocol, but never sent by a server. */
 export class InvalidCallbackError extends RequestError {}
-/** INVALIDACL: the list is empty, or has an identity that its scheme does not understand or that was not proven. */
+/** INVALIDACL: the ACL is empty, has a malformed id, or uses the `auth` scheme on an unauthenticated connection. */
 export class InvalidAclError extends RequestError {}
-/** AUTHFAILED: a server refused an identity. The client is finished. */
+/** AUTHFAILED: the server rejected a credential. The client can no longer be used. */
 export class AuthFailedError extends RequestError {}
-/** SESSIONMOVED: the session is in use at another server by now. */
+/** SESSIONMOVED: the session has moved to another server. */
 export class SessionMovedError extends RequestError {}
-/** A write was sent to a server that is cut off from its quorum and only serves reads. */
+/** NOTREADONLY: a write was sent to a read-only server, which has no quorum. */
 export class NotReadOnlyError extends RequestError {}
 /** EPHEMERALONLOCALSESSION: a local session cannot have ephemeral nodes. */
 export class EphemeralOnLocalSessionError extends RequestError {}
 /** NOWATCHER: there is no such watch to remove. */
 export class NoWatcherError extends RequestError {}
-/** No answer before the call's deadline. */
+/** REQUESTTIMEOUT: no response arrived within the call's timeout. */
 export class RequestTimeoutError extends RequestError {}
-/** RECONFIGDISABLED: the servers do not have reconfigEnabled=true. */
+/** RECONFIGDISABLED: reconfiguration requires `reconfigEnabled=true` on the servers. */
 export class ReconfigDisabledError extends RequestError {}
 /** SESSIONCLOSEDREQUIRESASLAUTH: the server only serves clients that have authenticated. */
 export class SessionClosedRequireSaslAuthError extends RequestError {}
-/** QUOTAEXCEEDED: a quota above the node is used up. */
+/** QUOTAEXCEEDED: the write would exceed a hard quota on the node or one of its ancestors. */
 export class QuotaExceededError extends RequestError {}
-/** THROTTLEDOP: the server has too much to do; try again later. */
+/** THROTTLEDOP: the server is overloaded. Retry later. */
 export class ThrottledOpError extends RequestError {}
 
-/** The caller's AbortSignal fired; `cause` is its reason. */
+/** The caller's AbortSignal was aborted. `cause` holds the signal's reason. */
 export class AbortError extends OperationTimeoutError {}
-/** The client was closed, by itself or with all its views. */
+/** The client, or a chroot view that shares its session, was closed. */
 export class ClosedError extends SessionExpiredError {}
-/** `maxQueuedRequests` calls are waiting already. */
+/** The request queue already holds `maxQueuedRequests` calls. Await `drained()` for backpressure. */
 export class QueueFullError extends ThrottledOpError {}
-/** The answer is larger than `maxReplyBytes`. */
+/** The response is larger than `maxReplyBytes`. */
 export class ReplyTooLargeError extends MarshallingError {}
 
 type RequestErrorClass = new (code: number, context: ErrorContext & { index?: number }) => RequestError;
@@ -163,13 +177,14 @@ const classes = new Map<number, RequestErrorClass>([
   [ErrorCode.THROTTLEDOP, ThrottledOpError],
 ]);
 
-/** The error for a code that a server sent, or a plain RequestError for one that ZooKeeper does not have. */
+/** Creates an error of the class that matches `code`, or a plain {@link RequestError} for an unknown code. */
 export function requestError(code: number, context: ErrorContext & { index?: number }): RequestError {
   const Class = classes.get(code) ?? RequestError;
   return new Class(code, context);
 }
 
-/** The connect string, an option or an argument is wrong; nothing was sent. */
+/** The connect string, a client option or an argument is invalid. Nothing was sent. */
 export class ClientOptionError extends TypeError {
+  /** Always "ClientOptionError". */
   override readonly name = "ClientOptionError";
 }

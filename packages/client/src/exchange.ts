@@ -1,13 +1,3 @@
-/**
- * What goes over one connection after the other: requests out in the order of their calls, answers and watch events in.
- * It knows the order of packets; when to connect, ping or give up is the session machine's to say.
- *
- *   out: ConnectRequest, SASL tokens, auth packets, setWatches, requests … ping … closeSession
- *   in:  ConnectResponse, then answers in the order of the requests, with notifications, pings and auth among them
- *
- * Invariants: an answer belongs to the first request in flight, anything else is a ProtocolError; a watch event is
- * delivered before the answer behind it is; everything is written to `output`, which the driver sends once per turn.
- */
 import { errorMessage } from "@vivarium/core/base";
 import { FrameBuffer, ProtocolError, Reader, Writer } from "@vivarium/core/jute";
 import {
@@ -37,15 +27,15 @@ import { nodeEventType } from "./watch-event.ts";
 import { type PersistentWatcher, type Watcher, WatchRegistry } from "./watch-registry.ts";
 
 export interface ExchangeOptions extends RequestQueueOptions {
-  /** The server's jute.maxbuffer: it closes the connection on larger requests. */
+  /** The server's jute.maxbuffer. The server closes the connection on a larger request. */
   maxRequestBytes: number;
   maxReplyBytes: number;
-  /** Whether servers are asked if they want to know the spans of requests. */
+  /** Whether to offer trace context propagation in the handshake. */
   traces?: boolean;
 }
 
 export interface ExchangeOwner {
-  /** The answer came to something that was sent at `sentMs`. */
+  /** Called when a response arrives for a packet that was sent at `sentMs`. */
   acknowledged(sentMs: number): void;
   authRefused(credential: Credential): void;
 }
@@ -57,21 +47,33 @@ export interface Handshake {
   readOnly: boolean;
 }
 
-/** No more is put into the output before it is sent: large requests wait with their data, not in it. */
+/** Requests stay queued, without being encoded, while the unflushed output is at least this large. */
 const OUTPUT_LIMIT_BYTES = 1024 * 1024;
 const MAX_XID = 0x7fffffff;
 const HEADER_BYTES = 12;
 const LOGIN_XID = 0;
 
+/**
+ * The wire protocol of a session across its connections. It encodes requests in call order and decodes responses and
+ * watch events. The session machine decides when to connect, ping or give up.
+ *
+ *   out: ConnectRequest, SASL tokens, auth packets, setWatches, requests … ping … closeSession
+ *   in:  ConnectResponse, then responses in request order, mixed with notifications, pings and auth responses
+ *
+ * Invariants:
+ * - A response belongs to the oldest request in flight. Anything else is a ProtocolError.
+ * - A watch event is delivered before any response that follows it.
+ * - All bytes are written to `output`, which the driver flushes once per event-loop turn.
+ */
 export class Exchange {
   readonly output = new Writer();
   readonly queue: RequestQueue;
   readonly watches = new WatchRegistry();
   readonly credentials = new Credentials();
   readonly counters: Counters = noCounts();
-  /** True while the network has more to send than is good: then requests wait. */
+  /** True while the socket applies backpressure. Requests stay queued until it drains. */
   blocked = false;
-  /** The newest zxid seen in an answer. */
+  /** The highest zxid seen in a response. */
   lastZxid: Zxid = 0;
 
   readonly #options: ExchangeOptions;
@@ -80,11 +82,11 @@ export class Exchange {
   #frames: FrameBuffer;
   #xid = 0;
   #pingSentMs: number | undefined;
-  /** setWatches packets without an answer. */
+  /** The number of setWatches packets awaiting a response. */
   #rearming = 0;
   #resumed = true;
   #serverTakesTraces = false;
-  /** What watches have seen, when it is not what the session has seen: between an expired session and the next. */
+  /** The last zxid of an expired session, kept until the watches are restored on the next session. */
   #watchZxid: Zxid | undefined;
 
   constructor(options: ExchangeOptions, owner: ExchangeOwner) {
@@ -94,7 +96,7 @@ export class Exchange {
     this.#frames = new FrameBuffer(options.maxReplyBytes, "maxReplyBytes");
   }
 
-  // --- a connection begins and ends
+  // --- connection lifecycle
 
   writeConnect(request: Handshake): void {
     const writer = this.output;
@@ -115,7 +117,7 @@ export class Exchange {
     writer.setInt(at + 8, OpCode.sasl);
   }
 
-  /** The session is there: identities, watches, what the watches may have missed, then what waits. */
+  /** Starts using a connection. Sends credentials, watches, checks for missed events, and then queued requests. */
   open(nowMs: number, resumed: boolean): void {
     this.credentials.writeAll(this.output);
     this.#rearm(resumed);
@@ -150,15 +152,15 @@ export class Exchange {
     this.counters.resent += this.queue.waiting - waiting;
   }
 
-  /** The next session starts afresh: it may meet servers that know less than the last one had seen. */
+  /** Resets the last zxid, because the next session may connect to servers that are behind the expired one. */
   sessionEnded(): void {
     this.#watchZxid ??= this.lastZxid;
     this.lastZxid = 0;
   }
 
-  // --- out
+  // --- sending
 
-  /** Sends now if the connection is open and nothing waits; otherwise the request waits. */
+  /** Sends the request now if the connection is open and nothing is queued. Otherwise queues it. */
   submit(request: Request, open: boolean, nowMs: number): void {
     this.counters.requests++;
     if (open && this.queue.canSendNow && this.#hasRoom) this.#send(request, nowMs);
@@ -169,7 +171,7 @@ export class Exchange {
     return !this.blocked && this.output.length < OUTPUT_LIMIT_BYTES;
   }
 
-  /** Sends what waits, as far as the window and the output go. */
+  /** Sends queued requests until `maxInFlight` or the output limit is reached. */
   pump(nowMs: number): void {
     while (this.#hasRoom) {
       const request = this.queue.nextToSend();
@@ -212,19 +214,19 @@ export class Exchange {
     writer.int(8);
     writer.int(SpecialXid.ping);
     writer.int(OpCode.ping);
-    // An unanswered ping keeps its time: its answer may still come, and proves less than a later one's.
+    // Keep the send time of an earlier pending ping, because the next ping response may belong to it.
     this.#pingSentMs ??= nowMs;
     this.counters.pings++;
   }
 
-  // --- in
+  // --- receiving
 
   append(chunk: Uint8Array): void {
     this.counters.receivedBytes += chunk.length;
     this.#frames.append(chunk);
   }
 
-  /** The ConnectResponse, or undefined until the whole of it is there. */
+  /** Returns the ConnectResponse, or undefined if it has not fully arrived. */
   readConnect(): Handshake | undefined {
     if (!this.#frames.next()) return undefined;
     const reader = this.#nextReader();
@@ -234,18 +236,18 @@ export class Exchange {
     return { timeoutMs: timeOut, sessionId, password: passwd ?? new Uint8Array(16), readOnly };
   }
 
-  /** The answer to a SASL token, or undefined until the whole of it is there. It is the only packet there can be. */
+  /** Returns the SASL response, or undefined if it has not fully arrived. No other packet is valid during login. */
   readLogin(): { err: number; token: Uint8Array } | undefined {
     if (!this.#nextFrame()) return undefined;
     const reader = this.#nextReader();
     const { xid, err } = ReplyHeader.read(reader);
-    if (xid !== LOGIN_XID) throw new ProtocolError(`an answer to request ${xid} during the SASL login`);
+    if (xid !== LOGIN_XID) throw new ProtocolError(`unexpected response to request ${xid} during the SASL login`);
     const token = err === ErrorCode.OK ? SaslToken.read(reader).token : null;
-    // A copy, for what was read is lent.
+    // Copy the token, because it points into the receive buffer.
     return { err, token: new Uint8Array(token ?? []) };
   }
 
-  /** Handles one packet; false when no whole one is there. */
+  /** Handles one packet. Returns false if no complete packet is buffered. */
   receive(nowMs: number): boolean {
     if (!this.#nextFrame()) return false;
     const reader = this.#nextReader();
@@ -283,7 +285,7 @@ export class Exchange {
     return this.#reader;
   }
 
-  /** Only an answer can be that large, and asking again would only bring it again: its request fails for good. */
+  /** Fails the oldest request without a retry. Only a response can be this large, and a retry would fetch it again. */
   #failTooLarge(size: number): void {
     const request = this.queue.first();
     const limit = this.#options.maxReplyBytes;
@@ -293,7 +295,7 @@ export class Exchange {
           op: request.operation.name,
           path: request.callerPath,
           mayHaveHappened: request.operation.writes,
-          detail: `the answer takes ${size} bytes, and the limit maxReplyBytes is ${limit}`,
+          detail: `the response is ${size} bytes, but maxReplyBytes is ${limit}`,
         }),
     );
   }
@@ -316,7 +318,7 @@ export class Exchange {
 
   #authenticated(err: number): void {
     const credential = this.credentials.answered();
-    if (credential === undefined) throw new ProtocolError("an answer to an auth packet that was not sent");
+    if (credential === undefined) throw new ProtocolError("unexpected auth response: no auth packet is pending");
     if (err === ErrorCode.OK) {
       credential.accepted();
       return;
@@ -326,8 +328,10 @@ export class Exchange {
   }
 
   /**
-   * All watches are set again. What happened below a recursive one meanwhile is not known, only whether anything can
-   * have. After a new session zxids cannot be compared at all: it may be another ensemble's.
+   * Handles a setWatches response. After the last one, reports a gap to the watches that may have missed events.
+   *
+   * For a recursive watch, the client only knows whether the zxid has advanced. After a new session, zxids cannot be
+   * compared at all, because the ensemble may be a different one.
    */
   #rearmed(zxid: Zxid): void {
     this.#rearming--;
@@ -347,7 +351,7 @@ export class Exchange {
     if (request === undefined || request.xid !== xid) {
       const expected =
         request === undefined ? "none is in flight" : `${request.xid} (${request.operation.name}) is next`;
-      throw new ProtocolError(`an answer (${errorName(err)}) to request ${xid}, but ${expected}`);
+      throw new ProtocolError(`unexpected response (${errorName(err)}) to request ${xid}: ${expected}`);
     }
     this.queue.answered();
     request.replyBytes = reader.remaining + REPLY_HEADER_BYTES;
@@ -361,7 +365,7 @@ export class Exchange {
     }
   }
 
-  /** A server answers an operation it does not know at once, before those in front, and closes the connection. */
+  /** A server rejects an unknown operation immediately, ahead of earlier requests, and then closes the connection. */
   #refuseUnknown(xid: number): boolean {
     const request = this.queue.inFlightWith(xid);
     if (request === undefined) return false;
@@ -383,7 +387,7 @@ export class Exchange {
   }
 
   #refuse(request: Request, err: number): void {
-    // A missing node is an answer to exists, not a failure.
+    // For exists, a missing node is a normal result.
     if (err === ErrorCode.NONODE && request.operation === operations.exists) {
       if (request.watcher !== undefined && !request.settled) this.#setWatch(request, true);
       request.succeed(null);

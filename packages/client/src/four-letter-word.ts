@@ -1,19 +1,24 @@
-/** Four-letter words: what a server says about itself on its client port, outside any session. */
 import { type Network, NodeNetwork, NodeTlsNetwork, type TlsOptions } from "@vivarium/core/runtime";
 import { hostText, parseHosts } from "./connect-string.ts";
 
-/** Of `fourLetterWord`. */
+/** Options for {@link fourLetterWord}. */
 export interface FourLetterWordOptions {
-  /** Default 5 000 milliseconds. */
+  /** Timeout in milliseconds. Default: 5,000. */
   timeoutMs?: number;
-  /** For a port that speaks TLS. */
+  /** Connects with TLS. */
   tls?: TlsOptions | undefined;
+  /** A custom transport, for tests. Default: TCP. */
   network?: Pick<Network, "connect">;
 }
 
 /**
- * Asks the first server of `server` ("host:port") one of "srvr", "ruok", "isro", "mntr" and so on, and returns its
- * answer as it is. A server answers only the words of its `4lw.commands.whitelist`, and says so for others.
+ * Sends a four-letter word to a server's client port and returns the raw response. No session is needed. For a word
+ * that is not in `4lw.commands.whitelist`, the response says so.
+ * @param server "host:port". If it lists several servers, the first is used.
+ * @param word A command such as "srvr", "ruok", "isro" or "mntr".
+ * @throws Error if the server is unreachable or does not respond in time.
+ * @example
+ * console.log(await fourLetterWord("127.0.0.1:2181", "srvr"));
  */
 export function fourLetterWord(server: string, word: string, options: FourLetterWordOptions = {}): Promise<string> {
   const { timeoutMs = 5000, tls } = options;
@@ -24,7 +29,7 @@ export function fourLetterWord(server: string, word: string, options: FourLetter
   return new Promise((resolve, reject) => {
     const chunks: Uint8Array[] = [];
     const timer = setTimeout(() => {
-      reject(new Error(`${hostText(host)} did not answer ${word} within ${timeoutMs} ms`));
+      reject(new Error(`${hostText(host)} did not respond to ${word} within ${timeoutMs} ms`));
       connection.destroy();
     }, timeoutMs);
     connection.onConnect = () => connection.write(Buffer.from(word));
@@ -32,7 +37,7 @@ export function fourLetterWord(server: string, word: string, options: FourLetter
     connection.onClose = (error) => {
       clearTimeout(timer);
       if (error === null || chunks.length > 0) resolve(Buffer.concat(chunks).toString("utf8"));
-      else reject(new Error(`${hostText(host)} cannot be asked ${word}: ${error.message}`, { cause: error }));
+      else reject(new Error(`cannot send ${word} to ${hostText(host)}: ${error.message}`, { cause: error }));
     };
   });
 }

@@ -1,7 +1,8 @@
 /**
- * Persistent watches are set again after a reconnect, but the server does not say what they missed. For a watch on one
- * node the client finds out by itself: this read goes out right behind the setWatches packet, before any call of the
- * user's, so that the consumer hears of a change before it can read it.
+ * An `exists` request that finds the changes that a non-recursive persistent watch missed while disconnected.
+ *
+ * The server does not replay events for persistent watches. This request is sent right after setWatches and before any
+ * user call, so the consumer receives the event before it can read the changed data.
  */
 import type { Stat } from "@vivarium/core/protocol";
 import { operations } from "./operations.ts";
@@ -14,7 +15,7 @@ export class GapCheck extends Request {
   constructor(watcher: PersistentWatcher) {
     super(operations.exists, watcher.fullPath, 0);
     this.#watcher = watcher;
-    // The next connection brings a check of its own.
+    // Never resend this request, because the next connection creates a new check.
     this.attempts = Number.POSITIVE_INFINITY;
     this.promise.catch(() => undefined);
   }
@@ -32,7 +33,7 @@ export class GapCheck extends Request {
     super.fail(source);
     const watcher = this.#watcher;
     const since = watcher.missedSince;
-    // A refusal (no permission to read) leaves nothing to compare; a broken connection brings the next check.
+    // After a connection loss, the next check takes over. After an error response such as NOAUTH, report a gap.
     if (since === undefined || this.replyBytes === 0) return;
     watcher.missedSince = undefined;
     watcher.missed(since, "reconnected");

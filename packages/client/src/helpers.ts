@@ -1,4 +1,4 @@
-/** What nearly everyone writes anew around a client: parents made on the way, subtrees listed and deleted. */
+/** The client operations needed by the helpers that create parents and list or delete subtrees. */
 import { batches } from "@vivarium/core/base";
 import type { ACL, CreateMode, Stat } from "@vivarium/core/protocol";
 import type { CallOptions } from "./call-options.ts";
@@ -15,23 +15,24 @@ export interface HelperTarget {
   nowMs(): number;
 }
 
-/** Gives each call of a helper the helper's signal, and what is left of its deadline. */
+/** Returns a function that gives the options for each step: the helper's signal and its remaining timeout. */
 function limitsOf(zk: HelperTarget, { signal, timeoutMs }: CallOptions): () => CallOptions {
   const common = signal === undefined ? {} : { signal };
   if (timeoutMs === undefined) return () => common;
   const untilMs = zk.nowMs() + timeoutMs;
-  // A millisecond at least: a deadline that has passed is told by the call itself.
+  // Use at least 1 ms, so that an expired deadline is reported as a timeout and not as an invalid argument.
   return () => ({ ...common, timeoutMs: Math.max(1, untilMs - zk.nowMs()) });
 }
 
-/** Of `ensurePath`: what the missing nodes are made as. */
+/** Options for `ensurePath`. */
 export interface EnsurePathOptions extends CallOptions {
-  /** Default CreateMode.PERSISTENT; with CONTAINER the server deletes them again when they are empty. */
+  /** The mode of the created nodes. Default: `CreateMode.PERSISTENT`. The server deletes empty containers. */
   mode?: typeof CreateMode.PERSISTENT | typeof CreateMode.CONTAINER;
+  /** The ACL of the created nodes. Default: the client's `defaultAcl`. */
   acl?: ACL[];
 }
 
-/** Makes the node at `path` and all that is missing above it; those that exist are left as they are. */
+/** Creates `path` and any missing ancestors. Existing nodes are unchanged. */
 export function ensurePath(zk: HelperTarget, path: string, options: EnsurePathOptions = {}): Promise<void> {
   const limits = limitsOf(zk, options);
   const { timeoutMs: _, ...rest } = options;
@@ -42,7 +43,7 @@ export function ensurePath(zk: HelperTarget, path: string, options: EnsurePathOp
     } catch (error) {
       if (error instanceof NodeExistsError) return;
       const parent = each.slice(0, each.lastIndexOf("/"));
-      // Below the root of a view only the view's own chroot can be missing.
+      // If the parent is the root, the chroot itself is missing and cannot be created from here.
       if (!(error instanceof NoNodeError) || parent === "") throw error;
       await ensure(parent);
       await ensure(each);
@@ -57,7 +58,7 @@ export interface CreateHelp extends CallOptions {
   idempotent?: boolean;
 }
 
-/** Calls `create` until nothing that `help` is for stands in its way; others may make and delete the same nodes meanwhile. */
+/** Implements `makeParents` and `orSet`. It loops because other clients may create and delete the same nodes. */
 export async function createWithHelp(
   zk: HelperTarget,
   node: { path: string; data: Data },
@@ -95,7 +96,7 @@ async function setIfThere(
   }
 }
 
-/** So many calls at once stay far below `maxQueuedRequests`. */
+/** The number of concurrent calls. Far below the default `maxQueuedRequests`. */
 const BATCH = 5000;
 
 async function inBatches<T, R>(items: readonly T[], call: (item: T) => Promise<R>): Promise<PromiseSettledResult<R>[]> {
@@ -106,7 +107,7 @@ async function inBatches<T, R>(items: readonly T[], call: (item: T) => Promise<R
   return outcomes;
 }
 
-/** All paths below `path`, each after its parent, `path` itself first. */
+/** Returns `path` and all its descendants in breadth-first order. */
 export async function listSubtree(zk: HelperTarget, path: string, options: CallOptions = {}): Promise<string[]> {
   const limits = limitsOf(zk, options);
   const found = [path];
@@ -139,18 +140,18 @@ async function childrenOf(zk: HelperTarget, path: string, limits: CallOptions): 
   }
 }
 
-/** What deleting needs beside the rest: deletes that all happen, or none. */
+/** Adds an atomic delete of several nodes. */
 export interface DeletingTarget extends HelperTarget {
   deleteTogether(paths: readonly string[], options: CallOptions): Promise<unknown>;
 }
 
-/** Of one multi: a server does nothing else while it applies it. */
+/** Limits for one multi, because the server processes nothing else while applying it. */
 const DELETES_TOGETHER = { maxItems: 500, maxBytes: 64 * 1024, bytesOf: (path: string) => Buffer.byteLength(path) };
 
-/** So many siblings are mostly leaves: it is tried to delete them before anybody asks what is below each. */
+/** With this many siblings, assume that most are leaves and try to delete them before listing their children. */
 const LARGE_FAMILY = 50;
 
-/** Deletes a node and all below it, also what others add meanwhile. Nothing there is no error. */
+/** Deletes a node and its descendants, including any added concurrently. A missing node is not an error. */
 export function deleteSubtree(zk: DeletingTarget, path: string, options: CallOptions = {}): Promise<void> {
   return deleteSubtrees(zk, [path], limitsOf(zk, options));
 }
@@ -166,7 +167,9 @@ async function deleteSubtrees(zk: DeletingTarget, paths: readonly string[], limi
   }
 }
 
-/** Returns the batches that hold a node with children, or one that has gone: nothing of them is deleted. */
+/**
+ * Deletes the paths in batches. Returns the paths of batches that failed because a node was missing or had children.
+ */
 async function deleteLeaves(
   zk: DeletingTarget,
   paths: readonly string[],
@@ -177,7 +180,7 @@ async function deleteLeaves(
   return together.filter((_, index) => !areDeleted[index]).flat();
 }
 
-/** Returns those that have children. One node in the way of a multi keeps none of the others. */
+/** Deletes the paths, one by one where a batch fails. Returns the paths that still have children. */
 async function deleteEach(zk: DeletingTarget, paths: readonly string[], limits: () => CallOptions): Promise<string[]> {
   const alone = paths.length === 1 ? paths : await deleteLeaves(zk, paths, limits);
   const outcomes = await inBatches(alone, (path) => zk.delete(path, limits()));
@@ -189,7 +192,7 @@ async function deleteEach(zk: DeletingTarget, paths: readonly string[], limits: 
   });
 }
 
-/** All of them, or none and false: a server refuses a multi for one node that has gone or has children. */
+/** Deletes all paths atomically. Returns false if the server rejects the multi. */
 async function deleteBatch(zk: DeletingTarget, paths: readonly string[], limits: () => CallOptions): Promise<boolean> {
   try {
     await zk.deleteTogether(paths, limits());

@@ -6,7 +6,7 @@ import { HostList } from "./host-list.ts";
 
 const hosts = (...names: string[]) => names.map((host) => ({ host, port: 2181 }));
 
-test("a round tries every server once, in an order of the client's own", () => {
+test("a round tries every server once, in random order", () => {
   const orders = new Set<string>();
   for (let seed = 0; seed < 40; seed++) {
     const list = new HostList(new SeededRandom(seed));
@@ -19,7 +19,7 @@ test("a round tries every server once, in an order of the client's own", () => {
   assert.equal(orders.size, 6);
 });
 
-/** Where clients are, after they were spread evenly over `before` and told of `after`. */
+/** Returns each server's share of the clients after the server list changes from `before` to `after`. */
 function spread(before: string[], after: string[]): Map<string, number> {
   const counts = new Map(after.map((name) => [name, 0]));
   const total = 12_000;
@@ -60,14 +60,14 @@ for (const [before, after] of changes) {
   });
 }
 
-test("a list that only loses others moves nobody", () => {
+test("removing other servers from the list does not move the client", () => {
   const list = new HostList(new SeededRandom(1));
   list.update(hosts("a", "b", "c"));
   const current = list.next()?.host as string;
   assert.equal(list.update(hosts(current)), false);
 });
 
-test("waits double up to the limit, with jitter, and are never nothing", () => {
+test("backoff delays double up to the limit, have jitter, and are never zero", () => {
   const backoff = new Backoff(new SeededRandom(1), { firstMs: 100, maxMs: 1000 });
   const waits = Array.from({ length: 8 }, () => backoff.nextMs());
   for (const [i, wait] of waits.entries()) {

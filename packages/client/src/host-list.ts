@@ -1,14 +1,15 @@
-/**
- * The servers to try, in an order of this client's own so that clients spread, and where the client stands in it.
- *
- * A round is one attempt at each server. A new list is taken over without leaving more clients than need be on the
- * servers that were there before. @see StaticHostProvider, ZOOKEEPER-1355
- */
 import type { Random } from "@vivarium/core/runtime";
 import { type Host, hostText } from "./connect-string.ts";
 
 const PROBABILITY_STEPS = 0x1_0000_0000;
 
+/**
+ * The servers to try, shuffled per client to balance the load. A round is one attempt at each server.
+ *
+ * When the list changes, only as many clients move as are needed to keep the load even.
+ *
+ * @see StaticHostProvider, ZOOKEEPER-1355
+ */
 export class HostList {
   readonly #random: Random;
   #hosts: Host[] = [];
@@ -29,17 +30,17 @@ export class HostList {
     return this.#hosts;
   }
 
-  /** The server tried last. */
+  /** The most recently tried server. */
   get current(): Host | undefined {
     return this.#current;
   }
 
-  /** Servers that this round has yet to try. */
+  /** The number of servers not yet tried in this round. */
   get untried(): number {
     return Math.max(0, this.#hosts.length - this.#tried);
   }
 
-  /** True when every server was tried since `connected`. */
+  /** True when every server has been tried in this round. */
   get roundIsOver(): boolean {
     return this.untried === 0;
   }
@@ -54,13 +55,13 @@ export class HostList {
     return host;
   }
 
-  /** A server other than the current one, to be asked something; undefined when there is no other. */
+  /** Returns a random server other than the current one, or undefined if there is none. */
   candidate(): Host | undefined {
     const others = this.#hosts.filter((host) => host !== this.#current);
     return others.length === 0 ? undefined : others[this.#random.int(others.length)];
   }
 
-  /** The next attempt goes to this server. */
+  /** Makes this server the target of the next attempt. */
   prefer(host: Host): void {
     const at = this.#hosts.indexOf(host);
     if (at !== -1) this.#next = at;
@@ -70,10 +71,7 @@ export class HostList {
     this.#tried = 0;
   }
 
-  /**
-   * Takes over a new list.
-   * @returns whether a client that is connected to `current` should move to another server.
-   */
+  /** Replaces the list. Returns true if a client connected to `current` should move to another server. */
   update(hosts: readonly Host[]): boolean {
     const old = new Set(this.#hosts.map(hostText));
     const shuffled = this.#shuffle(hosts);
@@ -86,7 +84,7 @@ export class HostList {
     this.#tried = 0;
     if (current === undefined || old.size === 0) return false;
     if (stays) {
-      // Grown: each client moves to a new server with the chance that leaves all servers with the same load.
+      // The list grew. Move to a new server with the probability that equalizes the load.
       const moves = added.length > 0 && shuffled.length > old.size && this.#chance(1 - old.size / shuffled.length);
       if (moves) this.#hosts = [...added, ...kept];
       return moves;

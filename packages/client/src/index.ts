@@ -18,7 +18,6 @@ export type { Clock, Random, Timer, TlsOptions } from "@vivarium/core/runtime";
 export { acl, digestAcl, digestId, ipAcl, parsePerms, worldAcl } from "./acl.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type * from "./call-options.ts";
-export type { CallOptions, MultiCreateOptions } from "./call-options.ts";
 export { childPath } from "./child-path.ts";
 export {
   CodecError,
@@ -43,7 +42,46 @@ export {
   viewEnsemble,
   viewMembers,
 } from "./ensemble-view.ts";
-export * from "./errors.ts";
+export {
+  AbortError,
+  ApiError,
+  AuthFailedError,
+  BadArgumentsError,
+  BadVersionError,
+  ClientOptionError,
+  ClosedError,
+  ConnectionLossError,
+  DataInconsistencyError,
+  EphemeralOnLocalSessionError,
+  type ErrorContext,
+  InvalidAclError,
+  InvalidCallbackError,
+  MarshallingError,
+  NewConfigNoQuorumError,
+  NoAuthError,
+  NoChildrenForEphemeralsError,
+  NodeExistsError,
+  NoNodeError,
+  NotEmptyError,
+  NotReadOnlyError,
+  NoWatcherError,
+  OperationTimeoutError,
+  QueueFullError,
+  QuotaExceededError,
+  ReconfigDisabledError,
+  ReconfigInProgressError,
+  ReplyTooLargeError,
+  RequestError,
+  RequestTimeoutError,
+  RuntimeInconsistencyError,
+  SessionClosedRequireSaslAuthError,
+  SessionExpiredError,
+  SessionMovedError,
+  SystemError,
+  ThrottledOpError,
+  UnimplementedError,
+  UnknownSessionError,
+} from "./errors.ts";
 export { type FourLetterWordOptions, fourLetterWord } from "./four-letter-word.ts";
 export type { EnsurePathOptions } from "./helpers.ts";
 export type { PasswordLogin, SaslOptions, TicketLogin } from "./login.ts";

@@ -1,4 +1,4 @@
-/** Options that nobody knows are refused, so that a name from another client, or a misspelt one, is not obeyed by silence. */
+/** Rejects unknown options, so that a misspelled name or one from another client library is not silently ignored. */
 import { nearestName } from "@vivarium/core/base";
 import type {
   AddWatchOptions,
@@ -12,7 +12,7 @@ import type {
   VersionOptions,
 } from "./call-options.ts";
 
-/** A type's names as values: one that is left out does not compile. */
+/** The keys of an options type as a run-time value. Omitting a key is a compile error. */
 export type Names<Options> = Readonly<Record<keyof Options, true>>;
 
 const CALL: Names<CallOptions> = { signal: true, timeoutMs: true };
@@ -30,7 +30,7 @@ const CREATE: Names<CreateOptions> = {
   orSet: true,
 };
 
-/** By the name of the operation; all others take CallOptions. */
+/** The valid options by operation name. Other operations take CallOptions. */
 const OF_CALLS: Readonly<Record<string, Readonly<Record<string, true>>>> = {
   create: CREATE,
   createContainer: CREATE,
@@ -57,7 +57,7 @@ const OF_CALLS: Readonly<Record<string, Readonly<Record<string, true>>>> = {
   } satisfies Names<ReconfigOptions>,
 };
 
-/** What other clients call it, and what to write here. */
+/** Option names from other client libraries, and their equivalents here. */
 const MEANT: Readonly<Record<string, string>> = {
   ephemeral: "mode: CreateMode.EPHEMERAL",
   sequence: "mode: CreateMode.PERSISTENT_SEQUENTIAL or CreateMode.EPHEMERAL_SEQUENTIAL",
@@ -67,7 +67,7 @@ const MEANT: Readonly<Record<string, string>> = {
   watcher: "watch",
 };
 
-/** What is wrong with the names of options; `timeout` is what a bare "timeout" means. */
+/** Returns a message for the first unknown option. `timeout` is the name to suggest for an option called "timeout". */
 export function namesProblem(
   options: object,
   known: Readonly<Record<string, true>>,
@@ -76,12 +76,12 @@ export function namesProblem(
   for (const name in options) {
     if (known[name] === true || (options as Record<string, unknown>)[name] === undefined) continue;
     const meant = name === "timeout" ? timeout : (MEANT[name] ?? nearestName(name, Object.keys(known)));
-    return `there is no option ${name}; ${meant === undefined ? `there are ${Object.keys(known).join(", ")}` : `write ${meant}`}`;
+    return `unknown option ${name}; ${meant === undefined ? `valid options are ${Object.keys(known).join(", ")}` : `use ${meant}`}`;
   }
   return undefined;
 }
 
-/** What is wrong with the names of a call's options. */
+/** Returns a message if a call has an unknown option. */
 export function callOptionsProblem(op: string, options: object): string | undefined {
   return namesProblem(options, OF_CALLS[op] ?? CALL, "timeoutMs");
 }

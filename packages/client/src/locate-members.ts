@@ -1,9 +1,3 @@
-/**
- * Where clients reach the members of an ensemble. Their lines need not say so: then the port is most likely that of the servers
- * that the user named. Members that share a machine have different ports; there each of the named servers tells which one it is, by
- * the session that it gives, whose id begins with the server's.
- */
-
 import type { TlsOptions } from "@vivarium/core/runtime";
 import { hostText, parseConnectString } from "./connect-string.ts";
 import { memberHost } from "./ensemble-config.ts";
@@ -14,11 +8,17 @@ export interface LocateOptions {
   readonly hosts: string;
   readonly tls?: TlsOptions | undefined;
   readonly timeoutMs: number;
-  /** What was found out before, by id. */
+  /** Addresses found by an earlier call, by server id. */
   readonly known: ReadonlyMap<number | null, string | null>;
 }
 
-/** "host:port" of each, in their order; null where nobody can tell. */
+/**
+ * Returns each member's client address as "host:port", in order, or null if it cannot be determined.
+ *
+ * A member without a configured client port is assumed to use the same port as the servers in `hosts`. Members that
+ * share a machine must use different ports. To identify those, this opens a session on each server in `hosts` and reads
+ * the server id from the top byte of the session id.
+ */
 export async function locateMembers(
   members: readonly EnsembleMember[],
   options: LocateOptions,

@@ -1,61 +1,66 @@
 /**
- * Logging in by SASL: each connection anew, before anything else is said on it. What the server's tokens are answered is for
- * the mechanism of `@vivarium/sasl` to say; Kerberos has to ask others for it, so that an answer may take its time.
+ * SASL authentication, which runs on every connection before any request. The mechanisms are in `@vivarium/core/sasl`.
+ * Responses are asynchronous because Kerberos may contact the KDC.
  */
 import type { Random } from "@vivarium/core/runtime";
 import { DigestMd5Client, Kerberos, type SaslClient, SaslError, ScramClient } from "@vivarium/core/sasl";
 
-/** Who logs in, and how. */
+/** The SASL mechanism and its credentials. */
 export type SaslOptions = PasswordLogin | TicketLogin;
 
-/** By a password that the server knows. */
+/** SASL authentication with a user name and password. */
 export interface PasswordLogin {
   /**
-   * DIGEST-MD5, the default, is what Apache ZooKeeper has for passwords; use TLS beside it. Vivarium has SCRAM-SHA-256 too,
-   * for which the server need not know the password.
+   * Default: DIGEST-MD5, the only password mechanism in Apache ZooKeeper. Use it with TLS. Vivarium also supports
+   * SCRAM-SHA-256, for which the server does not have to store the password.
    */
   mechanism?: "DIGEST-MD5" | "SCRAM-SHA-256";
+  /** The user name. */
   user: string;
+  /** The user's password. */
   password: string;
 }
 
-/** By Kerberos, which needs the npm package koffi and the system's MIT Kerberos. */
+/** SASL authentication with Kerberos. Requires the npm package `koffi` and the system's MIT Kerberos library. */
 export interface TicketLogin {
+  /** Selects Kerberos. */
   mechanism: "GSSAPI";
-  /** The principal, "bob@EXAMPLE.COM". Default: whoever has the tickets. */
+  /** The client principal, such as "bob@EXAMPLE.COM". Default: the principal of the ticket cache. */
   user?: string;
-  /** A file with its key; tickets are then got and renewed by themselves. Default: the tickets of `kinit`. */
+  /** A keytab file, used to obtain and renew tickets automatically. Default: use the tickets from `kinit`. */
   keyTab?: string;
-  /** Where the tickets are, "FILE:/tmp/tickets"; default: where `kinit` puts them. */
+  /** The ticket cache, such as "FILE:/tmp/tickets". Default: the cache that `kinit` uses. */
   ticketCache?: string;
-  /** The server's principal, "zookeeper/zk1.example.com". Default: zookeeper on the host that is connected to. */
+  /**
+   * The server principal, such as "zookeeper/zk1.example.com". Default: the `zookeeper` service on the connected host.
+   */
   server?: string;
 }
 
-/** Both names are fixed between Apache's server and its clients. */
+/** Apache's server and clients hard-code both names. */
 const SERVICE = "zookeeper";
 const HOST = "zk-sasl-md5";
 
 const MECHANISMS = { "DIGEST-MD5": DigestMd5Client, "SCRAM-SHA-256": ScramClient } as const;
 
-/** What is wrong with the options, if anything. */
+/** Returns a message if the options are invalid. */
 export function saslProblem(options: SaslOptions): string | undefined {
   if (options.mechanism === "GSSAPI") return undefined;
   const { mechanism = "DIGEST-MD5", user, password } = options;
   if (!Object.hasOwn(MECHANISMS, mechanism)) {
-    return `there is no mechanism ${mechanism}; write one of ${Object.keys(MECHANISMS).join(", ")}, GSSAPI`;
+    return `unknown mechanism ${mechanism}; use one of ${Object.keys(MECHANISMS).join(", ")}, GSSAPI`;
   }
-  if (typeof user !== "string" || user === "") return "user must be a name";
-  return typeof password === "string" ? undefined : "password must be text";
+  if (typeof user !== "string" || user === "") return "user must be a non-empty string";
+  return typeof password === "string" ? undefined : "password must be a string";
 }
 
-/** One conversation, on one connection. */
+/** The SASL exchange on one connection. */
 export class Login {
   readonly #begin: () => Promise<SaslClient>;
   #client: SaslClient | undefined;
   #isOver = false;
 
-  /** `host`: the server's, as it was dialled. */
+  /** `host` is the server's host name as given in the connect string. */
   constructor(options: SaslOptions, { random, host }: { random: Random; host: string }) {
     this.#begin = async () => {
       if (options.mechanism === "GSSAPI") return beginKerberos(options, host);
@@ -64,18 +69,21 @@ export class Login {
     };
   }
 
-  /** The answer to the server's token, of which the first is empty; null: the login is over. Rejects with a SaslError. */
+  /**
+   * Returns the response to a server token, or null when the login is complete. The first token is empty.
+   * @throws SaslError
+   */
   async respond(token: Uint8Array): Promise<Uint8Array | null> {
     this.#client ??= await this.#begin();
     const client = this.#client;
     if (this.#isOver) client.dispose?.();
     if (client.isComplete || this.#isOver) return null;
     const answer = await client.respond(token);
-    if (answer === null && !client.isComplete) throw new SaslError("the server ended the login before its end");
+    if (answer === null && !client.isComplete) throw new SaslError("the server ended the login before it was complete");
     return answer;
   }
 
-  /** The connection is gone, perhaps in the middle of it. */
+  /** Releases the mechanism's resources when the connection closes, even if the login is incomplete. */
   end(): void {
     this.#isOver = true;
     this.#client?.dispose?.();

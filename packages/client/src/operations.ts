@@ -1,7 +1,4 @@
-/**
- * Each operation of the client wire: how a request's arguments are written after the RequestHeader, and what a good
- * reply becomes. Bad replies never reach `decode`.
- */
+/** The request encoder and response decoder of each operation. Error responses never reach `decode`. */
 import { type Reader, vector, type Writer } from "@vivarium/core/jute";
 import {
   ACL,
@@ -20,31 +17,36 @@ import {
 import type { Data, Operation, Request } from "./request.ts";
 import { readStat } from "./stat.ts";
 
-/** What `create` gives. */
+/** The result of `create`. */
 export interface CreateResult {
   /** The path of the new node, with its sequence number if it has one. */
   path: string;
+  /** The Stat of the new node. */
   stat: Stat;
 }
-/** What `getData` gives without a codec. */
+/** The result of `getData` without a codec. */
 export interface GetDataResult {
-  /** Null is not the same as empty. */
+  /** The node's data. Null (no data) is distinct from an empty buffer. */
   data: Buffer | null;
+  /** The node's Stat. */
   stat: Stat;
 }
-/** What `getChildren` gives. */
+/** The result of `getChildren`. */
 export interface GetChildrenResult {
-  /** Names, not paths; in no particular order. */
+  /** The children's names (not full paths), in no particular order. */
   children: string[];
+  /** The parent's Stat. */
   stat: Stat;
 }
-/** What `getACL` gives; the Stat has the `aversion` that `setACL` compares. */
+/** The result of `getACL`. */
 export interface GetAclResult {
+  /** The node's ACL entries. */
   acl: Acl[];
+  /** The node's Stat. Pass `stat.aversion` to `setACL` for a conditional update. */
   stat: Stat;
 }
 
-/** The arguments of a create beside path and data. */
+/** The arguments of a create other than path and data. */
 export interface CreateDetail {
   acl: Acl[];
   ttlMs: number;
@@ -89,7 +91,7 @@ function writePathAndNumber(writer: Writer, request: Request): void {
   writer.int(request.number);
 }
 
-/** A copy: a view would keep the whole chunk alive that the network delivered. */
+/** Returns a copy of the data, because a view would keep the entire network chunk alive. */
 export function readData(reader: Reader): Buffer | null {
   const size = reader.size();
   if (size === -1) return null;
@@ -105,12 +107,12 @@ export function readNames(reader: Reader): string[] {
   return names;
 }
 
-/** A path of the server as the caller knows it. */
+/** Converts a full path to a path relative to the chroot. */
 export function withoutChroot(path: string, chrootLength: number): string {
   return chrootLength === 0 ? path : path.slice(chrootLength) || "/";
 }
 
-/** The prefix is text, not a path: below the chroot /x the server also finds what begins with /xy. */
+/** The server matches a string prefix, so for the chroot /x it also returns paths under /xy. This filters them out. */
 function readEphemerals(reader: Reader, { path, chrootLength }: Request): string[] {
   const paths = readNames(reader);
   if (chrootLength === 0) return paths;
@@ -210,7 +212,7 @@ export const operations = {
     writes: true,
     encode: (writer, request) => {
       const { joining, leaving, newMembers, fromConfig } = request.detail as ReconfigDetail;
-      // Java reads an empty string as an empty list, and only null as "not given".
+      // Apache's server reads an empty string as an empty list. Only null means "not set".
       writer.ustring(joining === "" ? null : joining);
       writer.ustring(leaving === "" ? null : leaving);
       writer.ustring(newMembers === "" ? null : newMembers);
@@ -260,7 +262,7 @@ export const operations = {
   closeSession: { code: OpCode.closeSession, name: "closeSession", writes: true, encode: nothing, decode: nothing },
 } as const satisfies Record<string, Operation>;
 
-/** Which create a mode needs: containers and TTL nodes have requests of their own. */
+/** Returns the create operation for a mode. Containers and TTL nodes have separate opcodes. */
 export function createOperationOf(mode: CreateMode): Operation {
   if (mode === CreateMode.CONTAINER) return createContainer;
   return isTtl(mode) ? createTTL : create;

@@ -1,4 +1,3 @@
-/** Everything a client can be told, its defaults, and what is refused. */
 import { choiceProblem, type DetectorChoice } from "@vivarium/core/failure-detector";
 import type { ACL } from "@vivarium/core/protocol";
 import {
@@ -21,84 +20,98 @@ import type { SrvResolver } from "./server-list.ts";
 import type { SessionEvent, SessionInfo } from "./session-event.ts";
 import type { ClientTracer } from "./spans.ts";
 
-/** Where a client logs to. Any common logger fits. */
+/** The logger interface that the client uses. `console` satisfies it. */
 export interface ClientLogger {
+  /** Logs diagnostic detail. */
   debug(message: string, fields?: Record<string, unknown>): void;
+  /** Logs a routine session event, such as `connected`. */
   info(message: string, fields?: Record<string, unknown>): void;
+  /** Logs a session problem, such as `suspended` or `expired`. */
   warn(message: string, fields?: Record<string, unknown>): void;
 }
 
-/** Of `connect` and `new ZooKeeper`. All have defaults; times are in milliseconds. */
+/** Options for {@link connect} and the `ZooKeeper` constructor. All are optional. */
 export interface ClientOptions {
-  /** Asked of the server, which may grant another. Milliseconds, default 30 000. */
+  /** The session timeout to request, in milliseconds. The server may negotiate a different value. Default: 30,000. */
   sessionTimeoutMs?: number;
-  /** How long `connect` waits for the first session. Milliseconds, default the session timeout. */
+  /** How long `connect` waits for the first session, in milliseconds. Default: the session timeout. */
   connectTimeoutMs?: number;
-  /** Patience with one server until it grants a session. Milliseconds; default a third of the session timeout, 1 000 to 10 000. */
+  /**
+   * How long to wait for one server to establish a session before trying the next, in milliseconds. Default: a third of
+   * the session timeout, clamped to between 1,000 and 10,000.
+   */
   hostTimeoutMs?: number;
   /**
-   * How long a client that reaches no server holds on to its session, counted from the last packet that was answered. Then
-   * it is over (`expired`, by "client"). Milliseconds, never less than the session timeout; default four thirds of it. With
-   * Infinity only a server can say so: that keeps a session, and its ephemeral nodes, through an outage of all servers,
-   * which give every session its whole timeout again when they are back.
+   * How long the client keeps a session while no server is reachable, in milliseconds since the last acknowledged
+   * packet. It then emits `expired` with `by: "client"`. Never less than the session timeout. Default: 4/3 of it.
+   *
+   * With Infinity, only a server can expire the session. The session and its ephemeral nodes then survive an outage of
+   * the entire ensemble, because restarted servers reset every session's timeout.
    */
   giveUpAfterMs?: number;
   /**
-   * Leaves a server that does not answer as soon as this detector suspects it, such as `{ kind: "phi", marginMs: 500 }`. Without
-   * one, and at the latest, that is after two thirds of the session timeout. @see docs/failure-detection.md
+   * Fails over to another server as soon as this detector suspects the current one, for example `{ kind: "phi",
+   * marginMs: 500 }`. The client always fails over after 2/3 of the session timeout without a response.
+   * @see docs/failure-detection.md
    */
   failureDetector?: DetectorChoice;
-  /** Deadline of every call that has no `timeoutMs` of its own. Milliseconds, default 60 000; Infinity for none. */
+  /** The timeout for calls without their own `timeoutMs`, in milliseconds, or Infinity for none. Default: 60,000. */
   requestTimeoutMs?: number;
-  /** Put before every path, after the chroot of the connect string. */
+  /** A prefix for every path. It is appended to any chroot in the connect string. */
   chroot?: string;
-  /** True: a server without a quorum will do, for reads; a better one is looked for. Default false. */
+  /** Accepts a read-only server (one without a quorum) while searching for a read-write server. Default: false. */
   readOnly?: boolean;
-  /** True: an expired session is followed by a new one, with all watches. Default false: the client is then finished. */
+  /** Starts a new session and restores all watches after expiry. Default: false, so expiry terminates the client. */
   renewSession?: boolean;
-  /** Resumes a session, of another process for instance. */
+  /** An existing session to resume, for example one created by another process. */
   session?: SessionInfo;
-  /** Identities to prove on every connection, as `addAuth` would. */
+  /** Credentials to send on every connection, as with `addAuth`. */
   auth?: readonly { scheme: string; auth: IdentityProof }[];
-  /** Logs in by SASL on every connection, before anything else. A server that refuses ends the client: `authFailed`. */
+  /** Authenticates every connection with SASL. A rejected login terminates the client with `authFailed`. */
   sasl?: SaslOptions;
-  /** ACL of creates that name none. Default: everyone may do everything. */
+  /** The ACL for creates that do not specify one. Default: `OPEN_ACL_UNSAFE`. */
   defaultAcl?: ACL[];
-  /** Requests sent without an answer; more wait. Default 1 000, the server's globalOutstandingLimit. */
+  /** Maximum requests in flight. Further calls are queued. Default: 1,000, the server's `globalOutstandingLimit`. */
   maxInFlight?: number;
-  /** Calls that wait; more are refused with QueueFullError. Default 100 000. */
+  /** Maximum queued calls. Further calls fail with `QueueFullError`. Default: 100,000. */
   maxQueuedRequests?: number;
-  /** Larger requests are refused. Bytes, default 1 048 575, the server's jute.maxbuffer. */
+  /** Maximum request size in bytes. Default: 1,048,575, the server's default `jute.maxbuffer`. */
   maxRequestBytes?: number;
-  /** Larger answers fail their call. Bytes, default 67 108 864. */
+  /** Maximum response size in bytes. A larger response causes a `ReplyTooLargeError`. Default: 64 MiB. */
   maxReplyBytes?: number;
-  /** How often a read is sent again when its connection breaks. Default 3. */
+  /** How many times a read is resent after a connection loss. Default: 3. */
   readRetries?: number;
-  /** Events kept for a slow consumer of a watch. Default 10 000. */
+  /** Maximum events buffered for each watch. On overflow they are replaced by one `gap` event. Default: 10,000. */
   maxQueuedEvents?: number;
-  /** Waits between rounds of attempts to connect. Default from 100 ms, doubling, to 10 s. */
+  /** The backoff between rounds of connection attempts. Default: 100 ms, doubling up to 10 s. */
   backoff?: BackoffOptions;
-  /** Connects by TLS, to the servers' secureClientPort; with a certificate and key for mutual TLS. */
+  /** Connects with TLS to the servers' `secureClientPort`. Add a certificate and key for mutual TLS. */
   tls?: TlsOptions;
-  /** True: servers that /zookeeper/config lists are used as well as those given here. Default false. */
+  /** Also uses the servers listed in /zookeeper/config, and follows changes to that list. Default: false. */
   trackConfig?: boolean;
-  /** Sees every session event from the first on. */
+  /** Receives every session event, including the first `connected`. */
   onSessionEvent?: (event: SessionEvent) => void;
-  /** Gets a line for each session event. Default: none. */
+  /** Logs each session event. Default: no logging. */
   logger?: ClientLogger;
-  /** Makes a span of each call. A Vivarium server that exports traces adds its own below; no other is told of them. Default: none. */
+  /**
+   * Creates an OpenTelemetry span for each call. The trace context is sent only to Vivarium servers that export traces,
+   * which add child spans. Default: no tracing.
+   */
   tracer?: ClientTracer;
   /**
-   * True: a process that was stopped hears of a session that may be gone before any of its timers, immediates and promise
-   * continuations go on. For that every callback and every `await` of the whole process looks at the clock, 0.2 to 0.4 µs
-   * each. Default false: it hears of it before the client's own answers and calls, and wherever `state` is asked.
+   * After a process pause, emits `maybeExpired` before any timer, immediate or promise continuation in the process
+   * runs. This adds a clock check of 0.2 to 0.4 µs to every callback and `await` in the process.
+   *
+   * Default: false. The event is then emitted before the client handles a response or call, and when `state` is read.
    */
   stallGuard?: boolean;
-  /** For tests and other transports. */
+  /** The clock and timers, replaceable for tests. Default: the system clock. */
   clock?: Clock;
+  /** The transport, replaceable for tests. Default: TCP, or TLS if `tls` is set. */
   network?: Pick<Network, "connect">;
+  /** The source of randomness, replaceable for deterministic tests. */
   random?: Random;
-  /** Looks up what dns-srv:// names; default node:dns. */
+  /** Resolves the SRV record of a `dns-srv://` connect string. Default: `node:dns`. */
   resolveSrv?: SrvResolver;
 }
 
@@ -115,7 +128,7 @@ type WithoutDefault =
   | "sasl"
   | "resolveSrv";
 
-/** The options with their defaults. */
+/** The options with defaults applied. */
 export type Settings = Required<Omit<ClientOptions, WithoutDefault>> & {
   [Name in WithoutDefault]: ClientOptions[Name] | undefined;
 };
@@ -155,7 +168,7 @@ const NAMES: Names<ClientOptions> = {
 
 const DEFAULT_SESSION_TIMEOUT_MS = 30_000;
 
-/** @throws ClientOptionError */
+/** Validates the options and applies defaults. @throws ClientOptionError */
 export function settingsOf(options: ClientOptions): Settings {
   const unknown = namesProblem(options, NAMES, "sessionTimeoutMs");
   if (unknown !== undefined) throw new ClientOptionError(unknown);
@@ -214,6 +227,7 @@ export function settingsOf(options: ClientOptions): Settings {
   if (problem !== undefined) throw new ClientOptionError(`sasl: ${problem}`);
   const better = settings.failureDetector === undefined ? undefined : choiceProblem(settings.failureDetector);
   if (better !== undefined) throw new ClientOptionError(`failureDetector, such as { kind: "phi" }: write ${better}`);
-  if (settings.sessionTimeoutMs > 0x7fffffff) throw new ClientOptionError("sessionTimeoutMs must fit 32 bits");
+  if (settings.sessionTimeoutMs > 0x7fffffff)
+    throw new ClientOptionError("sessionTimeoutMs must fit in a signed 32-bit integer");
   return settings;
 }

@@ -10,7 +10,7 @@ import { settingsOf } from "./options.ts";
 import { rearmChunks, writeRearm } from "./rearm.ts";
 import { SessionClock } from "./session-clock.ts";
 
-test("setWatches is cut into chunks below the limit that together hold every path once, in order", () => {
+test("setWatches is split into chunks below the size limit that contain every path once, in order", () => {
   const paths = fc.array(fc.string({ minLength: 1, maxLength: 30 }), { maxLength: 40 });
   const lists = fc.record({ data: paths, exist: paths, child: paths, persistent: paths, recursive: paths });
   fc.assert(
@@ -32,7 +32,7 @@ test("setWatches is cut into chunks below the limit that together hold every pat
   );
 });
 
-test("a setWatches2 packet is framed and reads back", () => {
+test("a setWatches2 packet is framed and round-trips", () => {
   const writer = new Writer();
   const lists = { data: ["/d"], exist: [], child: ["/c"], persistent: ["/p"], recursive: [] };
   writeRearm(writer, lists, 9);
@@ -41,19 +41,19 @@ test("a setWatches2 packet is framed and reads back", () => {
   assert.deepEqual(SetWatches2.read(reader).persistentWatches, ["/p"]);
 });
 
-test("the session is safe until the last answered packet's sending plus the timeout", () => {
+test("the session is valid until the send time of the last acknowledged packet plus the timeout", () => {
   const clock = new SessionClock();
   clock.granted(6000, 100, 150);
   assert.deepEqual([clock.safeUntilMs, clock.pingAtMs, clock.silentAtMs], [6100, 2150, 4150]);
   clock.sent(1000);
-  assert.equal(clock.safeUntilMs, 6100, "a packet without an answer proves nothing");
+  assert.equal(clock.safeUntilMs, 6100, "an unacknowledged packet must not extend the session");
   clock.acknowledged(1000);
   clock.acknowledged(500);
   assert.deepEqual([clock.safeUntilMs, clock.givenUpAtMs], [7000, 9000]);
 });
 
-test("digest identities are ZooKeeper's", () => {
-  // From the documentation of ZooKeeper's super user.
+test("digest ids match ZooKeeper's", () => {
+  // The superuser example from the ZooKeeper documentation.
   assert.equal(digestId("super", "test"), "super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
   assert.deepEqual(digestAcl("super", "test", "rw").perms, 3);
   assert.equal(parsePerms("cdrwa"), 31);
@@ -95,7 +95,7 @@ test("codecs: text, JSON, a schema", async () => {
 });
 
 for (const options of [{ sessionTimeoutMs: 0 }, { maxInFlight: -1 }, { requestTimeoutMs: Number.NaN }]) {
-  test(`the options ${JSON.stringify(options)} are refused`, () => {
+  test(`rejects the options ${JSON.stringify(options)}`, () => {
     assert.throws(() => settingsOf(options), ClientOptionError);
   });
 }

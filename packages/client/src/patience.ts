@@ -1,28 +1,27 @@
-/** How long somebody is willing to wait: until a signal fires or a deadline passes, by the client's clock. */
 import { ErrorCode } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import { AbortError, RequestTimeoutError } from "./errors.ts";
 import type { ZooKeeper } from "./zookeeper.ts";
 
-/** When to give up, of whatever waits. */
+/** Limits how long an operation waits. */
 export interface WaitOptions {
-  /** Ends the waiting; nothing of it is left behind. */
+  /** Cancels the wait when aborted. The operation cleans up after itself. */
   signal?: AbortSignal | undefined;
-  /** Milliseconds from now; default: as long as it takes. */
+  /** Maximum time to wait, in milliseconds. Default: no limit. */
   timeoutMs?: number | undefined;
 }
 
-/** For the errors: what is waited for. */
+/** Describes the awaited operation in error messages. */
 export interface Wanted {
-  /** "acquire" */
+  /** The operation name, such as "acquire". */
   op: string;
   path: string;
 }
 
-/** A signal and a deadline as one. To be stopped by whoever made it; `patiently` does that by itself. */
+/** Combines an abort signal and a timeout on the client's clock. Call `stop` when done, or use `withDeadline`. */
 export class Patience {
   readonly #clock: Clock;
-  /** Rejects when patience ends; undefined when nothing can end it. */
+  /** Rejects on abort or timeout. Undefined if there is neither a signal nor a timeout. */
   readonly #over: Promise<never> | undefined;
   #error: Error | undefined;
   #stop: () => void = () => undefined;
@@ -59,17 +58,17 @@ export class Patience {
     this.#over.catch(() => undefined);
   }
 
-  /** @throws AbortError, RequestTimeoutError when it is over */
+  /** Throws an AbortError or RequestTimeoutError if the signal was aborted or the timeout has elapsed. */
   check(): void {
     if (this.#error !== undefined) throw this.#error;
   }
 
-  /** What the promise gives, or the error of the end of patience: the promise then goes on by itself. */
+  /** Races `promise` against the deadline. The underlying operation is not cancelled. */
   wait<T>(promise: Promise<T>): Promise<T> {
     return this.#over === undefined ? promise : Promise.race([this.#over, promise]);
   }
 
-  /** Waits for so long, by the client's clock. */
+  /** Sleeps on the client's clock. Rejects early on abort or timeout. */
   async sleep(ms: number): Promise<void> {
     if (ms <= 0) return;
     let timer: Timer | undefined;
@@ -79,13 +78,13 @@ export class Patience {
     await this.wait(slept).finally(() => timer?.cancel());
   }
 
-  /** To be called when the waiting is over, one way or another. */
+  /** Releases the timer and the abort listener. */
   stop(): void {
     this.#stop();
   }
 }
 
-/** Runs `work`, which waits with the patience that it is given, and lets go of timer and signal when it is over. */
+/** Runs `work` with a deadline, and stops the deadline afterwards. */
 export async function patiently<T>(
   zk: ZooKeeper,
   options: WaitOptions,

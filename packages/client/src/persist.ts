@@ -1,11 +1,11 @@
-/** Calls that go on until there is an answer, whatever becomes of the connection; the session's end ends them too. */
+/** Helpers that retry a call across connection losses. They stop when the session ends. */
 import { ClosedError, ConnectionLossError, NoNodeError, type RequestError, SessionExpiredError } from "./errors.ts";
 import type { ZooKeeper } from "./zookeeper.ts";
 
-/** A call without a deadline: it waits for a connection by itself. */
+/** Call options that disable the timeout, so that the call waits for a connection indefinitely. */
 export const FOREVER = { timeoutMs: Number.POSITIVE_INFINITY } as const;
 
-/** Asks again whenever the connection breaks, so only for what may be done twice. */
+/** Retries `call` on `ConnectionLossError`, without limit. `call` must be idempotent. */
 export async function persist<T>(call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -16,7 +16,7 @@ export async function persist<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
-/** What `persist` gives; null when it is refused with one of these, which is an answer too. */
+/** Like `retryOnConnectionLoss`, but returns null if `call` fails with one of the given error classes. */
 export async function persistUnless<T>(
   refusals: readonly (typeof RequestError)[],
   call: () => Promise<T>,
@@ -29,12 +29,12 @@ export async function persistUnless<T>(
   }
 }
 
-/** What `persist` gives; null when there is no such node. */
+/** Like `retryOnConnectionLoss`, but returns null if the node does not exist. */
 export function persistIfThere<T>(call: () => Promise<T>): Promise<T | null> {
   return persistUnless([NoNodeError], call);
 }
 
-/** Resolves when there is a good connection, in whatever session: for those whom a connection in doubt keeps from going on. */
+/** Resolves once a server has responded to a `sync`, in this session or a renewed one. */
 export async function untilConnected(zk: ZooKeeper): Promise<void> {
   try {
     await persist(() => zk.sync("/", FOREVER));
@@ -45,14 +45,16 @@ export async function untilConnected(zk: ZooKeeper): Promise<void> {
 }
 
 /**
- * The session is over, and the client has begun another one. A client that is closing has a state as before, and refuses
- * every call at once: who asked again would do so without end.
+ * Whether `error` means that the session expired and the client has started a new one.
+ *
+ * A ClosedError does not count. A closing client keeps its state but rejects every call immediately, so a retry would
+ * loop forever.
  */
 export function isReplaced(zk: ZooKeeper, error: unknown): boolean {
   return error instanceof SessionExpiredError && !(error instanceof ClosedError) && !isOver(zk);
 }
 
-/** The client will never again have a session. */
+/** Whether the client has terminated and will never have another session. */
 export function isOver({ state }: ZooKeeper): boolean {
   return state === "expired" || state === "closed" || state === "authFailed";
 }

@@ -1,4 +1,4 @@
-/** Sets persistent watches and takes them off again, here and at the server. */
+/** Adds and removes persistent watches, both locally and on the server. */
 import { ErrorCode, WatcherType } from "@vivarium/core/protocol";
 import type { AddWatchOptions } from "./call-options.ts";
 import type { Core } from "./core.ts";
@@ -8,7 +8,7 @@ import { Request } from "./request.ts";
 import { PersistentWatch } from "./watch.ts";
 import { addWatchMode } from "./watch-registry.ts";
 
-/** `request` is the addWatch for a path that was checked. */
+/** Sets a persistent watch. `request` is an addWatch request whose path has been validated. */
 export async function setWatch(core: Core, request: Request, options: AddWatchOptions): Promise<PersistentWatch> {
   const { recursive = false, listener, signal } = options;
   const { watches } = core.machine.exchange;
@@ -39,7 +39,7 @@ export async function setWatch(core: Core, request: Request, options: AddWatchOp
   return watch;
 }
 
-/** Sent right behind addWatch, so that a gap can later be told from nothing. */
+/** Records whether the node exists right after addWatch, so that a later gap check can detect its deletion. */
 function learnExistence(core: Core, watch: PersistentWatch): void {
   const request = new Request(operations.exists, watch.fullPath, 0);
   core.submit(request, undefined).then(
@@ -54,7 +54,7 @@ async function removeWatch(core: Core, watch: PersistentWatch): Promise<void> {
   try {
     await sendRemove(core, watch.fullPath, watch.recursive ? WatcherType.PersistentRecursive : WatcherType.Persistent);
   } catch (error) {
-    // Older servers know only "any", which may be said when nobody else watches the path.
+    // Older servers support only the type "any", which is safe to send if no other watch is set on the path.
     const unknownType = error instanceof MarshallingError || error instanceof BadArgumentsError;
     if (!unknownType || watches.watches(watch.fullPath)) return;
     await sendRemove(core, watch.fullPath, WatcherType.Any).catch(() => undefined);

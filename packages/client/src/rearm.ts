@@ -1,6 +1,6 @@
 /**
- * The setWatches packets that follow a reconnect. A server refuses packets above its jute.maxbuffer, and a session with
- * very many watches could then never be resumed (ZOOKEEPER-706), so they are cut into chunks.
+ * The size limit for the paths in one setWatches packet. A server rejects packets above its jute.maxbuffer, so without
+ * chunking a session with many watches could never be resumed (ZOOKEEPER-706).
  */
 import type { Writer } from "@vivarium/core/jute";
 import { utf8Length } from "@vivarium/core/jute";
@@ -10,7 +10,7 @@ import type { RearmLists } from "./watch-registry.ts";
 export const REARM_CHUNK_BYTES = 128 * 1024;
 const KINDS = ["data", "exist", "child", "persistent", "recursive"] as const;
 
-/** Cuts the lists into chunks of at most `limitBytes` of paths each; none when there is nothing to set. */
+/** Splits the lists into chunks with at most `limitBytes` of paths each. Returns no chunks if there are no watches. */
 export function rearmChunks(lists: RearmLists, limitBytes = REARM_CHUNK_BYTES): RearmLists[] {
   const chunks: RearmLists[] = [];
   let chunk = noLists();
@@ -31,7 +31,7 @@ export function rearmChunks(lists: RearmLists, limitBytes = REARM_CHUNK_BYTES): 
   return chunks;
 }
 
-/** Writes one packet, length included. Servers before 3.6 know only the older form, so it is used where it suffices. */
+/** Writes one framed packet. Uses setWatches2 only when needed, because servers before 3.6 do not support it. */
 export function writeRearm(writer: Writer, lists: RearmLists, relativeZxid: number): void {
   const persistent = lists.persistent.length + lists.recursive.length > 0;
   const at = writer.claim(12);

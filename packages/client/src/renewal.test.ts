@@ -1,4 +1,3 @@
-/** Identities that end, such as tokens: a fresh proof for each connection, and on one that stands before the end. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
@@ -20,7 +19,7 @@ const proofs = (server: ScriptedServer): string[] =>
     .filter(({ op }) => op === "auth")
     .map(({ body }) => Buffer.from(AuthPacket.read(new Reader(body)).auth ?? []).toString());
 
-test("a function is asked for a fresh proof before each connection", async () => {
+test("a credential function is called before each connection", async () => {
   let count = 0;
   const auth = [{ scheme: "token", auth: async () => `token ${++count}` }];
   const { server, run, zk } = await startBench({ auth, prepare: takesIdentities });
@@ -36,27 +35,27 @@ test("a function is asked for a fresh proof before each connection", async () =>
   assert.deepEqual(proofs(server).at(-1), "another");
 });
 
-test("a proof that cannot be had fails the attempt to connect, and the next one asks again", async () => {
+test("a failing credential function fails the connection attempt and is called again for the next one", async () => {
   let isAway = true;
   const auth = () => {
-    if (isAway) throw new Error("the issuer is away");
+    if (isAway) throw new Error("the issuer is unavailable");
     return "here";
   };
   const bench = await startBench({ auth: [{ scheme: "token", auth }], prepare: takesIdentities });
   const [event] = bench.events;
-  assert.ok(event?.type === "connectFailed" && event.error.message === "the issuer is away");
+  assert.ok(event?.type === "connectFailed" && event.error.message === "the issuer is unavailable");
   assert.equal(bench.server.connects.length, 0);
   isAway = false;
   await bench.run(1000);
   assert.deepEqual([bench.zk.state, proofs(bench.server)], ["connected", ["here"]]);
   await assert.rejects(
     bench.zk.addAuth("token", () => 5 as unknown as string),
-    /came out as number/,
+    /returned number/,
   );
   assert.equal(bench.zk.state, "connected");
 });
 
-test("a JSON Web Token is renewed on its connection when three quarters of its time are over", async () => {
+test("a JWT is renewed on the open connection after three quarters of its lifetime", async () => {
   const bench = await startBench({ prepare: takesIdentities });
   const { clock, server, zk, run } = bench;
   let count = 0;
@@ -74,10 +73,10 @@ test("a JSON Web Token is renewed on its connection when three quarters of its t
   await run(1);
   await closed;
   await run(100_000);
-  assert.equal(count, 3, "nobody asks for a closed client");
+  assert.equal(count, 3, "a closed client must not renew its token");
 });
 
-test("only tokens with an end have one", () => {
+test("only a JWT with an exp claim has an expiry time", () => {
   const cases: readonly (readonly [string, number])[] = [
     [tokenUntil(5_000), 5_000],
     [`${part({})}.${part({ sub: "a" })}.x`, Number.POSITIVE_INFINITY],

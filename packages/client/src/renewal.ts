@@ -1,23 +1,23 @@
-/**
- * Identities whose proof is asked for anew, because it ends: tokens. That is done before each connection, and on one that
- * stands when three quarters of the time of a JSON Web Token are over, so that the server never sees its end.
- */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { Credential } from "./credentials.ts";
 
 export interface RenewalOptions {
   readonly clock: Clock;
-  /** Those that can be renewed. */
+  /** Returns the renewable credentials. */
   credentials(): readonly Credential[];
-  /** Its new proof is there, for the connection that stands. */
+  /** Sends a refreshed credential on the open connection. */
   prove(credential: Credential): void;
 }
 
 const SHARE_OF_LIFE = 0.75;
-/** A token that is nearly over, or a source that fails, is not asked for more often; and timers have a longest time. */
+/** The minimum limits calls for a nearly expired token or a failing source. The maximum avoids timer overflow. */
 const SHORTEST_WAIT_MS = 1_000;
 const LONGEST_WAIT_MS = 24 * 60 * 60 * 1000;
 
+/**
+ * Refreshes credentials that are given as functions. It does so before each connection, and on an open connection after
+ * three quarters of a JWT's lifetime, so that the server never sees the token expire.
+ */
 export class Renewal {
   readonly #options: RenewalOptions;
   #timer: Timer | undefined;
@@ -26,14 +26,14 @@ export class Renewal {
     this.#options = options;
   }
 
-  /** Fresh proofs for a connection that is about to begin; undefined when there is nothing to wait for. */
+  /** Refreshes all credentials before a connection attempt. Returns undefined if none is renewable. */
   beforeConnecting(): Promise<unknown> | undefined {
     const credentials = this.#options.credentials();
     if (credentials.length === 0) return undefined;
     return Promise.all(credentials.map((credential) => credential.renew())).then(() => this.plan());
   }
 
-  /** Sets the time of the next renewal; to be called when there is a new credential. */
+  /** Schedules the next renewal. Call it whenever a credential is added. */
   plan(): void {
     this.stop();
     const { clock, credentials } = this.#options;
@@ -55,13 +55,16 @@ export class Renewal {
       await credential.renew();
       prove(credential);
     });
-    // Who gives no new one now may do so for the next connection, whose failure is told.
+    // Ignore failures here. If the source also fails for the next connection, `connectFailed` reports it.
     await Promise.allSettled(renewed);
     if (this.#timer !== undefined) this.plan();
   }
 }
 
-/** In milliseconds since 1970; Infinity for what is no JSON Web Token, or has no end. */
+/**
+ * Returns a JWT's expiry in milliseconds since the Unix epoch, or Infinity for other credentials and JWTs without
+ * `exp`.
+ */
 export function endOfToken(auth: Uint8Array): number {
   const [, payload] = /^[\w-]+\.([\w-]+)\.[\w-]+\s*$/.exec(Buffer.from(auth).toString("latin1")) ?? [];
   if (payload === undefined) return Number.POSITIVE_INFINITY;

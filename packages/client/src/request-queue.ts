@@ -1,10 +1,3 @@
-/**
- * Requests in the order of their calls: waiting, then in flight. Answers come in the order of sending, so the first in
- * flight is always the one that the next answer belongs to.
- *
- * Both queues are bounded: no more than `maxInFlight` are sent without an answer (the server stops reading from a client
- * that passes its globalOutstandingLimit), no more than `maxQueued` wait.
- */
 import { Fifo } from "@vivarium/core/base";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { ConnectionLossError, QueueFullError, RequestTimeoutError } from "./errors.ts";
@@ -13,16 +6,23 @@ import type { Request } from "./request.ts";
 export interface RequestQueueOptions {
   maxInFlight: number;
   maxQueued: number;
-  /** How often a read is sent again after its connection broke. */
+  /** How many times a read is resent after a connection loss. */
   readRetries: number;
 }
 
+/**
+ * Holds requests in call order, first waiting and then in flight. Responses arrive in send order, so the next response
+ * always belongs to the oldest request in flight.
+ *
+ * At most `maxInFlight` requests are in flight, because the server stops reading once its globalOutstandingLimit is
+ * exceeded. At most `maxQueued` requests wait.
+ */
 export class RequestQueue {
   readonly #options: RequestQueueOptions;
   readonly #waiting = new Fifo<Request>();
   readonly #inFlight = new Fifo<Request>();
   readonly #drained: (() => void)[] = [];
-  /** No deadline of a queued request is earlier, though all may be later. */
+  /** A lower bound for the deadlines of all requests. */
   #earliestDeadlineMs = Number.POSITIVE_INFINITY;
 
   constructor(options: RequestQueueOptions) {
@@ -46,7 +46,7 @@ export class RequestQueue {
     return this.#waiting.length === 0 && this.#inFlight.length < this.#options.maxInFlight;
   }
 
-  /** Resolves when nothing waits and the window has room. */
+  /** Resolves when no request is waiting and fewer than `maxInFlight` are in flight. */
   drained(): Promise<void> {
     if (this.canSendNow) return Promise.resolve();
     return new Promise((resolve) => this.#drained.push(resolve));
@@ -56,25 +56,25 @@ export class RequestQueue {
     for (const resolve of this.#drained.splice(0)) resolve();
   }
 
-  /** Lets a request wait; refuses it when too many do. */
+  /** Queues a request, or fails it if the queue is full. */
   wait(request: Request): void {
     if (this.#waiting.length >= this.#options.maxQueued) {
       request.fail(() => queueFull(request, this.#options.maxQueued));
       return;
     }
-    // The caller may reuse its memory once the call has returned. (A Buffer's own slice would be a view.)
+    // Copy the data, because the caller may reuse it after the call returns. Buffer's `slice` would not copy.
     if (request.data instanceof Uint8Array) request.data = Uint8Array.prototype.slice.call(request.data);
     this.#waiting.push(request);
     this.#noteDeadline(request);
   }
 
-  /** Lets requests of the client's own go before all that wait. */
+  /** Queues internal requests ahead of all waiting requests. */
   waitFirst(requests: Request[]): void {
     this.#waiting.unshiftAll(requests);
     for (const request of requests) this.#noteDeadline(request);
   }
 
-  /** The next waiting request that the window has room for. */
+  /** Removes and returns the next waiting request, unless `maxInFlight` is reached. */
   nextToSend(): Request | undefined {
     while (this.#inFlight.length < this.#options.maxInFlight) {
       const request = this.#waiting.shift();
@@ -101,14 +101,14 @@ export class RequestQueue {
     return this.#inFlight.toArray().find((request) => request.xid === xid);
   }
 
-  /** Takes the request that an answer belongs to. */
+  /** Removes and returns the request that the next response belongs to. */
   answered(): Request | undefined {
     const request = this.#inFlight.shift();
     if (this.#drained.length > 0 && this.canSendNow) this.#tellDrained();
     return request;
   }
 
-  /** Requests that were settled early no longer need to wait. In flight they stay, because their answers will come. */
+  /** Removes waiting requests that were cancelled or timed out. Those in flight stay until their responses arrive. */
   dropSettled(): void {
     this.#waiting.unshiftAll(this.#waiting.drain().filter((request) => !request.settled));
     if (this.canSendNow) this.#tellDrained();
@@ -129,7 +129,7 @@ export class RequestQueue {
     else request.fail(timedOut(request, Math.round(nowMs - request.submittedAtMs)));
   }
 
-  /** The connection broke: reads that are not hopeless wait again, in front; all else in flight fails. */
+  /** Requeues in-flight reads that have retries left, at the front, and fails all other requests in flight. */
   connectionLost(server: string, cause: Error): void {
     const again: Request[] = [];
     for (const request of this.#inFlight.drain()) {
@@ -155,7 +155,7 @@ export class RequestQueue {
   }
 }
 
-/** Whether the change that a request asks for may be made although no answer came. */
+/** Whether the request is a write that has been sent, and so may have been applied. */
 export function mayHaveHappened(request: Request): boolean {
   return request.xid !== 0 && request.operation.writes;
 }
@@ -164,7 +164,7 @@ function queueFull(request: Request, limit: number): Error {
   return new QueueFullError(ErrorCode.THROTTLEDOP, {
     op: request.operation.name,
     path: request.callerPath,
-    detail: `${limit} calls are waiting already; await earlier ones, or raise maxQueuedRequests`,
+    detail: `${limit} calls are already queued; await earlier calls, or raise maxQueuedRequests`,
   });
 }
 
@@ -175,7 +175,7 @@ function timedOut(request: Request, afterMs: number): () => Error {
       op: request.operation.name,
       path: request.callerPath,
       mayHaveHappened: sent && request.operation.writes,
-      detail: sent ? `no answer after ${afterMs} ms` : `not sent after ${afterMs} ms, because no server was reached`,
+      detail: sent ? `no response after ${afterMs} ms` : `not sent after ${afterMs} ms, because no server was reached`,
     });
 }
 
@@ -186,7 +186,7 @@ function connectionLost(request: Request, server: string, cause: Error): () => E
       op: request.operation.name,
       path: request.callerPath,
       mayHaveHappened: doubt,
-      detail: `the connection to ${server} broke before the answer came: ${cause.message}`,
+      detail: `the connection to ${server} was lost before the response arrived: ${cause.message}`,
       cause,
     });
 }

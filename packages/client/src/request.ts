@@ -1,24 +1,20 @@
-/**
- * One call on its way: the arguments as the caller gave them, where it is (waiting, sent, settled) and the one promise
- * that the caller holds. Operations read the arguments when the request is encoded; the session machine moves it.
- */
 import type { Reader, Writer } from "@vivarium/core/jute";
 
-/** What a node's data may be given as: bytes, text (sent as UTF-8), or null, which is not the same as empty. */
+/** Node data: bytes, a string (sent as UTF-8), or null. Null (no data) is distinct from empty data. */
 export type Data = Uint8Array | string | null;
 
-/** What is asked of a server, and how it is put into bytes. */
+/** A protocol operation with its encoder and decoder. */
 export interface Operation {
   readonly code: number;
-  /** ZooKeeper's word for it. */
+  /** The name used in errors and traces. */
   readonly name: string;
-  /** Whether it changes the tree: then it is not sent twice without being told to. */
+  /** Whether it modifies the tree. Writes are never resent automatically. */
   readonly writes: boolean;
   encode(writer: Writer, request: Request): void;
   decode(reader: Reader, request: Request): unknown;
 }
 
-/** Makes the error of a request that failed. It runs where the caller's await can be seen, for the stack. */
+/** Creates the error for a failed request. It is called lazily, so that the stack includes the awaiting caller. */
 export type ErrorSource = () => Error;
 
 let takenResolve: (value: unknown) => void;
@@ -26,29 +22,33 @@ const take = (resolve: (value: unknown) => void): void => {
   takenResolve = resolve;
 };
 
+/**
+ * One call: its arguments, its progress (waiting, sent, settled) and the promise that the caller holds. The operation
+ * reads the arguments when the request is encoded.
+ */
 export class Request {
   readonly operation: Operation;
-  /** The path as the server knows it, chroot included. */
+  /** The full path, including the chroot. */
   readonly path: string;
-  /** Length of the chroot that paths in the answer are cut by. */
+  /** The length of the chroot prefix to strip from paths in the response. */
   readonly chrootLength: number;
   data: Data = null;
-  /** The number that the operation takes: version, create flags, watch mode, watcher type. */
+  /** The operation's integer argument: version, create flags, watch mode or watcher type. */
   number = 0;
   watch = false;
-  /** What else the operation takes: ACL, TTL, the operations of a multi. */
+  /** Further arguments: the ACL, the TTL, or the operations of a multi. */
   detail: unknown = undefined;
-  /** Takes the watch once the server has answered that it is set. */
+  /** The watcher to register once the server confirms the watch. */
   watcher: unknown = undefined;
-  /** Its span, as W3C Trace Context writes it, if one is recorded. */
+  /** The W3C Trace Context `traceparent` of the request's span, if it is sampled. */
   traceParent: string | undefined = undefined;
 
   xid = 0;
-  /** When it was put into the output, by the monotonic clock; 0 while waiting. */
+  /** The monotonic time at which the request was encoded, or 0 while it is waiting. */
   sentAtMs = 0;
   submittedAtMs = 0;
   deadlineMs = Number.POSITIVE_INFINITY;
-  /** Times it was sent on a connection that broke. */
+  /** How many times the request was in flight during a connection loss. */
   attempts = 0;
   /** Sizes on the wire without the length prefix; 0 until known. */
   requestBytes = 0;
@@ -56,11 +56,11 @@ export class Request {
 
   readonly promise: Promise<unknown>;
   #resolve: ((value: unknown) => void) | undefined;
-  /** Called when settled, if someone needs to know (an abort signal's listener). */
+  /** Called when the request settles, for example to remove an abort listener. */
   onSettled: (() => void) | undefined = undefined;
   /**
-   * Told how it ended, if someone listens. A second reaction on the promise would do as well, but the engine finds the
-   * caller's frames only where there is one.
+   * Receives the outcome, for tracing. A second promise reaction would also work, but V8 builds async stack traces only
+   * for promises with a single reaction.
    */
   onOutcome: ((error: Error | undefined) => void) | undefined = undefined;
 
@@ -76,12 +76,12 @@ export class Request {
     return this.#resolve === undefined;
   }
 
-  /** The path as the caller knows it. */
+  /** The path relative to the chroot. */
   get callerPath(): string {
     return this.chrootLength === 0 ? this.path : this.path.slice(this.chrootLength) || "/";
   }
 
-  /** What the view puts before the caller's paths; "" for nothing. */
+  /** The chroot, or "" for none. */
   get chroot(): string {
     return this.path.slice(0, this.chrootLength);
   }
@@ -111,9 +111,10 @@ export class Request {
 }
 
 /**
- * Rejects with an error whose stack leads to the caller, without recording a stack for each request: the engine finds
- * the awaiting functions when an error is created inside a promise reaction on which they wait. So the caller's promise
- * is first tied to one that fails a microtask later, and the error is created there.
+ * Rejects a promise with an error whose stack includes the caller, without capturing a stack for every request.
+ *
+ * V8 adds the awaiting functions to the stack of an error created inside a promise reaction that they wait on. So this
+ * chains the caller's promise to one that rejects a microtask later, and creates the error there.
  */
 export function rejectInCallersStack(resolve: (value: unknown) => void, source: ErrorSource): void {
   const start = new Promise(take);

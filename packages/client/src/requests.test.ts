@@ -20,7 +20,7 @@ import { someStat } from "./testing/scripted-server.ts";
 
 const statBody = (writer: Writer): void => Stat.write(writer, someStat);
 
-test("xids count from 1 and the calls of one turn leave as one write", async () => {
+test("xids start at 1, and calls made in one event-loop turn are sent in one write", async () => {
   const { zk, server, run } = await startBench();
   const before = zk.counters.flushes;
   const calls = Promise.all(Array.from({ length: 100 }, (_, i) => zk.getData(`/n${i}`)));
@@ -37,7 +37,7 @@ test("xids count from 1 and the calls of one turn leave as one write", async () 
   );
 });
 
-test("calls made while a turn's answers are handled leave as one write too", async () => {
+test("calls made while handling one batch of responses are sent in one write", async () => {
   const { zk, run } = await startBench();
   const before = zk.counters.flushes;
   const chains = Promise.all(
@@ -51,7 +51,7 @@ test("calls made while a turn's answers are handled leave as one write too", asy
   assert.equal(zk.counters.flushes - before, 2);
 });
 
-test("no more than maxInFlight requests are without an answer, and their order is that of the calls", async () => {
+test("at most maxInFlight requests are in flight, in call order", async () => {
   const { zk, server, run } = await startBench({ maxInFlight: 3 });
   server.answers = false;
   const order: number[] = [];
@@ -71,7 +71,7 @@ test("no more than maxInFlight requests are without an answer, and their order i
   assert.ok(order.indexOf(-1) >= 5, "drained while calls were waiting");
 });
 
-test("more than maxQueuedRequests waiting calls are refused", async () => {
+test("calls beyond maxQueuedRequests fail with QueueFullError", async () => {
   const { zk, server, run } = await startBench({ maxInFlight: 1, maxQueuedRequests: 2 });
   server.answers = false;
   const calls = Promise.allSettled(Array.from({ length: 5 }, () => zk.exists("/")));
@@ -82,7 +82,7 @@ test("more than maxQueuedRequests waiting calls are refused", async () => {
   assert.deepEqual(names.slice(3), [QueueFullError, QueueFullError]);
 });
 
-test("bytes given to a call may be reused at once, also when the call has to wait", async () => {
+test("the caller may reuse a data buffer immediately, even if the call is queued", async () => {
   const { zk, server, run } = await startBench({ maxInFlight: 1 });
   const data = Buffer.from("first");
   const calls = [zk.setData("/a", data), zk.setData("/b", data)];
@@ -92,7 +92,7 @@ test("bytes given to a call may be reused at once, also when the call has to wai
   for (const { body } of server.received) assert.match(Buffer.from(body).toString("latin1"), /first/);
 });
 
-test("a refused request rejects with the class of its code; one ZooKeeper does not know is a plain RequestError", async () => {
+test("an error response rejects with the class for its code, or RequestError for an unknown code", async () => {
   const { zk, server, run } = await startBench();
   for (const [err, Class] of [
     [-101, NoNodeError],
@@ -106,7 +106,7 @@ test("a refused request rejects with the class of its code; one ZooKeeper does n
   }
 });
 
-test("an aborted or timed out call gives up its place only when its answer came", async () => {
+test("an aborted or timed-out request stays in flight until its response arrives", async () => {
   const { zk, server, run } = await startBench();
   server.answers = false;
   const controller = new AbortController();
@@ -125,7 +125,7 @@ test("an aborted or timed out call gives up its place only when its answer came"
   assert.equal(server.connects.length, 1);
 });
 
-test("a call that was aborted while it waited is never sent", async () => {
+test("a call that is aborted while queued is never sent", async () => {
   const { zk, server, run } = await startBench({ maxInFlight: 1 });
   const first = zk.exists("/1");
   const controller = new AbortController();
@@ -137,7 +137,7 @@ test("a call that was aborted while it waited is never sent", async () => {
   assert.deepEqual(server.ops, ["exists"]);
 });
 
-test("a broken connection: reads are sent again in order, writes fail and say that they may have happened", async () => {
+test("after a connection loss, reads are resent in order and writes fail with mayHaveHappened", async () => {
   const { zk, server, run } = await startBench();
   server.answers = false;
   const read = zk.getData("/r");
@@ -158,7 +158,7 @@ test("a broken connection: reads are sent again in order, writes fail and say th
   assert.equal(zk.counters.resent, 2);
 });
 
-test("a read that breaks every connection is given up", async () => {
+test("a read fails after readRetries connection losses", async () => {
   const { zk, server, run } = await startBench({ readRetries: 2 });
   server.on("getData", (_, connection) => connection.close());
   const call = assert.rejects(zk.getData("/poison"), (error) => {
@@ -170,7 +170,7 @@ test("a read that breaks every connection is given up", async () => {
   assert.equal(zk.state, "connected");
 });
 
-test("an answer over maxReplyBytes fails its call for good; the connection is replaced and the others go on", async () => {
+test("a response above maxReplyBytes fails only its own call, without a retry", async () => {
   const { zk, server, run } = await startBench({ maxReplyBytes: 1000 });
   server.on("getData", ({ xid }, connection) => {
     connection.reply(xid, 0, (writer) => {
@@ -179,7 +179,7 @@ test("an answer over maxReplyBytes fails its call for good; the connection is re
     });
   });
   const large = assert.rejects(zk.getData("/large"), (error) => {
-    return error instanceof ReplyTooLargeError && /takes 2088 bytes.*maxReplyBytes is 1000/.test(error.message);
+    return error instanceof ReplyTooLargeError && /is 2088 bytes.*maxReplyBytes is 1000/.test(error.message);
   });
   const small = zk.exists("/small");
   await run(500);
@@ -190,12 +190,12 @@ test("an answer over maxReplyBytes fails its call for good; the connection is re
 
 const nonsense: [string, (connection: import("./testing/scripted-server.ts").ServerConnection, xid: number) => void][] =
   [
-    ["an answer to another request", (connection, xid) => connection.reply(xid + 1, 0, statBody)],
-    ["a record that is cut off", (connection, xid) => connection.reply(xid, 0, (writer) => writer.int(1))],
+    ["a response with the wrong xid", (connection, xid) => connection.reply(xid + 1, 0, statBody)],
+    ["a truncated record", (connection, xid) => connection.reply(xid, 0, (writer) => writer.int(1))],
     ["a negative length", (connection) => connection.raw(Buffer.from([255, 255, 255, 255]))],
   ];
 for (const [what, say] of nonsense) {
-  test(`${what} costs the connection and says which server`, async () => {
+  test(`${what} closes the connection, and the event names the server`, async () => {
     const { zk, server, run, events } = await startBench({ readRetries: 0 });
     server.on("exists", ({ xid }, connection) => say(connection, xid));
     const call = assert.rejects(
@@ -210,7 +210,7 @@ for (const [what, say] of nonsense) {
   });
 }
 
-test("a request over maxRequestBytes is refused without a byte on the wire, also inside a multi", async () => {
+test("a request above maxRequestBytes is rejected without being sent, also in a multi", async () => {
   const { zk, server, run } = await startBench({ maxRequestBytes: 1000 });
   const calls = [zk.setData("/a", Buffer.alloc(990)), zk.multi().setData("/a", Buffer.alloc(990)).commit()];
   for (const call of calls) {
@@ -220,7 +220,7 @@ test("a request over maxRequestBytes is refused without a byte on the wire, also
   assert.equal(server.received.length, 0);
 });
 
-test("what the network cannot take waits, instead of filling its buffers", async () => {
+test("requests stay queued while the socket applies backpressure", async () => {
   const { zk, server, run, network } = await startBench();
   network.cut("10.0.1.1", "10.0.0.1");
   const before = zk.counters.sentBytes;
@@ -233,7 +233,7 @@ test("what the network cannot take waits, instead of filling its buffers", async
   assert.equal(server.received.length, 60);
 });
 
-test("a server that does not know an operation may say so before its earlier answers", async () => {
+test("an UNIMPLEMENTED response may arrive ahead of earlier responses", async () => {
   const { zk, server, run } = await startBench();
   server.answers = false;
   server.on("whoAmI", ({ xid }, connection) => connection.reply(xid, -6));
@@ -248,7 +248,7 @@ test("a server that does not know an operation may say so before its earlier ans
   assert.equal(server.ops.filter((op) => op === "whoAmI").length, 1);
 });
 
-test("after close every call is refused", async () => {
+test("every call fails after close", async () => {
   const { zk, run } = await startBench();
   const closed = zk.close();
   await assert.rejects(zk.getData("/a"), ClosedError);
@@ -257,7 +257,7 @@ test("after close every call is refused", async () => {
   await assert.rejects(zk.addAuth("digest", "a:b"), ClosedError);
 });
 
-test("identities are proven first on every connection", async () => {
+test("credentials are sent first on every connection", async () => {
   const { zk, server, run } = await startBench({ auth: [{ scheme: "digest", auth: "a:b" }] });
   server.on("auth", (_, connection) => connection.reply(-4));
   const second = zk.addAuth("digest", "c:d");
@@ -273,10 +273,10 @@ test("identities are proven first on every connection", async () => {
   assert.deepEqual(server.ops.slice(-3), ["auth", "auth", "exists"]);
 });
 
-test("a refused identity ends the client, because every server would refuse it", async () => {
+test("a rejected credential terminates the client", async () => {
   const { zk, server, run, eventTypes } = await startBench();
   server.on("auth", (_, connection) => connection.reply(-4, -115));
-  const refused = assert.rejects(zk.addAuth("nonsense", "x"), /refuses the scheme "nonsense"/);
+  const refused = assert.rejects(zk.addAuth("bogus", "x"), /rejected the scheme "bogus"/);
   await run(1);
   await refused;
   assert.deepEqual([zk.state, eventTypes().at(-1)], ["authFailed", "authFailed"]);

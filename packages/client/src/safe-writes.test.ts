@@ -8,12 +8,12 @@ import { type Received, someStat } from "./testing/scripted-server.ts";
 
 const pathOf = ({ body }: Received): string => new Reader(body).ustring();
 
-/** The server has what it was asked to create, and tells nobody until it was asked to sync: it is behind its leader. */
+/** Simulates a lagging follower: created nodes are not listed until the client calls sync. */
 function behindUntilSync({ server }: Bench): void {
   let isBehind = true;
   server.on("sync", ({ xid }, connection) => {
     isBehind = false;
-    // A create that this connection still waits for is answered first.
+    // Respond first to a create that is still pending on this connection.
     if (connection === server.connections[0]) connection.reply(xid - 1, -4);
     connection.reply(xid, 0, (writer) => writer.ustring("/"));
   });
@@ -28,7 +28,7 @@ function behindUntilSync({ server }: Bench): void {
   });
 }
 
-test("a protected create whose answer was lost syncs before it looks for its node, and makes no second one", async () => {
+test("a protected create whose response was lost syncs, finds its node and does not create another", async () => {
   const bench = await startBench();
   const { zk, server, run } = bench;
   behindUntilSync(bench);
@@ -39,7 +39,7 @@ test("a protected create whose answer was lost syncs before it looks for its nod
   assert.deepEqual(server.ops, ["create2", "sync", "getChildren2", "exists"]);
 });
 
-test("what a protected create has made that failed is deleted in the background", async () => {
+test("the node of a failed protected create is deleted in the background", async () => {
   const bench = await startBench();
   const { zk, server, run } = bench;
   behindUntilSync(bench);
@@ -52,7 +52,7 @@ test("what a protected create has made that failed is deleted in the background"
 });
 
 for (const renewSession of [true, false]) {
-  test(`a guaranteed delete ${renewSession ? "goes on in the session that follows" : "ends with the last session"}`, async () => {
+  test(`a guaranteed delete ${renewSession ? "continues in a renewed session" : "stops when the client terminates"}`, async () => {
     const { zk, server, run } = await startBench({ renewSession });
     zk.onSessionEvent((event) => {
       if (event.type === "expired") server.greets = "grants";

@@ -1,13 +1,13 @@
 /**
- * Writes that survive the loss of a connection. When an answer is missing the write may or may not have been made; each
- * of these finds out which, and repeats it only when it was not.
+ * Writes that survive a connection loss. Without a response, the outcome of a write is unknown. These functions
+ * determine the outcome, and retry only if the write was not applied.
  *
- * - protected create: the name carries a GUID, by which the node is found again (the recipe and the name format are
- *   Curator's: `_c_<guid>-name`). A `sync` comes first: the server that is asked may be behind the one that made the node.
- *   What a call may have made that failed in the end is deleted in the background, as nobody will know its name.
- * - idempotent create, setData, delete: repeated, and a refusal that only the first attempt can have caused is success.
- * - guaranteed delete: goes on after its call has failed, until the node is gone or cannot be deleted, also in the session
- *   that follows an expired one.
+ * - Protected create puts a GUID in the name (Curator's `_c_<guid>-name` format) and searches for it before a retry. It
+ *   calls `sync` first, because the new server may lag behind. If the call finally fails, any node it created is
+ *   deleted in the background, because the caller does not know its name.
+ * - Idempotent create, setData and delete retry, and treat an error caused by their own first attempt as success.
+ * - Guaranteed delete keeps retrying in the background, even in a renewed session, until the node is gone or cannot be
+ *   deleted.
  */
 import type { Stat } from "@vivarium/core/protocol";
 import { childPath } from "./child-path.ts";
@@ -30,7 +30,7 @@ export interface Call {
   timeoutMs?: number;
 }
 
-/** What these writes need of a client. */
+/** The client operations that safe writes need. */
 export interface WriteTarget<Options extends Call> {
   create(path: string, data: Data, options: Options): Promise<CreateResult>;
   setData(path: string, data: Data, options: Call & { version?: number }): Promise<Stat>;
@@ -40,14 +40,14 @@ export interface WriteTarget<Options extends Call> {
   exists(path: string, options: Call): Promise<Stat | null>;
   sync(path: string, options: Call): Promise<void>;
   sessionId(): bigint;
-  /** True: no session will follow, or the client is closing, and every call is refused at once. */
+  /** Whether the client is closing or has terminated, so that every call fails immediately. */
   isOver(): boolean;
-  /** In the form of a UUID. */
+  /** Returns a random id in UUID format. */
   guid(): string;
   nowMs(): number;
 }
 
-/** Repeats `attempt` while nobody knows whether it did anything, until the call's deadline. */
+/** Retries `attempt` on connection loss until the call's deadline. */
 async function untilCertain<T>(
   now: () => number,
   call: Call,
@@ -86,7 +86,7 @@ export async function protectedCreate<Options extends Call>(
       if (found !== undefined) {
         const { ephemeralOwner } = found.stat;
         if (ephemeralOwner === 0n || ephemeralOwner === zk.sessionId()) return found;
-        // It belongs to the session before and will vanish with it.
+        // The node belongs to the previous session and would be deleted with it.
         await zk.delete(found.path, limits).catch(ignoreMissing);
       }
       if (session !== zk.sessionId()) {
@@ -101,7 +101,7 @@ export async function protectedCreate<Options extends Call>(
   }
 }
 
-/** The node whose name begins with `marker`, as the leader knows it. */
+/** Finds the child whose name starts with `marker`, after syncing with the leader. */
 async function findMarked<Options extends Call>(
   zk: WriteTarget<Options>,
   parent: string,
@@ -198,7 +198,7 @@ export async function guaranteedDelete<Options extends Call>(
 
 const NO_DEADLINE = { timeoutMs: Number.POSITIVE_INFINITY };
 
-/** Repeats `attempt` until an answer comes. Calls wait for a connection by themselves, so this does not spin. */
+/** Retries `attempt` until a response arrives. This is not a busy loop, because calls wait for a connection. */
 async function inBackground<Options extends Call>(
   zk: WriteTarget<Options>,
   attempt: (limits: Call) => Promise<void>,
@@ -214,7 +214,7 @@ async function inBackground<Options extends Call>(
   }
 }
 
-/** Whether the write may have been made, or could still be, for all that its caller knows. */
+/** Whether the error leaves the outcome of the write unknown. */
 function isUncertain<Options extends Call>(zk: WriteTarget<Options>, error: unknown): boolean {
   if (!(error instanceof RequestError) || zk.isOver()) return false;
   const isLost = error instanceof ConnectionLossError || error instanceof RequestTimeoutError;

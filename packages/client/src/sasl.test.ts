@@ -1,4 +1,4 @@
-// Logging in by SASL, against a server that runs the other side of each mechanism.
+// SASL authentication against a scripted server that runs the server side of each mechanism.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,7 +19,7 @@ const servers = (password: string) => {
   } satisfies Record<string, () => SaslServer>;
 };
 
-/** The server logs clients in, each connection anew; returns the users in the order of their logins. */
+/** Enables SASL on the server. Returns a live list of the authenticated users, in order. */
 function asksWho(server: ScriptedServer, begin: () => SaslServer): string[] {
   const users: string[] = [];
   const logins = new Map<ServerConnection, SaslServer>();
@@ -42,7 +42,7 @@ function asksWho(server: ScriptedServer, begin: () => SaslServer): string[] {
 for (const mechanism of ["DIGEST-MD5", "SCRAM-SHA-256"] as const) {
   const sasl: SaslOptions = { mechanism, user: "bob", password: "secret" };
 
-  test(`${mechanism}: the login comes first on each connection, then what was asked meanwhile`, async () => {
+  test(`${mechanism}: authenticates each connection before sending queued requests`, async () => {
     let users: string[] = [];
     const prepare = (server: ScriptedServer): void => {
       users = asksWho(server, servers("secret")[mechanism]);
@@ -60,7 +60,7 @@ for (const mechanism of ["DIGEST-MD5", "SCRAM-SHA-256"] as const) {
     );
   });
 
-  test(`${mechanism}: a server that refuses the password ends the client`, async () => {
+  test(`${mechanism}: a rejected password terminates the client`, async () => {
     const prepare = (server: ScriptedServer): void => void asksWho(server, servers("other")[mechanism]);
     const { zk, run, eventTypes } = await startBench({ sasl, prepare });
     await run(10_000);
@@ -69,7 +69,7 @@ for (const mechanism of ["DIGEST-MD5", "SCRAM-SHA-256"] as const) {
   });
 }
 
-test("a server that cannot log anybody in, or does not answer, is left for the next one", async () => {
+test("the connection attempt fails if the server has no SASL support or does not respond", async () => {
   const sasl = { user: "bob", password: "secret" };
   const hasNoSasl = (server: ScriptedServer): void =>
     server.on("sasl", ({ xid }, connection) => {
@@ -82,7 +82,7 @@ test("a server that cannot log anybody in, or does not answer, is left for the n
   assert.match(first.error.message, /SASL: the server did not send a DIGEST-MD5 challenge/);
   asksWho(none.server, servers("secret")["DIGEST-MD5"]);
   await none.run(10_000);
-  assert.equal(none.zk.state, "connected", "as soon as it can");
+  assert.equal(none.zk.state, "connected", "the client connects once the server supports SASL");
 
   const silent = await startBench({ sasl, hostTimeoutMs: 1000, prepare: (server) => server.on("sasl", () => {}) });
   await silent.run(1100);
@@ -91,11 +91,14 @@ test("a server that cannot log anybody in, or does not answer, is left for the n
   assert.match(late.error.message, /not logged in within 1000 ms/);
 });
 
-test("options that make no sense are refused before anything is sent", () => {
+test("invalid SASL options are rejected before anything is sent", () => {
   const cases: [options: object, wanted: RegExp][] = [
-    [{ user: "bob", password: "x", mechanism: "PLAIN" }, /no mechanism PLAIN; write one of DIGEST-MD5, SCRAM-SHA-256/],
-    [{ password: "x" }, /user must be a name/],
-    [{ user: "bob" }, /password must be text/],
+    [
+      { user: "bob", password: "x", mechanism: "PLAIN" },
+      /unknown mechanism PLAIN; use one of DIGEST-MD5, SCRAM-SHA-256/,
+    ],
+    [{ password: "x" }, /user must be a non-empty string/],
+    [{ user: "bob" }, /password must be a string/],
   ];
   for (const [options, wanted] of cases) {
     const make = () => new ZooKeeper("a:1", { sasl: options as SaslOptions });
@@ -103,7 +106,7 @@ test("options that make no sense are refused before anything is sent", () => {
   }
 });
 
-test("a refusal before the first challenge names Apache's FIPS mode, and a wrong password does not", async () => {
+test("a rejection before the first challenge mentions Apache's FIPS mode, but a wrong password does not", async () => {
   const refusesAtOnce = (err: number) => (server: ScriptedServer) =>
     server.on("sasl", ({ xid }, connection) => connection.reply(xid, err));
   const cases: [prepare: (server: ScriptedServer) => void, namesFipsMode: boolean][] = [

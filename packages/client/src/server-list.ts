@@ -1,8 +1,3 @@
-/**
- * Where a client's list of servers comes from: the connect string, an SRV record that is asked again before every new
- * round of attempts, and, when asked for, the ensemble's own configuration.
- */
-
 import { resolveSrv } from "node:dns/promises";
 import { toError } from "@vivarium/core/base";
 import type { Clock, Timer } from "@vivarium/core/runtime";
@@ -18,12 +13,16 @@ export interface ServerListOptions {
   clock: Clock;
   resolveSrv: SrvResolver | undefined;
   use: (hosts: Host[]) => void;
-  /** The record could not be resolved; it will be asked again. */
+  /** Called when the SRV lookup fails. The lookup will be retried. */
   failed: (name: string, error: Error, retryInMs: number) => void;
 }
 
 const SRV_RETRY_MS = 1000;
 
+/**
+ * Builds the client's server list from the connect string or a DNS SRV record, plus the ensemble configuration if
+ * `trackConfig` is set. The SRV record is resolved again after each failed round of attempts.
+ */
 export class ServerList {
   readonly #options: ServerListOptions;
   #seeds: Host[];
@@ -48,14 +47,14 @@ export class ServerList {
     this.#retry?.cancel();
   }
 
-  /** The user's new list: from now on that, and no SRV record. */
+  /** Replaces the user's list and discards the servers learned from the ensemble configuration. */
   replace(hosts: Host[]): void {
     this.#seeds = hosts;
     this.#configured = [];
     this.#use();
   }
 
-  /** The text of /zookeeper/config. */
+  /** Adds the servers listed in the text of /zookeeper/config. */
   learn(config: string): void {
     this.#configured = clientHosts(config);
     this.#use();
@@ -92,7 +91,7 @@ export class ServerList {
   #resolveFailed(name: string, error: Error): void {
     if (this.#stopped) return;
     this.#options.failed(`dns-srv://${name}`, error, SRV_RETRY_MS);
-    // With servers from before, the next round of attempts asks again.
+    // If an earlier lookup found servers, the next failed round triggers the retry.
     if (this.#used.length > 0) return;
     this.#retry = this.#options.clock.setTimer(SRV_RETRY_MS, () => void this.#resolve());
   }

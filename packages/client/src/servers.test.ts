@@ -6,7 +6,7 @@ import { ZooKeeper } from "./index.ts";
 import { startBench } from "./testing/bench.ts";
 import { ScriptedServer, someStat } from "./testing/scripted-server.ts";
 
-test("dns-srv: the record is asked at the start and again after each failed round", async () => {
+test("dns-srv: resolves the record at startup and after each failed round", async () => {
   let records = [{ name: "10.0.0.9.", port: 2181 }];
   let asked = 0;
   let second: ScriptedServer | undefined;
@@ -31,7 +31,7 @@ test("dns-srv: the record is asked at the start and again after each failed roun
   assert.equal(bench.zk.chrootPath, "/app");
 });
 
-test("dns-srv: a record that cannot be resolved is named, and asked again", async () => {
+test("dns-srv: reports a failed lookup and retries it", async () => {
   let fails = true;
   const bench = await startBench({
     connectString: "dns-srv://zk.example.org",
@@ -45,7 +45,7 @@ test("dns-srv: a record that cannot be resolved is named, and asked again", asyn
   assert.equal(bench.zk.state, "connected");
 });
 
-test("each attempt asks for its server by name, so that the name is resolved anew", async () => {
+test("each attempt connects by host name, so that DNS is resolved again", async () => {
   const asked: string[] = [];
   const bench = await startBench();
   const host = bench.network.host("10.0.1.2");
@@ -88,7 +88,7 @@ test("a read-only session looks for a server with a quorum and moves there", asy
   await bench.run(2000);
   assert.equal(bench.zk.state, "connected");
   const connected = bench.events.at(-1);
-  // The session of a read-only server means nothing to the others.
+  // Other servers do not know a session created by a read-only server.
   assert.ok(connected?.type === "connected" && !connected.resumed);
   assert.equal(writable.connects.at(-1)?.sessionId, 0n);
 });
@@ -116,7 +116,7 @@ test("trackConfig: servers of the configuration are used as well", async () => {
   assert.equal(other?.connects.length, 1);
 });
 
-test("a new list moves a connected client only when its server is not in it", async () => {
+test("updateServerList moves the client when its server is removed", async () => {
   const bench = await startBench({
     prepare: async (_, network) => {
       await ScriptedServer.start({ network, address: "10.0.0.2" });
@@ -128,7 +128,7 @@ test("a new list moves a connected client only when its server is not in it", as
   assert.equal(bench.events.filter((event) => event.type === "serversChanged").length, 1);
 });
 
-test("the members of the ensemble come as values, and what is none as an error", async () => {
+test("members are parsed from the configuration, and a malformed configuration is an error", async () => {
   let text = "server.2=b:1:2:observer;10.0.0.2:2181\nserver.1=a:1:2:participant\nversion=100000003";
   const bench = await startBench({
     prepare: async (server) => {
@@ -155,7 +155,7 @@ test("the members of the ensemble come as values, and what is none as an error",
   );
   const { version, config } = await changed;
   assert.deepEqual([version, config], [0x100000003, text]);
-  text = "server.1=nonsense";
+  text = "server.1=malformed";
   const failed = assert.rejects(bench.zk.members(), /DATAINCONSISTENCY/);
   await bench.run(50);
   await failed;

@@ -1,26 +1,29 @@
-/**
- * What a client knows about its session's time, by its own monotonic clock.
- *
- * The servers count the timeout from when they last heard of the session. The client cannot know that moment, but an
- * answer proves that it came after the request was sent: so the session is safe until the send time of the last
- * answered packet plus the timeout. Fractions of the timeout, as in ZooKeeper's own client: a ping after a third
- * without sending, another server after two thirds without receiving, and the session counts as expired after four
- * thirds, when any server would have expired it.
- */
 import { type DetectorChoice, Vigil } from "@vivarium/core/failure-detector";
 
-/** Bounds of the waits between attempts to save a session. Apache's client waits for up to a second, too. */
+/** Bounds for the backoff while a session can be resumed. Apache's client also waits for up to a second. */
 const LONGEST_WAIT_MS = 1000;
 const SHORTEST_WAIT_MS = 100;
-/** What a good server may need for TCP, TLS and a session. */
+/** The time that a healthy server may need for the TCP, TLS and session handshakes. */
 const LEAST_PATIENCE_MS = 1000;
 /** Enough for the event loop to read its sockets once. */
 const SECOND_LOOK_MS = 5;
 
+/**
+ * Tracks the session's deadlines on the client's monotonic clock.
+ *
+ * The servers count the timeout from the last packet that they received. The client does not know that time, but a
+ * response shows that it was after the request was sent. So the session is valid until the send time of the last
+ * acknowledged packet plus the timeout.
+ *
+ * As in Apache's client, it pings after 1/3 of the timeout without sending, fails over after 2/3 without receiving, and
+ * treats the session as expired after 4/3.
+ */
 export class SessionClock {
   readonly #giveUpAfterMs: number | undefined;
   readonly #detector: DetectorChoice | undefined;
-  /** Over the present server: what was learnt of another one says nothing of it. */
+  /**
+   * Monitors the current server. It is recreated for each connection, because response times differ between servers.
+   */
   #vigil: Vigil | undefined;
   #secondLookMs = Number.NEGATIVE_INFINITY;
   #timeoutMs = 0;
@@ -28,7 +31,7 @@ export class SessionClock {
   #sentMs = 0;
   #heardMs = 0;
 
-  /** `giveUpAfterMs`: when the client gives a session up by itself, instead of after four thirds of its timeout. */
+  /** `giveUpAfterMs` overrides the default of 4/3 of the timeout after which the client expires the session. */
   constructor(giveUpAfterMs?: number, detector?: DetectorChoice) {
     this.#detector = detector;
     this.#giveUpAfterMs = giveUpAfterMs;
@@ -38,7 +41,7 @@ export class SessionClock {
     return this.#timeoutMs;
   }
 
-  /** A session was granted; `sentMs` is when the connect request left. */
+  /** Records a successful handshake. `sentMs` is when the connect request was sent. */
   granted(timeoutMs: number, sentMs: number, nowMs: number): void {
     this.#timeoutMs = timeoutMs;
     this.#vigil = this.#detector && new Vigil(this.#detector, timeoutMs / 3);
@@ -57,30 +60,30 @@ export class SessionClock {
     this.#heardMs = nowMs;
   }
 
-  /** What was heard is not all that the server owes. */
+  /** Records that more responses are outstanding after the ones just received. */
   stillWaiting(nowMs: number): void {
     this.#vigil?.asked(nowMs);
   }
 
-  /** The answer to a packet came that was sent at `sentMs`. */
+  /** Records a response to a packet that was sent at `sentMs`. */
   acknowledged(sentMs: number): void {
     if (sentMs > this.#acknowledgedMs) this.#acknowledgedMs = sentMs;
   }
 
-  /** Until then no server can have expired the session. */
+  /** The earliest time at which a server can expire the session. */
   get safeUntilMs(): number {
     return this.#acknowledgedMs + this.#timeoutMs;
   }
 
-  /** From then on the client gives the session up by itself; never while it must be alive. */
+  /** When the client expires the session by itself. Never earlier than `safeUntilMs`. */
   get givenUpAtMs(): number {
     return this.#acknowledgedMs + Math.max(this.#timeoutMs, this.#giveUpAfterMs ?? (this.#timeoutMs * 4) / 3);
   }
 
   /**
-   * The longest good wait between two rounds of attempts: a part of what is left of the session, so that the last of them
-   * comes shortly before its end. After it the session lives only if all servers were away; then they give each session
-   * its whole timeout again when they are back.
+   * Returns the maximum backoff between rounds of attempts. It is a fraction of the session's remaining time, so that
+   * the last attempt happens shortly before expiry. After that, the session survives only if all servers were down,
+   * because restarted servers reset every session's timeout.
    */
   longestWaitMs(nowMs: number): number {
     if (this.#timeoutMs === 0) return LONGEST_WAIT_MS;
@@ -89,7 +92,7 @@ export class SessionClock {
     return Math.min(LONGEST_WAIT_MS, partMs);
   }
 
-  /** Patience with one of `hosts` servers that are still to be tried: each of them gets its part of what is left. */
+  /** Returns the timeout for one attempt: the session's remaining time divided among the `hosts` untried servers. */
   patienceMs(nowMs: number, hosts: number): number {
     const leftMs = this.safeUntilMs - nowMs;
     return leftMs > 0 ? Math.max(LEAST_PATIENCE_MS, leftMs / hosts) : Number.POSITIVE_INFINITY;
@@ -99,7 +102,7 @@ export class SessionClock {
     return this.#sentMs + this.#timeoutMs / 3;
   }
 
-  /** When to ask for `silence`. */
+  /** When `checkUnresponsive` must next be called. */
   get silentAtMs(): number {
     const latestMs = this.#heardMs + this.#longestSilenceMs;
     if (this.#vigil === undefined) return latestMs;
@@ -110,19 +113,20 @@ export class SessionClock {
     return (this.#timeoutMs * 2) / 3;
   }
 
-  /** Why the server is to be left now, if it is. */
+  /** Returns the reason to fail over now, or undefined if the server still counts as responsive. */
   silence(nowMs: number): string | undefined {
     if (nowMs < this.silentAtMs) return undefined;
     if (this.#vigil === undefined || nowMs >= this.#heardMs + this.#longestSilenceMs) {
-      return `nothing heard from the server for ${Math.round(this.#longestSilenceMs)} ms`;
+      return `no response from the server for ${Math.round(this.#longestSilenceMs)} ms`;
     }
-    if (this.#secondLookMs > this.#vigil.deadlineMs) return "the server is silent, and failureDetector suspects it";
-    // A program that was busy gets its timers before its sockets, where the answer may lie.
+    if (this.#secondLookMs > this.#vigil.deadlineMs) return "failureDetector suspects that the server has failed";
+    // Check once more. After the event loop was blocked, timers run before sockets are read, so a response may be
+    // waiting.
     this.#secondLookMs = nowMs + SECOND_LOOK_MS;
     return undefined;
   }
 
-  /** A wake-up this late means that the process was stopped, not that the server was silent. */
+  /** A timer that fires this late indicates a process pause and not an unresponsive server. */
   get stallMs(): number {
     return this.#timeoutMs / 6;
   }

@@ -1,59 +1,102 @@
 /**
- * What a session goes through, as the stream of events that `sessionEvents` and `onSessionEvent` give.
+ * The state of a client's session.
  *
- *   connecting ─► connected / readOnly ─► suspended ─► maybeExpired ─► expired
- *                       ▲                     │              │
- *                       └─────────────────────┴──────────────┘   the same session again
+ * ```text
+ * connecting ─► connected / readOnly ─► suspended ─► maybeExpired ─► expired
+ *                     ▲                     │              │
+ *                     └─────────────────────┴──────────────┘   session resumed
+ * ```
  *
- * closed and authFailed can follow any state; after them, and after expired unless `renewSession`, nothing happens.
+ * `closed` and `authFailed` can follow any state and are final. `expired` is final unless `renewSession` is set.
  */
 export type SessionState =
   /** No session yet. */
   | "connecting"
+  /** Connected to a server with a quorum. */
   | "connected"
-  /** Connected to a server without a quorum: reads only, and they may be old. */
+  /** Connected to a server without a quorum. Only reads work, and they may be stale. */
   | "readOnly"
-  /** The connection is gone, the session is not: others cannot yet have seen it expire. */
+  /** Disconnected, but the session cannot have expired yet. */
   | "suspended"
-  /** By this process's own clock the servers may have expired the session: act as if its ephemeral nodes were gone. */
+  /** By the client's clock, the session may have expired. Act as if its ephemeral nodes were gone. */
   | "maybeExpired"
   | "expired"
   | "authFailed"
   | "closed";
 
-/** What happened to the session, by its `type`. */
+/**
+ * A change in the session or its connection, discriminated by `type`. See {@link SessionState} for the states. The other
+ * events are:
+ *
+ * - `stalled`: this process was paused, because its event loop was blocked or the machine was suspended.
+ * - `connectFailed`: one connection attempt failed. The client keeps trying.
+ * - `serversChanged`: the server list was replaced.
+ */
 export type SessionEvent =
   | {
       type: "connected" | "readOnly";
       sessionId: bigint;
-      /** The timeout that the server granted. */
+      /** The negotiated session timeout in milliseconds. */
       timeoutMs: number;
-      /** Host and port. */
+      /** The server's "host:port". */
       server: string;
-      /** True: the same session as before. False: a new one, without the ephemeral nodes of any before it. */
+      /** True if the previous session was resumed. A new session has none of its ephemeral nodes. */
       resumed: boolean;
     }
   | {
       type: "suspended";
       sessionId: bigint;
+      /** The "host:port" of the server that the client was connected to. */
       server: string;
-      error: Error /** Safe for that long. */;
+      /** Why the connection was lost. */
+      error: Error;
+      /** Milliseconds until the session may expire. */
       remainingMs: number;
     }
-  | { type: "maybeExpired"; sessionId: bigint /** Milliseconds since the session could have ended. */; lateMs: number }
-  /** `by`: the server said so, or the client has waited longer than any server would. */
-  | { type: "expired"; sessionId: bigint; by: "server" | "client" }
-  /** This process did nothing for a while: its event loop was blocked or the machine slept. */
-  | { type: "stalled"; lateMs: number }
-  | { type: "connectFailed"; server: string; error: Error /** Until the next attempt. */; retryInMs: number }
-  | { type: "serversChanged"; servers: string[] }
-  | { type: "authFailed"; scheme: string }
+  | {
+      type: "maybeExpired";
+      sessionId: bigint;
+      /** Milliseconds since the earliest time at which the session could have expired. */
+      lateMs: number;
+    }
+  | {
+      type: "expired";
+      sessionId: bigint;
+      /** "server" if a server reported the expiry, or "client" if `giveUpAfterMs` passed without reaching one. */
+      by: "server" | "client";
+    }
+  | {
+      type: "stalled";
+      /** How late the client's timer fired, in milliseconds. */
+      lateMs: number;
+    }
+  | {
+      type: "connectFailed";
+      /** The server's "host:port", or the `dns-srv://` name if the lookup failed. */
+      server: string;
+      /** Why the attempt failed. */
+      error: Error;
+      /** Milliseconds until the next attempt. */
+      retryInMs: number;
+    }
+  | {
+      type: "serversChanged";
+      /** The new list, as "host:port" strings. */
+      servers: string[];
+    }
+  | {
+      type: "authFailed";
+      /** The scheme of the rejected credential. */
+      scheme: string;
+    }
   | { type: "closed" };
 
-/** What it takes to resume a session from another process. The password is a secret. */
+/** The values needed to resume a session, for example in another process. */
 export interface SessionInfo {
+  /** The session id, or 0 before the first connection. */
   id: bigint;
+  /** The session password. Keep it secret: it allows taking over the session. */
   password: Uint8Array;
-  /** The newest zxid that the session has seen: a server that is behind it will not be used. */
+  /** The highest zxid that the session has seen. The client does not use a server that is behind it. */
   lastZxid?: number;
 }

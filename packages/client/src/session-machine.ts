@@ -1,16 +1,3 @@
-/**
- * The life of a session: which server to try and when, when to ping, when silence means that the server is gone, and
- * when the session itself may be. A synchronous machine: time and what the network did come in, what the driver has to
- * do goes out through the port, bytes to send lie in `output`.
- *
- *            ┌───────── dropped: next server, after each round of all a back-off ─────────┐
- *            ▼                                                                            │
- *   idle ─► waiting ─► connecting ─► handshake ─► (login) ─► open ────────────────────────┤
- *                                        └─ expired ─► over, or a new session             └─► over
- *
- * Invariants: at most one connection; after `over` no output; `maybeExpired` is told before any answer that came later
- * and before any request is taken that was made later, also when this process was stopped meanwhile.
- */
 import { toError } from "@vivarium/core/base";
 import type { DetectorChoice } from "@vivarium/core/failure-detector";
 import type { Writer } from "@vivarium/core/jute";
@@ -30,17 +17,17 @@ import { SessionClock } from "./session-clock.ts";
 import type { SessionEvent, SessionInfo, SessionState } from "./session-event.ts";
 
 export interface MachineOptions extends ExchangeOptions {
-  /** Asked for; the server may grant another. */
+  /** The requested timeout. The server may negotiate a different one. */
   sessionTimeoutMs: number;
-  /** For reaching one server and hearing its first answer. */
+  /** The timeout for connecting to one server and completing the handshake. */
   hostTimeoutMs: number;
-  /** Without any server for that long, a session is given up; default four thirds of its timeout. */
+  /** The client expires the session after this long without a server. Default: 4/3 of the session timeout. */
   giveUpAfterMs?: number | undefined;
-  /** May leave a silent server before two thirds of the timeout. */
+  /** Allows failover before 2/3 of the session timeout have passed without a response. */
   failureDetector?: DetectorChoice | undefined;
-  /** Whether a server without quorum will do. */
+  /** Whether to accept a read-only server. */
   readOnly: boolean;
-  /** Whether an expired session is followed by a new one. */
+  /** Whether to start a new session after expiry. */
   renewSession: boolean;
   backoff?: BackoffOptions | undefined;
   session?: SessionInfo | undefined;
@@ -48,25 +35,27 @@ export interface MachineOptions extends ExchangeOptions {
   logsIn: boolean;
 }
 
-/** What the machine asks of its driver. */
+/** The actions that the machine requests from its driver. */
 export interface MachinePort {
-  /** Opens a connection; answered by `opened` or `dropped`. */
+  /** Opens a connection. The driver then calls `opened` or `dropped`. */
   connect(host: Host, timeoutMs: number): void;
-  /** Closes the connection; nothing more of it must come in. What is in `output` may be sent first. */
+  /** Closes the connection. The driver must deliver no more events from it, but may flush `output` first. */
   disconnect(): void;
-  /** Asks for the answer to the server's SASL token, or to an empty one for the first; answered by `loginAnswered`. */
+  /**
+   * Computes the response to a SASL token (empty at first). The driver then calls `loginResponded` or `loginFailed`.
+   */
   logIn(token: Uint8Array): void;
-  /** Asks a server, beside the connection, whether it has a quorum; only "yes" is answered, by `foundReadWrite`. */
+  /** Checks on a separate connection whether a server has a quorum. If so, the driver calls `foundReadWrite`. */
   probe(host: Host, timeoutMs: number): void;
   event(event: SessionEvent): void;
 }
 
-type Phase = "idle" | "waiting" | "connecting" | "handshake" | "login" | "open" | "over";
+type Phase = "idle" | "waiting" | "connecting" | "handshake" | "login" | "open" | "terminated";
 
 const NO_PASSWORD = new Uint8Array(16);
-/** A connection that lived this long was a good one: the next back-off starts anew. */
+/** A connection that lasted this long counts as stable and resets the backoff. */
 const GOOD_CONNECTION_MS = 1000;
-/** Waits between probes for a read-write server: doubling, from the first to the second. */
+/** The interval between probes for a read-write server doubles from `first` up to `longest`. */
 const PROBE_MS = { first: 100, longest: 60_000 } as const;
 const NEVER = Number.POSITIVE_INFINITY;
 const PATIENCE_ENDED = {
@@ -76,6 +65,20 @@ const PATIENCE_ENDED = {
 } as const;
 const CLOSED_AT_LOGIN = "the server closed the connection during the SASL login";
 
+/**
+ * The session state machine. It decides which server to try, when to ping, when to fail over, and when the session may
+ * have expired. It is synchronous and does no I/O: inputs are the time and network events, actions go to the driver,
+ * and bytes to send are written to `output`.
+ *
+ *             ┌───────── dropped: next server, with a backoff after each round ────────────┐
+ *             ▼                                                                            │
+ *   idle ─► waiting ─► connecting ─► handshake ─► (login) ─► open ─────────────────────────┤
+ *                                        └─ expired ─► terminated, or a new session        └─► terminated
+ *
+ * Invariants:
+ * - There is at most one connection, and no output after termination.
+ * - `maybeExpired` is emitted before any later response or request is processed, even after a process pause.
+ */
 export class SessionMachine implements ExchangeOwner {
   readonly hosts: HostList;
   readonly #exchange: Exchange;
@@ -85,25 +88,25 @@ export class SessionMachine implements ExchangeOwner {
   readonly #clock: SessionClock;
   #phase: Phase = "idle";
   #state: SessionState = "connecting";
-  /** Whether the server has answered the first SASL token on this connection. */
+  /** Whether the server has accepted the first SASL token on this connection. */
   #hasChallenge = false;
   #isMechanismRefused = false;
   #sessionId = 0n;
   #password: Uint8Array = NO_PASSWORD;
-  /** A session of a read-only server means nothing to the others, so it is not asked for again. */
+  /** Whether the session can be resumed. Other servers do not know a session created by a read-only server. */
   #known = false;
   #readOnly = false;
-  /** Whether the session that this connection got is the one of before. */
+  /** Whether this connection resumed the previous session. */
   #resumed = false;
   #closing = false;
-  /** When the current phase has to be over: the end of the wait, or the patience with a server. */
+  /** When the current backoff or connection attempt ends. */
   #phaseEndsMs = NEVER;
   #patienceMs = 0;
   #connectSentMs = 0;
   #probeAtMs = NEVER;
   #probeDelayMs = 0;
   #openedMs = 0;
-  /** When the driver should have called `tick` at the latest. */
+  /** The latest time at which the driver should call `tick`. */
   #wakeAtMs = NEVER;
 
   constructor(options: MachineOptions, port: MachinePort, random: Random) {
@@ -121,17 +124,17 @@ export class SessionMachine implements ExchangeOwner {
     }
   }
 
-  // --- what the driver and the client look at
+  // --- state
 
   get state(): SessionState {
     return this.#state;
   }
 
   get over(): boolean {
-    return this.#phase === "over";
+    return this.#phase === "terminated";
   }
 
-  /** Every call is refused at once from now on: whoever repeats what was refused would do so without end. */
+  /** Whether every call now fails immediately. Retry loops must check this, or they would never end. */
   get refusesCalls(): boolean {
     return this.#closing || this.over;
   }
@@ -144,7 +147,7 @@ export class SessionMachine implements ExchangeOwner {
     return this.#exchange.output;
   }
 
-  /** Host and port of the server in use, or tried last. */
+  /** The "host:port" of the current or most recently tried server. */
   get server(): string {
     return this.hosts.current === undefined ? "no server" : hostText(this.hosts.current);
   }
@@ -157,16 +160,16 @@ export class SessionMachine implements ExchangeOwner {
     return this.#clock.timeoutMs;
   }
 
-  /** Until then no server can have expired the session; -Infinity without a session. */
+  /** The earliest time at which a server can expire the session, or -Infinity without a session. */
   get safeUntilMs(): number {
     return this.#hasSession ? this.#clock.safeUntilMs : Number.NEGATIVE_INFINITY;
   }
 
   get #hasSession(): boolean {
-    return this.#clock.timeoutMs > 0 && this.#phase !== "over" && this.#state !== "connecting";
+    return this.#clock.timeoutMs > 0 && this.#phase !== "terminated" && this.#state !== "connecting";
   }
 
-  /** When to call `tick` at the latest. Reading it is the promise to do so. */
+  /** Returns when the driver must next call `tick`. The machine remembers this time to detect process pauses. */
   wakeAtMs(): number {
     let at = Math.min(this.#phaseEndsMs, this.#exchange.queue.earliestDeadlineMs);
     if (this.#phase === "open") at = Math.min(at, this.#clock.pingAtMs, this.#clock.silentAtMs, this.#probeAtMs);
@@ -178,18 +181,18 @@ export class SessionMachine implements ExchangeOwner {
     return at;
   }
 
-  // --- inputs: the driver's
+  // --- inputs from the driver
 
   /** Sets or replaces the servers; the first call starts the machine. */
   useHosts(hosts: readonly Host[], nowMs: number): void {
-    if (this.#phase === "over") return;
+    if (this.#phase === "terminated") return;
     const moves = this.hosts.update(hosts);
     if (this.#phase === "idle") this.#connectNext(nowMs);
     else this.#port.event({ type: "serversChanged", servers: hosts.map(hostText) });
     if (moves && this.#phase === "open") this.#drop(new Error("the list of servers changed"), nowMs);
   }
 
-  /** The connection is there. */
+  /** Called when the transport has connected. */
   opened(nowMs: number): void {
     if (this.#phase !== "connecting") return;
     this.#phase = "handshake";
@@ -225,13 +228,13 @@ export class SessionMachine implements ExchangeOwner {
     if (this.#exchange.queue.waiting > 0) this.#exchange.pump(nowMs);
   }
 
-  /** What lies in `output` is about to leave: after a long stop of this process the owner hears of it first. */
+  /** Called just before `output` is flushed, so that after a process pause `maybeExpired` is emitted first. */
   sending(nowMs: number): void {
     this.#checkClock(nowMs);
     this.#clock.sent(nowMs);
   }
 
-  /** `output` has left; with `full`, the network wants to be left alone until `drained`. */
+  /** Called after `output` was flushed. If `full`, requests stay queued until `drained` (backpressure). */
   sent(full: boolean, nowMs: number): void {
     this.#exchange.blocked = full;
     if (!full && this.#phase === "open" && this.#exchange.queue.waiting > 0) this.#exchange.pump(nowMs);
@@ -241,7 +244,7 @@ export class SessionMachine implements ExchangeOwner {
     this.sent(false, nowMs);
   }
 
-  /** The connection is gone, or was never there. */
+  /** Called when the connection closed or could not be opened. */
   dropped(error: Error | null, nowMs: number): void {
     this.#checkClock(nowMs);
     if (this.#phase === "handshake") this.#drop(new Error(this.#noSession(), { cause: error }), nowMs);
@@ -249,19 +252,19 @@ export class SessionMachine implements ExchangeOwner {
     else this.#drop(error ?? new Error("the server closed the connection"), nowMs);
   }
 
-  /** What to say to the server's SASL token; null: the login is over. */
+  /** Sends the response to the server's SASL token. Null means that the login is complete. */
   loginAnswered(token: Uint8Array | null, nowMs: number): void {
     if (this.#phase !== "login") return;
     if (token === null) this.#open(nowMs);
     else this.#exchange.writeLogin(token);
   }
 
-  /** The server's SASL token has no answer: it does not know our secret, or not how to log us in. */
+  /** Called when the mechanism rejects the server's token: the server lacks the secret or the mechanism. */
   loginFailed(error: Error, nowMs: number): void {
     if (this.#phase === "login") this.#drop(new Error(`SASL: ${error.message}`, { cause: error }), nowMs);
   }
 
-  /** A probe met a server with a quorum: a session that can only read moves there. */
+  /** Called when a probe found a server with a quorum. A read-only session moves to it. */
   foundReadWrite(host: Host, nowMs: number): void {
     if (this.#phase !== "open" || !this.#readOnly) return;
     this.hosts.prefer(host);
@@ -277,7 +280,7 @@ export class SessionMachine implements ExchangeOwner {
     this.#exchange.queue.sweep(nowMs);
   }
 
-  // --- inputs: the caller's
+  // --- inputs from the client
 
   submit(request: Request, nowMs: number): void {
     this.#checkClock(nowMs);
@@ -295,24 +298,24 @@ export class SessionMachine implements ExchangeOwner {
     if (this.#phase === "open") this.#exchange.credentials.write(this.output, credential);
   }
 
-  /** A credential that is known already has a new proof. */
+  /** Sends a renewed credential on the open connection. */
   proveAgain(credential: Credential): void {
     if (this.#phase === "open") this.#exchange.credentials.write(this.output, credential);
   }
 
-  /** The caller waits no longer; this connection may have proven it all the same. */
+  /** Cancels a pending `addAuth`. The server may already have accepted the credential on this connection. */
   withdrawAuth(credential: Credential, error: () => Error): void {
     this.#exchange.credentials.withdraw(credential);
     credential.refused(error);
   }
 
-  /** Settles requests before their answers; in flight the answers are still waited for, and thrown away. */
+  /** Fails requests early. Responses to those in flight are still read and then discarded. */
   cancel(requests: Iterable<Request>, error: (request: Request) => Error): void {
     for (const request of requests) request.fail(() => error(request));
     this.#exchange.queue.dropSettled();
   }
 
-  /** Ends the session once everything asked before is answered; at once when there is no connection. */
+  /** Closes the session after all earlier requests have completed, or immediately if there is no connection. */
   close(nowMs: number): void {
     if (this.refusesCalls) return;
     if (this.#phase !== "open") {
@@ -373,7 +376,7 @@ export class SessionMachine implements ExchangeOwner {
     this.#finish("authFailed", { type: "authFailed", scheme: "sasl" });
   }
 
-  /** The protocol may speak: who we are is known. */
+  /** Starts normal operation after the handshake and any SASL login. */
   #open(nowMs: number): void {
     const resumed = this.#resumed;
     this.#phase = "open";
@@ -400,10 +403,10 @@ export class SessionMachine implements ExchangeOwner {
     this.#port.event({ type: this.#state, sessionId: this.#sessionId, timeoutMs, server: this.server, resumed });
   }
 
-  /** Leaves this server for the next; whatever was in flight is settled or will be asked again. */
+  /** Closes the connection and moves on to the next server. Requests in flight fail or are requeued. */
   #drop(error: Error, nowMs: number): void {
     const phase = this.#phase;
-    if (phase === "over" || phase === "idle" || phase === "waiting") return;
+    if (phase === "terminated" || phase === "idle" || phase === "waiting") return;
     this.#phase = "waiting";
     this.#port.disconnect();
     this.#exchange.lost(this.server, error);
@@ -434,7 +437,7 @@ export class SessionMachine implements ExchangeOwner {
 
   #noSession(): string {
     const zxid = zxidHex(this.#exchange.lastZxid);
-    return `the server closed the connection before granting a session: it may have no quorum, too many connections (maxClientCnxns), no trust in our certificate, or be behind zxid 0x${zxid}, which this session has seen`;
+    return `the server closed the connection before granting a session: it may have no quorum, have too many connections (maxClientCnxns), reject the client certificate, or be behind zxid 0x${zxid}, which this session has seen`;
   }
 
   // --- time
@@ -452,12 +455,15 @@ export class SessionMachine implements ExchangeOwner {
     } else {
       const what = PATIENCE_ENDED[this.#phase as keyof typeof PATIENCE_ENDED];
       const isWhole = this.#patienceMs === this.#options.hostTimeoutMs;
-      const limit = isWhole ? "hostTimeoutMs" : "its share of what is left of the session";
+      const limit = isWhole ? "hostTimeoutMs" : "this server's share of the remaining session time";
       this.#drop(new Error(`${what} within ${this.#patienceMs} ms (${limit})`), nowMs);
     }
   }
 
-  /** Answers may lie unread in the socket, so the silence was ours: the server gets another chance to be heard. */
+  /**
+   * Handles a process pause. Responses may be waiting unread in the socket, so the server is not treated as
+   * unresponsive.
+   */
   #stalled(lateMs: number, nowMs: number): void {
     this.#clock.heard(nowMs);
     this.#exchange.ping(nowMs);
@@ -465,22 +471,22 @@ export class SessionMachine implements ExchangeOwner {
     this.#port.event({ type: "stalled", lateMs });
   }
 
-  /** Time alone may have ended the session: whoever asks about it, or goes on after a stop, comes here first. */
+  /** Updates the state from the clock. Call it before reading the state and after a process pause. */
   look(nowMs: number): void {
     this.#checkClock(nowMs);
   }
 
-  /** When `look` has something to say; Infinity for never. */
+  /** When `checkExpiry` will next change the state, or Infinity for never. */
   get lossAtMs(): number {
     return this.#hasSession && this.#state !== "maybeExpired" ? this.#clock.safeUntilMs : NEVER;
   }
 
-  /** A server is there, and will say whether the session lives. */
+  /** Whether a server is connected and will report whether the session is still valid. */
   get #isAsking(): boolean {
     return this.#phase === "open" || this.#phase === "handshake" || this.#phase === "login";
   }
 
-  /** Looks whether time has passed the session; first thing in every input. */
+  /** Checks whether the session may have expired. Inputs call this before doing anything else. */
   #checkClock(nowMs: number): void {
     if (nowMs < this.#clock.safeUntilMs || !this.#hasSession) return;
     if (this.#state !== "maybeExpired") {
@@ -495,12 +501,12 @@ export class SessionMachine implements ExchangeOwner {
     this.#clock.acknowledged(sentMs);
   }
 
-  /** After a stall the session proved to be alive after all. */
+  /** Returns to the connected state if a response shows that the session survived after all. */
   #confirm(nowMs: number): void {
     if (this.#state === "maybeExpired" && nowMs < this.#clock.safeUntilMs) this.#tellConnected(true);
   }
 
-  // --- endings
+  // --- termination
 
   #expired(by: "server" | "client", nowMs: number): void {
     const sessionId = this.#sessionId;
@@ -528,7 +534,7 @@ export class SessionMachine implements ExchangeOwner {
     this.#finish("authFailed", { type: "authFailed", scheme: credential.scheme });
   }
 
-  /** The error for a call that is made, or is still pending, when the session is over. */
+  /** Creates the error for a call that is pending or made after the client has terminated. */
   overError(context: ErrorContext): Error {
     if (!this.#isMechanismRefused) return overError(context, this.#state);
     const detail = `the server refused the SASL login at its first step, so it may lack the mechanism or the user. ${FIPS_MODE_ADVICE}`;
@@ -536,9 +542,9 @@ export class SessionMachine implements ExchangeOwner {
   }
 
   #finish(state: "expired" | "authFailed" | "closed", event: SessionEvent = { type: "closed" }): void {
-    if (this.#phase === "over") return;
+    if (this.#phase === "terminated") return;
     if (this.#phase !== "idle" && this.#phase !== "waiting") this.#port.disconnect();
-    this.#phase = "over";
+    this.#phase = "terminated";
     this.#phaseEndsMs = NEVER;
     this.#state = state;
     this.#exchange.queue.failAll((request) => this.overError(contextOf(request)));
@@ -552,15 +558,15 @@ function contextOf(request: Request): ErrorContext {
   return { op: request.operation.name, path: request.callerPath, mayHaveHappened: mayHaveHappened(request) };
 }
 
-/** What a call is told when the session is over; with `renews`, another one follows. */
+/** Creates the error for a call whose session has ended. `renews` is true if a new session follows. */
 function overError(context: ErrorContext, state: SessionState, renews = false): Error {
   if (state === "authFailed") {
-    return new AuthFailedError(ErrorCode.AUTHFAILED, { ...context, detail: "the server refused an identity" });
+    return new AuthFailedError(ErrorCode.AUTHFAILED, { ...context, detail: "the server rejected a credential" });
   }
   if (state === "expired") {
     const detail = renews
-      ? "a new session follows (renewSession); the ephemeral nodes of this one are gone"
-      : "make a new client, or have the next session follow by renewSession: true";
+      ? "the client is starting a new session (renewSession); the ephemeral nodes of the old one are gone"
+      : "create a new client, or set renewSession: true to start a new session automatically";
     return new SessionExpiredError(ErrorCode.SESSIONEXPIRED, { ...context, detail });
   }
   return new ClosedError(ErrorCode.SESSIONEXPIRED, { ...context, detail: "the client was closed" });

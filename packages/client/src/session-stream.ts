@@ -1,4 +1,3 @@
-/** Session events as an async iterable: none is lost from the call on, nor between two steps of the loop. */
 import type { SessionEvent } from "./session-event.ts";
 
 export interface SessionSource {
@@ -6,6 +5,7 @@ export interface SessionSource {
   readonly machine: { readonly over: boolean };
 }
 
+/** Returns session events as an async iterable. Events are buffered from the time of the call, so none is lost. */
 export function sessionEvents(
   source: SessionSource,
   signal: AbortSignal | undefined,

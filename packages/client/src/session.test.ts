@@ -15,7 +15,7 @@ import { ScriptedServer } from "./testing/scripted-server.ts";
 
 const last = (events: SessionEvent[]) => events.at(-1);
 
-test("a session is asked for with zxid 0, id 0 and the timeout, and granted", async () => {
+test("a new session is requested with zxid 0, id 0 and the timeout", async () => {
   const { server, events, zk } = await startBench();
   assert.equal(server.connects.length, 1);
   const { passwd, ...asked } = server.connects[0] as (typeof server.connects)[0];
@@ -33,7 +33,7 @@ test("an idle session pings after each third of its timeout", async () => {
   assert.equal(server.pings, 3);
 });
 
-test("requests stand in for pings", async () => {
+test("requests make pings unnecessary", async () => {
   const { server, run, zk } = await startBench();
   for (let i = 0; i < 6; i++) {
     await run(1000);
@@ -42,7 +42,7 @@ test("requests stand in for pings", async () => {
   assert.equal(server.pings, 0);
 });
 
-test("a silent server is left after two thirds of the timeout, and the session resumed", async () => {
+test("the client reconnects after two thirds of the timeout without a response and resumes the session", async () => {
   const { server, run, events } = await startBench();
   server.answersPings = false;
   await run(3990);
@@ -60,9 +60,9 @@ test("a silent server is left after two thirds of the timeout, and the session r
   assert.equal(resumed?.type === "connected" && resumed.resumed, true);
 });
 
-test("the session may be gone one timeout after the last answered packet was sent, and is given up at four thirds", async () => {
+test("the session becomes maybeExpired after one timeout and expired after four thirds", async () => {
   const { server, run, events, zk } = await startBench();
-  await run(2005); // The ping of 2000 was answered.
+  await run(2005); // The server responded to the ping at 2000 ms.
   server.greets = "closes";
   server.answersPings = false;
   server.last.close();
@@ -79,7 +79,7 @@ test("the session may be gone one timeout after the last answered packet was sen
   assert.deepEqual(last(events), { type: "expired", sessionId: 0x100000000000001n, by: "client" });
 });
 
-test("an expired session is the end unless renewed", async () => {
+test("expiry terminates the client unless renewSession is set", async () => {
   const { server, run, events, zk } = await startBench();
   server.greets = "expires";
   server.last.close();
@@ -90,7 +90,7 @@ test("an expired session is the end unless renewed", async () => {
   assert.equal(server.connects.length, 2);
 });
 
-test("a renewed session is a new one, with zxid 0, because it may meet an ensemble that knows less", async () => {
+test("a renewed session starts with zxid 0, because the ensemble may be behind the old session", async () => {
   const { server, run, events, zk } = await startBench({ renewSession: true });
   server.zxid = 7;
   await Promise.all([zk.exists("/"), run(1)]);
@@ -114,7 +114,7 @@ test("a renewed session is a new one, with zxid 0, because it may meet an ensemb
   assert.equal(last(events)?.type, "connected");
 });
 
-test("a server that restarted empty, and so is behind the session, is left alone until the session is given up", async () => {
+test("a server that restarted without data rejects the client until the session expires", async () => {
   const { server, run, events, zk } = await startBench({ renewSession: true });
   server.zxid = 7;
   await Promise.all([zk.exists("/"), run(1)]);
@@ -130,7 +130,7 @@ test("a server that restarted empty, and so is behind the session, is left alone
   assert.deepEqual([last(events)?.type, server.connects.at(-1)?.lastZxidSeen], ["connected", 0]);
 });
 
-test("a session is resumed by id and password, not below its zxid", async () => {
+test("a session is resumed with its id, password and last zxid", async () => {
   const session = { id: 5n, password: new Uint8Array(16).fill(3), lastZxid: 9 };
   const { server, events } = await startBench({ session });
   const { passwd, lastZxidSeen, sessionId } = server.connects[0] ?? {};
@@ -145,7 +145,7 @@ const badServers = [
   { greets: "garbage", says: /frame of \d+ bytes; the limit \(maxReplyBytes\)/ },
 ] as const;
 for (const { greets, says } of badServers) {
-  test(`a server that ${greets} is named, left for another, and not tried in a hot loop`, async () => {
+  test(`a bad handshake (${greets}) is reported and retried with backoff`, async () => {
     const bench = await startBench({
       prepare: (server) => {
         server.greets = greets;
@@ -184,7 +184,7 @@ test("each server of the list is tried before the first back-off", async () => {
 });
 
 for (const timeoutMs of [4000, 10_000, 30_000]) {
-  test(`a session of ${timeoutMs} ms is saved when its servers are back shortly before its end, with few attempts`, async () => {
+  test(`a ${timeoutMs} ms session is resumed with few attempts when its server returns shortly before expiry`, async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const bench = await startBench({ random: new SeededRandom(seed), timeoutMs });
       bench.server.greets = "closes";
@@ -202,7 +202,7 @@ for (const timeoutMs of [4000, 10_000, 30_000]) {
   });
 }
 
-test("servers that are not there take their share of what is left of a session, not all of it", async () => {
+test("each unresponsive server uses only its share of the remaining session time", async () => {
   const others: ScriptedServer[] = [];
   const bench = await startBench({
     connectString: "10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181,10.0.0.4:2181,10.0.0.5:2181",
@@ -216,7 +216,7 @@ test("servers that are not there take their share of what is left of a session, 
   });
   const all = [bench.server, ...others];
   const first = all.find((server) => server.connects.length > 0);
-  // The server in use falls silent, and of the others only the one that is tried last answers.
+  // The current server stops responding. Of the others, only the one tried last responds.
   for (const server of all) server.greets = "hangs";
   if (first !== undefined) first.answersPings = false;
   const tried = (): number => all.filter((server) => server.connects.length > 0).length;
@@ -229,7 +229,7 @@ test("servers that are not there take their share of what is left of a session, 
   );
 });
 
-test("after a renewal the back-off begins anew", async () => {
+test("renewing the session resets the backoff", async () => {
   const { server, run, events, zk } = await startBench({ renewSession: true });
   zk.onSessionEvent((event) => {
     if (event.type === "expired") server.greets = "closes";
@@ -244,7 +244,7 @@ test("after a renewal the back-off begins anew", async () => {
   assert.ok(waits.length >= 2 && (waits[0] as number) <= 101 && (waits[1] as number) <= 201, waits.join());
 });
 
-test("giveUpAfterMs: a session is held for longer, or until a server says that it is over", async () => {
+test("giveUpAfterMs delays or disables client-side expiry", async () => {
   for (const [giveUpAfterMs, atMs, state] of [
     [undefined, 8100, "expired"],
     [1, 5900, "suspended"],
@@ -265,7 +265,7 @@ test("giveUpAfterMs: a session is held for longer, or until a server says that i
   }
 });
 
-test("a process that was stopped hears of the possible loss before any answer that came meanwhile", async () => {
+test("after a process pause, maybeExpired is emitted before any buffered response", async () => {
   const { server, run, clock, events, zk } = await startBench();
   const order: string[] = [];
   zk.onSessionEvent((event) => order.push(event.type));
@@ -277,7 +277,7 @@ test("a process that was stopped hears of the possible loss before any answer th
     writer.buffer(null);
     for (let i = 0; i < 17; i++) writer.int(0);
   });
-  // The machine's next wake-up comes far too late, with the answer still unread.
+  // The next timer fires far too late, with the response still unread.
   stop(clock, 7000);
   await run(1);
   await read;
@@ -286,7 +286,7 @@ test("a process that was stopped hears of the possible loss before any answer th
   assert.equal(events.filter((event) => event.type === "maybeExpired").length, 1);
 });
 
-test("a process that was stopped with calls not yet sent hears of the possible loss before they leave", async () => {
+test("after a process pause, maybeExpired is emitted before buffered requests are sent", async () => {
   const { server, run, clock, zk } = await startBench();
   let sentBefore = -1;
   zk.onSessionEvent((event) => {
@@ -300,7 +300,7 @@ test("a process that was stopped with calls not yet sent hears of the possible l
   assert.equal(server.received.length, 1);
 });
 
-/** Lets time pass as for a process whose event loop is blocked: no timer and no packet is served meanwhile. */
+/** Simulates a blocked event loop: the clock advances without running timers or delivering packets. */
 function stop(clock: { monotonicMs(): number }, ms: number): void {
   const now = clock.monotonicMs.bind(clock);
   clock.monotonicMs = () => now() + ms;
@@ -322,7 +322,7 @@ test("a call waits for a connection, but not past its deadline", async () => {
   }
 });
 
-test("connected gives up after its time and says why, per server; the client goes on, and can be asked again", async () => {
+test("connected() times out with a reason for each server, and the client keeps connecting", async () => {
   const { clock, zk, run, server } = await startBench({
     connectTimeoutMs: 3000,
     prepare: (server) => {
@@ -359,7 +359,7 @@ test("connected waits through an expiry when the session is renewed", async () =
   assert.equal((await outcome).state, "connected");
 });
 
-test("connect that fails or is aborted leaves no client behind", async () => {
+test("a failed or aborted connect leaves no timers behind", async () => {
   const clock = new VirtualClock();
   const network = new MemoryNetwork({ clock }).host("10.0.1.1");
   const controller = new AbortController();
@@ -376,7 +376,7 @@ test("connect that fails or is aborted leaves no client behind", async () => {
   assert.equal(clock.nextDueMs(), null);
 });
 
-test("close answers what was asked before, ends the session and leaves no timer", async () => {
+test("close completes earlier calls, ends the session and leaves no timers behind", async () => {
   const { server, run, zk, clock } = await startBench();
   const outcome = Promise.all([zk.exists("/"), zk.close()]);
   await run(1);

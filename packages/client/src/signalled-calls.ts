@@ -1,7 +1,3 @@
-/**
- * Which calls end with which AbortSignal. A signal looks through all its listeners whenever one is added, so thousands of
- * calls with one each would take quadratic time: here each signal has one listener, for as long as a call needs it.
- */
 import { setMaxListeners } from "node:events";
 import type { Request } from "./request.ts";
 
@@ -10,6 +6,10 @@ interface Calls {
   readonly onAbort: () => void;
 }
 
+/**
+ * Cancels requests when their AbortSignal is aborted, using one listener per signal. Adding a listener scans the
+ * existing ones, so one listener per request would take quadratic time.
+ */
 export class SignalledCalls {
   readonly #calls = new Map<AbortSignal, Calls>();
   readonly #cancel: (requests: Iterable<Request>, signal: AbortSignal) => void;
@@ -18,7 +18,7 @@ export class SignalledCalls {
     this.#cancel = cancel;
   }
 
-  /** Until the request is settled. The signal must not have fired. */
+  /** Tracks a request until it settles. The signal must not be aborted yet. */
   add(request: Request, signal: AbortSignal): void {
     const calls = this.#calls.get(signal) ?? this.#listenTo(signal);
     calls.requests.add(request);
@@ -32,9 +32,9 @@ export class SignalledCalls {
 
   #listenTo(signal: AbortSignal): Calls {
     const requests = new Set<Request>();
-    // All at once: to take them out of the queue one by one would be quadratic again.
+    // Cancel them together, because removing them from the queue one by one would also be quadratic.
     const onAbort = (): void => this.#cancel(requests, signal);
-    // One signal for many clients is no leak: each takes its listener away.
+    // Many clients may share one signal. That is not a leak, because each removes its listener.
     setMaxListeners(0, signal);
     signal.addEventListener("abort", onAbort, { once: true });
     const calls = { requests, onAbort };

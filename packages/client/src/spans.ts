@@ -1,11 +1,13 @@
-/** A span for each call, by the program's own OpenTelemetry tracer: this package needs none. */
+/** Creates a span for each call with the application's tracer, without depending on OpenTelemetry. */
 import type { Writer } from "@vivarium/core/jute";
 import { TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
 import type { Request } from "./request.ts";
 
-/** What is needed of a tracer: `trace.getTracer("name")` of `@opentelemetry/api` is one. */
+/**
+ * The part of an OpenTelemetry tracer that the client uses. Pass `trace.getTracer("name")` from `@opentelemetry/api`.
+ */
 export interface ClientTracer {
-  /** Begins a child of the span that is active where the call is made. */
+  /** Starts a child of the caller's active span. */
   startSpan(
     name: string,
     options: { kind: number; attributes: Record<string, string> },
@@ -34,7 +36,7 @@ export function beginSpan(request: Request, tracer: ClientTracer): void {
   };
 }
 
-/** The packet before the request of this xid. */
+/** Writes the trace context packet that precedes the request with this xid. */
 export function writeSpan(writer: Writer, xid: number, traceParent: string): void {
   const at = writer.claim(4);
   writer.int(xid);

@@ -4,7 +4,7 @@ import { MemoryNetwork, NodeClock, SeededRandom } from "@vivarium/core/runtime";
 import { connect } from "./index.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 
-/** In real time: a session of 300 ms, and what fell due while the process was blocked for 400 ms. */
+/** Blocks the process for 400 ms of real time with a 300 ms session. Returns the order in which callbacks then run. */
 async function blocked(stallGuard: boolean): Promise<string[]> {
   const clock = new NodeClock();
   const network = new MemoryNetwork({ clock });
@@ -24,17 +24,17 @@ async function blocked(stallGuard: boolean): Promise<string[]> {
   return order;
 }
 
-test("a process that was blocked hears of the possible loss before its continuations, immediates and timers", async () => {
+test("stallGuard emits maybeExpired before continuations, immediates and timers after a process pause", async () => {
   const order = await blocked(true);
   assert.equal(order[0], "maybeExpired", order.join());
   for (const each of ["continuation", "immediate", "timer"]) assert.ok(order.includes(each), order.join());
 });
 
-test("without the guard nothing looks at the callbacks of the process", async () => {
+test("without stallGuard, continuations run first", async () => {
   assert.equal((await blocked(false))[0], "continuation");
 });
 
-test("whoever asks for the state after a stop is told at once", async () => {
+test("reading the state after a process pause returns maybeExpired immediately", async () => {
   const clock = new NodeClock();
   const network = new MemoryNetwork({ clock });
   await ScriptedServer.start({ network, timeoutMs: 200 });

@@ -1,21 +1,22 @@
 /**
- * Makes a process that was stopped (its event loop blocked, the machine asleep) hear of a session that may be gone before
- * any of its own timers, immediates or promise continuations go on, not only before the client's answers and calls.
+ * After a process pause (a blocked event loop or a suspended machine), emits `maybeExpired` before any timer, immediate
+ * or promise continuation of the application runs.
  *
- * Node.js runs what fell due in an order that nobody can get in front of with a timer, so this looks at the clock before
- * every callback of the process, by node:async_hooks. That costs each `await` of the process 0.2 to 0.4 µs, so it is done
- * only for clients with the option `stallGuard: true`.
+ * A timer cannot run ahead of other overdue callbacks, so this uses node:async_hooks to check the clock before every
+ * callback. That adds 0.2 to 0.4 µs to each `await` in the process, so it requires `stallGuard: true`.
  */
 import { createHook } from "node:async_hooks";
 
 export interface Guarded {
-  /** When `look` has something to say, by the monotonic clock; Infinity for never. It only grows while watched. */
+  /**
+   * The monotonic time at which `checkExpiry` must be called, or Infinity. It only increases between calls to `guard`.
+   */
   guardAtMs(): number;
   look(): void;
 }
 
 const guarded = new Set<Guarded>();
-/** No guarded session has anything to say before. */
+/** No guarded session needs a check before this time. */
 let earliestMs = Number.POSITIVE_INFINITY;
 
 const hook = createHook({
@@ -31,7 +32,7 @@ function lookAtAll(): void {
   for (const each of guarded) earliestMs = Math.min(earliestMs, each.guardAtMs());
 }
 
-/** Watches from now on; to be called again whenever `guardAtMs` may have become earlier. */
+/** Starts guarding a session. Call it again whenever `expiryCheckAtMs` may have decreased. */
 export function guard(each: Guarded): void {
   if (guarded.size === 0) hook.enable();
   guarded.add(each);

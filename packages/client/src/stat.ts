@@ -1,4 +1,4 @@
-/** The Stat of a reply, read field by field: the generic record codec is too slow for every single read. */
+/** Reads a Stat field by field. The generic record codec is too slow for this hot path. */
 import type { Reader } from "@vivarium/core/jute";
 import type { Stat } from "@vivarium/core/protocol";
 
@@ -29,7 +29,7 @@ export function readStat(reader: Reader): Stat {
   };
 }
 
-/** Nearly every node has no owner, and that needs no bigint arithmetic. */
+/** Reads ephemeralOwner without creating a bigint in the common case of zero. */
 function readOwner(reader: Reader): bigint {
   const at = reader.skip(8);
   const { view } = reader;

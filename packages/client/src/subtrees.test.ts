@@ -1,4 +1,4 @@
-/** Deleting a subtree that others change meanwhile, with a server that keeps only paths. */
+/** Tests `deleteSubtree` under concurrent changes, against a scripted server that stores only paths. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
@@ -6,7 +6,7 @@ import { ErrorCode, MultiRequest, MultiResponse, OpCode, Stat } from "@vivarium/
 import { startBench } from "./testing/bench.ts";
 import { type ScriptedServer, someStat } from "./testing/scripted-server.ts";
 
-/** `meanwhile` happens before the first delete is looked at. */
+/** Serves `nodes` as a tree. Calls `meanwhile` just before handling the first delete. */
 function keepPaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () => void): void {
   const childrenOf = (path: string): string[] =>
     [...nodes]
@@ -56,7 +56,7 @@ function keepPaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () => 
 
 const leaves = Array.from({ length: 2000 }, (_, at) => `/a/leaf-${at}`);
 
-test("a large subtree is deleted by few requests", async () => {
+test("deletes a large subtree with few requests", async () => {
   const { zk, server, run } = await startBench();
   const nodes = new Set(["/a", ...leaves, "/b"]);
   keepPaths(server, nodes, () => undefined);
@@ -67,7 +67,7 @@ test("a large subtree is deleted by few requests", async () => {
   assert.ok(server.ops.length <= 10, `${server.ops.length} requests`);
 });
 
-test("families of families are deleted from below", async () => {
+test("deletes nested subtrees from the bottom up", async () => {
   const { zk, server, run } = await startBench();
   const parents = Array.from({ length: 100 }, (_, at) => `/a/${at}`);
   const nodes = new Set(["/a", ...parents, ...parents.flatMap((path) => [`${path}/x`, `${path}/y`, `${path}/y/z`])]);
@@ -79,7 +79,7 @@ test("families of families are deleted from below", async () => {
   assert.ok(server.ops.filter((op) => op === "delete").length <= 1);
 });
 
-test("nodes that go, and nodes that come, while a subtree is deleted leave nothing of it", async () => {
+test("deletes the entire subtree despite concurrent creates and deletes", async () => {
   const { zk, server, run } = await startBench();
   const nodes = new Set(["/a", ...leaves]);
   keepPaths(server, nodes, () => {
@@ -91,5 +91,5 @@ test("nodes that go, and nodes that come, while a subtree is deleted leave nothi
   await deleted;
   assert.deepEqual([...nodes], []);
   const alone = server.ops.filter((op) => op === "delete").length;
-  assert.ok(alone > 0 && alone < 1600, `${alone} deletes of one node: only those of refused batches`);
+  assert.ok(alone > 0 && alone < 1600, `${alone} single deletes; expected only those from rejected batches`);
 });

@@ -11,7 +11,7 @@ import { ConnectionLossError, connect, ZooKeeper } from "./index.ts";
 
 const pem = (name: string): string => fileURLToPath(new URL(`../src/testdata/${name}.pem`, import.meta.url));
 
-/** Grants every session, echoes an empty OK for everything else, and wants to know who its clients are. */
+/** Starts a TLS server that requires client certificates, accepts every session and sends empty OK responses. */
 async function startTlsServer(): Promise<{
   port: number;
   clients: string[];
@@ -69,7 +69,7 @@ async function startTlsServer(): Promise<{
   return { port: (server.address() as AddressInfo).port, clients, disconnect, stop };
 }
 
-test("mutual TLS: both ends are proven", async () => {
+test("mutual TLS authenticates both sides", async () => {
   const server = await startTlsServer();
   try {
     const mutual = { caFile: pem("ca"), certFile: pem("client"), keyFile: pem("client-key") };
@@ -99,13 +99,13 @@ test("renewed certificate files are used from the next attempt on", async () => 
       onSessionEvent: (event) => {
         if (event.type !== "connectFailed") return;
         failures.push(event.error.message);
-        // First the file is missing, then it is there.
+        // The CA file is missing for the first attempt and present for the next.
         copyFileSync(pem("ca"), caFile);
       },
     });
     await zk.connected();
     assert.match(failures[0] ?? "", /TLS files cannot be read/);
-    // The next connection of the same client trusts only what the file holds by then.
+    // The next connection must use the file's current contents.
     copyFileSync(pem("client"), caFile);
     const refused = new Promise<Error>((resolve) => {
       zk.onSessionEvent((event) => event.type === "connectFailed" && resolve(event.error));
@@ -120,7 +120,7 @@ test("renewed certificate files are used from the next attempt on", async () => 
   }
 });
 
-test("a key that cannot be used fails the attempt, not the process", async () => {
+test("an invalid key fails the connection attempt without crashing the process", async () => {
   const attempt = connect("localhost:1", { tls: { key: "no key", cert: "none" }, connectTimeoutMs: 300 });
   await assert.rejects(attempt, ConnectionLossError);
 });

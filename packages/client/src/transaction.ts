@@ -1,8 +1,3 @@
-/**
- * multi and multiRead as builders: the type of the result follows the operations, one entry each.
- *
- *   const [created, stat] = await zk.multi().create("/a", "x").setData("/b", "y").commit();
- */
 import {
   type ACL,
   CreateMode,
@@ -23,33 +18,44 @@ import { type CreateResult, type GetDataResult, withoutChroot } from "./operatio
 import type { Data } from "./request.ts";
 import { explainRefusal } from "./request-failures.ts";
 
-/** What a builder needs of the view that made it. */
+/** The parts of the client that a transaction builder needs. */
 export interface TransactionHost {
   readonly chroot: string;
   readonly defaultAcl: ACL[];
-  /** The server's path, or an error that says what is wrong with it. */
+  /** Validates a path and prepends the chroot. @throws BadArgumentsError */
   resolve(op: string, path: string, sequential: boolean): string;
   send(writes: boolean, ops: MultiOp[], options: CallOptions | undefined): Promise<MultiResult[]>;
 }
 
-/** Writes that all happen, or none. */
+/**
+ * Builds an atomic batch of writes (a multi). Create one with `zk.multi()`. The result is a typed tuple with one entry
+ * for each operation. The builder methods throw a {@link BadArgumentsError} for invalid arguments.
+ * @example
+ * const [, created, stat] = await zk
+ *   .multi()
+ *   .check("/config", { version: 3 })
+ *   .create("/a", "x")
+ *   .setData("/b", "y")
+ *   .commit();
+ */
 export class Transaction<Results extends readonly unknown[] = []> {
   readonly #host: TransactionHost;
   readonly #ops: MultiOp[] = [];
   #committed = false;
 
+  /** Use `zk.multi()` instead of calling this constructor. */
   constructor(host: TransactionHost) {
     this.#host = host;
   }
 
-  /** Number of operations so far. */
+  /** The number of operations added so far. */
   get size(): number {
     return this.#ops.length;
   }
 
-  /** Makes a node; it may be the child of one that is made before it. */
+  /** Adds a create. The parent may be created by an earlier operation in the same transaction. */
   create(path: string, data?: Data, options?: MultiCreateOptions): Transaction<[...Results, CreateResult]>;
-  /** Makes a node with a value. */
+  /** Adds a create with a value that is encoded by `options.codec`. */
   create<T>(
     path: string,
     data: T,
@@ -66,7 +72,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
     return this;
   }
 
-  /** Deletes a node without children, with `version` only that one. */
+  /** Adds a delete. The node must have no children, and must match `version` if one is given. */
   delete(path: string, { version = -1 }: { version?: number } = {}): Transaction<[...Results, undefined]> {
     const full = this.#host.resolve("delete", path, false);
     refuseIf("delete", path, versionProblem(version));
@@ -74,9 +80,9 @@ export class Transaction<Results extends readonly unknown[] = []> {
     return this as unknown as Transaction<[...Results, undefined]>;
   }
 
-  /** Replaces a node's data, with `version` only of that one. */
+  /** Adds a setData. The node must match `version` if one is given. */
   setData(path: string, data: Data, options?: { version?: number }): Transaction<[...Results, Stat]>;
-  /** Replaces a node's value. */
+  /** Adds a setData with a value that is encoded by `options.codec`. */
   setData<T>(
     path: string,
     data: T,
@@ -91,7 +97,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
     return this;
   }
 
-  /** Fails the whole when the node is missing or has another version. */
+  /** Adds a check, which fails the transaction if the node is missing or does not match `version`. */
   check(path: string, { version = -1 }: { version?: number } = {}): Transaction<[...Results, undefined]> {
     const full = this.#host.resolve("check", path, false);
     refuseIf("check", path, versionProblem(version));
@@ -100,12 +106,15 @@ export class Transaction<Results extends readonly unknown[] = []> {
   }
 
   /**
-   * Sends it; only once.
-   * @throws the error of the operation at fault, with its `path` and its `index`.
+   * Sends the transaction and returns the result of each operation. It can be called only once.
+   * @throws {@link RequestError} of the operation that failed, with its `path` and `index`. Nothing is applied.
    */
   async commit(options?: CallOptions): Promise<Results> {
     if (this.#committed) {
-      throw requestError(ErrorCode.BADARGUMENTS, { op: "multi", detail: "it was sent already; build a new one" });
+      throw requestError(ErrorCode.BADARGUMENTS, {
+        op: "multi",
+        detail: "the transaction was already committed; build a new one",
+      });
     }
     this.#committed = true;
     const results = await this.#host.send(true, this.#ops, options);
@@ -115,25 +124,32 @@ export class Transaction<Results extends readonly unknown[] = []> {
   }
 }
 
-/** One answer of a multiRead: each read succeeds or fails on its own. */
+/** The result of one read in a multiRead, in the format of `Promise.allSettled`. */
 export type ReadResult<T> =
   | { status: "fulfilled"; value: T }
   | { status: "rejected"; reason: RequestError | CodecError };
 
-/** Reads that are answered together, from one state of one server. They set no watches. */
+/**
+ * Builds a batch of reads that one server answers from a consistent state. Create one with `zk.multiRead()`. It sets no
+ * watches. Requires ZooKeeper 3.6 or later.
+ * @example
+ * const [config, workers] = await zk.multiRead().getData("/config").getChildren("/workers").commit();
+ * if (workers.status === "fulfilled") console.log(workers.value);
+ */
 export class ReadTransaction<Results extends readonly unknown[] = []> {
   readonly #host: TransactionHost;
   readonly #ops: MultiOp[] = [];
-  /** By the index of their operation. */
+  /** Codecs by operation index. */
   readonly #codecs = new Map<number, DataCodec<unknown>>();
 
+  /** Use `zk.multiRead()` instead of calling this constructor. */
   constructor(host: TransactionHost) {
     this.#host = host;
   }
 
   /** Adds a read of a node's bytes and Stat. */
   getData(path: string): ReadTransaction<[...Results, ReadResult<GetDataResult>]>;
-  /** Adds a read of a node's value and Stat. */
+  /** Adds a read of a node's Stat and its data, decoded by `options.codec`. */
   getData<T>(
     path: string,
     options: { codec: DataCodec<T> },
@@ -150,7 +166,7 @@ export class ReadTransaction<Results extends readonly unknown[] = []> {
     return this as unknown as ReadTransaction<[...Results, ReadResult<string[]>]>;
   }
 
-  /** Sends it. A read that fails is "rejected" in its place; the whole rejects only when no answer came. */
+  /** Sends the reads. A failed read yields a "rejected" entry. The call itself rejects only if the request fails. */
   async commit(options?: CallOptions): Promise<Results> {
     const results = await this.#host.send(false, this.#ops, options);
     return Promise.allSettled(
@@ -173,7 +189,7 @@ function refuseIf(op: string, path: string, problem: string | undefined): void {
   if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op, path, detail: problem });
 }
 
-/** Operations before the one at fault carry OK, those after it RUNTIMEINCONSISTENCY. */
+/** Whether this operation caused the failure. Earlier operations report OK, and later ones RUNTIMEINCONSISTENCY. */
 function isFault(result: MultiResult): boolean {
   return result.type === OpCode.error && result.err !== ErrorCode.OK && result.err !== ErrorCode.RUNTIMEINCONSISTENCY;
 }

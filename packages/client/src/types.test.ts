@@ -1,4 +1,4 @@
-/** What must not compile. The file runs nothing: an expectation that is not met fails the build. */
+/** Compile-time tests. Nothing runs here: an unmet expectation fails the build. */
 import { test } from "node:test";
 import type { Stat } from "@vivarium/core/protocol";
 import {
@@ -26,7 +26,7 @@ async function results(zk: ZooKeeper): Promise<void> {
 
   const reads = await zk.multiRead().getChildren("/a").commit();
   same<typeof reads, [ReadResult<string[]>]>(true);
-  // @ts-expect-error: the answer may be a refusal
+  // @ts-expect-error: the result may be rejected
   reads[0].value;
 
   const plain = await zk.getData("/a");
@@ -47,7 +47,7 @@ async function more(zk: ZooKeeper): Promise<void> {
   const [decoded] = await zk.multiRead().getData("/a", { codec: json<{ port: number }>() }).commit();
   if (decoded.status === "fulfilled") same<typeof decoded.value, { data: { port: number }; stat: Stat }>(true);
   zk.multi().create("/a", 5, { codec: json<number>() }).setData("/a", 6, { codec: json<number>() });
-  // @ts-expect-error: not what the codec takes
+  // @ts-expect-error: wrong type for the codec
   zk.multi().create("/a", "5", { codec: json<number>() });
   // @ts-expect-error: a number needs a codec
   zk.multi().setData("/a", 5);
@@ -61,14 +61,14 @@ async function more(zk: ZooKeeper): Promise<void> {
   const watch = await zk.addWatch("/a", { recursive: true });
   for await (const event of watch) {
     same<typeof event, WatchEvent>(true);
-    // @ts-expect-error: not an event of ZooKeeper
+    // @ts-expect-error: not a watch event type
     event.type === "moved";
     // @ts-expect-error: only a gap has a reason
     event.reason;
     if (event.type === "gap") same<typeof event.reason, "reconnected" | "newSession" | "overflow">(true);
   }
   for await (const event of zk.sessionEvents()) {
-    // @ts-expect-error: only of some events
+    // @ts-expect-error: only some events have this field
     event.remainingMs;
     if (event.type === "suspended") same<typeof event.remainingMs, number>(true);
   }
@@ -81,7 +81,7 @@ function refused(zk: ZooKeeper): void {
   void zk.getData(5);
   // @ts-expect-error: data without a codec is bytes or text
   void zk.setData("/a", { port: 1 });
-  // @ts-expect-error: not what the codec encodes
+  // @ts-expect-error: wrong type for the codec
   void zk.setData("/a", 5, { codec: text });
   // @ts-expect-error: no such option
   void zk.create("/a", null, { ephemral: true });
@@ -91,7 +91,7 @@ function refused(zk: ZooKeeper): void {
   void zk.delete("/a", { version: "1" });
   // @ts-expect-error: only for persistent watches
   void zk.getData("/a", { recursive: true });
-  // @ts-expect-error: the schema's values have a port
+  // @ts-expect-error: the schema requires a port
   void zk.create("/a", { prt: 1 }, { codec: schema(port) });
   // @ts-expect-error: no such option of a watch
   void zk.addWatch("/a", { mode: "recursive" });
@@ -101,13 +101,13 @@ function refused(zk: ZooKeeper): void {
   void zk.create("/a", null, { acl: [{ perms: "r" }] });
   // @ts-expect-error: no such type of watch
   void zk.removeWatches("/a", "all");
-  // @ts-expect-error: a deadline is a number
+  // @ts-expect-error: a timeout is a number
   void zk.exists("/a", { timeoutMs: "1s" });
   // @ts-expect-error: a signal, not its controller
   void zk.exists("/a", { signal: new AbortController() });
-  // @ts-expect-error: a codec decodes too
+  // @ts-expect-error: a codec needs a decode method
   void zk.getData("/a", { codec: { encode: (value: string) => value } });
-  // @ts-expect-error: servers are one text
+  // @ts-expect-error: the connect string is one string
   new ZooKeeper(["a:2181", "b:2181"]);
   // @ts-expect-error: no such option of a client
   new ZooKeeper("a:2181", { sessionTimeout: 5 });

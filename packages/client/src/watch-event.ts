@@ -1,38 +1,44 @@
-/** What a watch tells, and how the wire's numbers become it. */
 import { EventType } from "@vivarium/core/protocol";
 
-/** Something happened to a node. */
+/** A change to a watched node. */
 export interface NodeEvent {
+  /** The kind of change. */
   type: "created" | "deleted" | "dataChanged" | "childrenChanged";
-  /** The node it happened to, as the caller names it (without chroot). */
+  /** The path of the changed node, relative to the chroot. */
   path: string;
-  /** The transaction behind it; null when the server did not say (older than 3.9, or caught up after a reconnect). */
+  /** The zxid of the change. Null if unknown: on servers before 3.9, and for some events after a reconnect. */
   zxid: number | null;
 }
 
-/** Some events may be missing between two zxids: read again what matters. */
+/** Reports that events may have been missed. Read the watched nodes again. */
 export interface GapEvent {
+  /** Identifies a gap. */
   type: "gap";
+  /** The watched path, relative to the chroot. */
   path: string;
-  /** The last zxid up to which everything was seen. */
+  /** All events up to this zxid were delivered. */
   zxid: number;
-  /** Why: the connection was replaced, the session was, or the consumer was too slow for `maxQueuedEvents`. */
+  /** The cause: a reconnect, a renewed session, or more than `maxQueuedEvents` unconsumed events. */
   reason: "reconnected" | "newSession" | "overflow";
 }
 
-/** The last event of a callback's watch when its session ends for good. */
+/** The final event that a listener receives when the client terminates. */
 export interface LostEvent {
+  /** Identifies a lost watch. */
   type: "lost";
+  /** The watched path, relative to the chroot. */
   path: string;
+  /** Always null, because no transaction caused the event. */
   zxid: null;
+  /** Why the watch ended. */
   reason: "expired" | "authFailed" | "closed";
 }
 
-/** What a persistent watch tells, by its `type`. */
+/** An event from a watch, discriminated by `type`. */
 export type WatchEvent = NodeEvent | GapEvent;
 /**
- * Called for each event, in order and before the answer to any later call. What it throws becomes an uncaught
- * exception of the process; the client and the other listeners go on.
+ * Receives watch events in order, before any later response. If it throws, the error is rethrown as an uncaught
+ * exception. The client and other listeners are not affected.
  */
 export type WatchListener = (event: WatchEvent | LostEvent) => void;
 

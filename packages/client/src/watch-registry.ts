@@ -1,30 +1,23 @@
-/**
- * Which watches this session has set, by the paths the server knows, and whom each event concerns.
- *
- * One-shot watches (data, exist, child) go with the first event; persistent ones stay. The server keeps watches per
- * connection, so after every reconnect `rearm` says all of them again.
- * @see ZKWatchManager, DataTree.setWatches
- */
 import { AddWatchMode, type Stat } from "@vivarium/core/protocol";
 import type { NodeEvent } from "./watch-event.ts";
 
-/** One who waits for events; `deliver` must not throw. */
+/** A receiver of watch events. `deliver` must not throw. */
 export interface Watcher {
   deliver(event: NodeEvent["type"], path: string, zxid: number | null): void;
-  /** The session ended for good. */
+  /** Called when the watch ends permanently. */
   lose(path: string, reason: "expired" | "authFailed" | "closed"): void;
 }
 
-/** A watcher that stays. */
+/** A watcher that remains registered after an event. */
 export interface PersistentWatcher extends Watcher {
-  /** The server's path. */
+  /** The path including the chroot. */
   readonly fullPath: string;
   readonly recursive: boolean;
-  /** Since that zxid events may have passed it by; undefined while it is set on a live connection. */
+  /** The zxid after which events may have been missed. Undefined while the watch is set on a live connection. */
   missedSince: number | undefined;
-  /** Events after `sinceZxid` may be missing, and nobody knows which. */
+  /** Reports that unknown events after `sinceZxid` may have been missed. */
   missed(sinceZxid: number, reason: "reconnected" | "newSession"): void;
-  /** The node as it is after the gap: null when it does not exist. */
+  /** Reports the node's Stat after a gap, or null if the node does not exist. */
   found(stat: Stat | null, sinceZxid: number): void;
 }
 
@@ -39,24 +32,35 @@ export interface RearmLists {
   recursive: string[];
 }
 
+/**
+ * The session's watches by full path. It dispatches each event to the matching watchers.
+ *
+ * One-shot watches (data, exist, child) are removed by their first event, and persistent watches remain. The server
+ * stores watches per connection, so `rearm` lists all of them to be set again after a reconnect.
+ *
+ * @see ZKWatchManager, DataTree.setWatches
+ */
 export class WatchRegistry {
   readonly #data: Table<Watcher> = new Map();
   readonly #exist: Table<Watcher> = new Map();
   readonly #child: Table<Watcher> = new Map();
   readonly #persistent: Table<PersistentWatcher> = new Map();
   readonly #recursive: Table<PersistentWatcher> = new Map();
-  /** Persistent watches asked for and not yet answered: their paths must not be taken off the server. */
+  /** Persistent watches with an addWatch in flight. Their paths must not be removed from the server. */
   readonly #asked = new Set<PersistentWatcher>();
 
-  /** `kind` is what the read that set it was: getData or a successful exists, a failed exists, getChildren. */
+  /**
+   * `kind` is "data" for getData or exists on an existing node, "exist" for a missing node, and "child" for
+   * getChildren.
+   */
   addOneShot(kind: "data" | "exist" | "child", path: string, watcher: Watcher): void {
     const table = kind === "data" ? this.#data : kind === "exist" ? this.#exist : this.#child;
     add(table, path, watcher);
   }
 
   /**
-   * Only here: to take it off the server could take the watch of a read with it that is still on its way, and the server
-   * forgets it at the next event anyway.
+   * Removes the watcher locally only. Removing it on the server could also remove the watch of a read in flight, and
+   * the server drops it at the next event anyway.
    */
   removeOneShot(path: string, watcher: Watcher): void {
     for (const table of [this.#data, this.#exist, this.#child]) remove(table, path, watcher);
@@ -66,7 +70,7 @@ export class WatchRegistry {
     this.#asked.add(watcher);
   }
 
-  /** It was refused, or its call given up. */
+  /** Called when addWatch failed or was cancelled. */
   unask(watcher: PersistentWatcher): void {
     this.#asked.delete(watcher);
   }
@@ -76,7 +80,7 @@ export class WatchRegistry {
     add(watcher.recursive ? this.#recursive : this.#persistent, watcher.fullPath, watcher);
   }
 
-  /** True when it was the last of its kind on its path, so that the server may forget it too. */
+  /** Returns true if this was the last watcher of its kind on the path, so that the server's watch can be removed. */
   removePersistent(watcher: PersistentWatcher): boolean {
     const table = watcher.recursive ? this.#recursive : this.#persistent;
     if (!remove(table, watcher.fullPath, watcher) || table.has(watcher.fullPath)) return false;
@@ -86,7 +90,7 @@ export class WatchRegistry {
     return true;
   }
 
-  /** Forgets what is set on exactly this path; persistent watches only with "any". */
+  /** Removes the watches on exactly this path. Only "any" includes persistent watches. */
   removeAll(path: string, kind: "data" | "children" | "any"): void {
     if (kind !== "children") {
       this.#data.delete(path);
@@ -115,7 +119,7 @@ export class WatchRegistry {
     return sizeOf(this.#data) + sizeOf(this.#exist) + sizeOf(this.#child) + this.persistentWatchers().length;
   }
 
-  /** Tells everyone whom an event concerns; each at most once. */
+  /** Delivers an event to each matching watcher once. */
   dispatch(type: NodeEvent["type"], path: string, zxid: number | null): void {
     const told = new Set<Watcher>();
     if (type === "childrenChanged") {
@@ -130,7 +134,7 @@ export class WatchRegistry {
     for (const watcher of told) watcher.deliver(type, path, zxid);
   }
 
-  /** A recursive watch concerns its node and everything below. */
+  /** Adds the recursive watchers on the path and its ancestors. */
   #addRecursive(path: string, told: Set<Watcher>): void {
     for (let ancestor = path; ; ancestor = ancestor.slice(0, ancestor.lastIndexOf("/")) || "/") {
       for (const watcher of this.#recursive.get(ancestor) ?? []) told.add(watcher);
@@ -152,7 +156,7 @@ export class WatchRegistry {
     return [...this.#persistent.values(), ...this.#recursive.values()].flatMap((set) => [...set]);
   }
 
-  /** The session ended for good: everyone is told, and forgotten. */
+  /** Notifies and removes all watchers when the client terminates. */
   lose(reason: "expired" | "authFailed" | "closed"): void {
     const paths = new Map<Watcher, string>();
     for (const table of [this.#data, this.#exist, this.#child, this.#persistent, this.#recursive]) {

@@ -1,7 +1,4 @@
-/**
- * What the consumer of watches holds. A `Watch` is a persistent one: an async iterable (or a listener) that is removed,
- * at the server too, when its consumer leaves. A one-shot watch is only a listener.
- */
+/** Adapts the `watch` listener of a read. It strips the chroot from event paths. */
 import { Fifo } from "@vivarium/core/base";
 import type { Stat } from "@vivarium/core/protocol";
 import { withoutChroot } from "./operations.ts";
@@ -26,7 +23,7 @@ export class OneShotWatch implements Watcher {
   }
 }
 
-/** A listener that throws must not break the session: its error surfaces as an uncaught one. */
+/** Calls a listener. Its exceptions are rethrown asynchronously, so that they cannot break the session. */
 function callListener(listener: WatchListener, event: WatchEvent | LostEvent): void {
   try {
     listener(event);
@@ -38,16 +35,16 @@ function callListener(listener: WatchListener, event: WatchEvent | LostEvent): v
 }
 
 export interface WatchSettings {
-  /** The server's path. */
+  /** The path including the chroot. */
   fullPath: string;
   chrootLength: number;
   recursive: boolean;
-  /** Events kept for a slow consumer before they are replaced by one `gap`. */
+  /** The maximum number of buffered events. On overflow they are replaced by one `gap`. */
   maxQueuedEvents: number;
   listener: WatchListener | undefined;
-  /** Takes the watch off the session. */
+  /** Removes the watch from the session. */
   remove: (watch: PersistentWatch) => Promise<void>;
-  /** The error for a session that ended. */
+  /** Creates the error that the iterator throws when the session ends. */
   lostError: (reason: LostEvent["reason"], path: string) => Error;
 }
 
@@ -59,27 +56,34 @@ interface Waiting {
 const DONE: IteratorReturnResult<undefined> = { done: true, value: undefined };
 
 /**
- * A persistent watch: iterate over its events, and leave the loop, `close` or dispose of it to remove it, here and at the
- * server. It ends by itself with the session.
+ * A persistent watch, returned by `zk.addWatch()`. Iterate over it to receive events. Leaving the loop, calling `close`
+ * or disposing of it removes the watch from the server. It also ends when the client terminates.
+ * @example
+ * for await (const event of await zk.addWatch("/config")) {
+ *   if (event.type === "deleted") break;
+ * }
  */
 export interface Watch extends AsyncIterableIterator<WatchEvent, undefined>, AsyncDisposable {
-  /** The watched node, as the caller names it. */
+  /** The watched path, relative to the chroot. */
   readonly path: string;
-  /** True: everything below the node is watched, too. */
+  /** Whether all descendants are watched too. */
   readonly recursive: boolean;
-  /** True once it was closed or its session has ended. */
+  /** Whether the watch was closed or its session has ended. */
   readonly closed: boolean;
-  /** The next event; done after `close`. @throws SessionExpiredError, AuthFailedError when the session has ended */
+  /**
+   * Returns the next event, or `done` after `close`.
+   * @throws {@link SessionExpiredError} or {@link AuthFailedError} if the session has ended.
+   */
   next(): Promise<IteratorResult<WatchEvent, undefined>>;
-  /** What `break` in a `for await` does: the watch is removed. */
+  /** Removes the watch. A `for await` loop calls this when it exits early. */
   return(): Promise<IteratorReturnResult<undefined>>;
-  /** Removes the watch. Never rejects: a watch that the server no longer has is removed. */
+  /** Removes the watch. It never rejects, even if the server no longer has the watch. */
   close(): Promise<void>;
-  /** The same watch: there is one queue of events, however many loops take from it. */
+  /** Returns the watch itself. Concurrent loops share one event queue. */
   [Symbol.asyncIterator](): this;
 }
 
-/** Between the session, which tells what happens, and whoever iterates or listens. */
+/** Delivers the session's events for one persistent watch to an iterator or a listener. */
 export class PersistentWatch implements Watch, PersistentWatcher {
   missedSince: number | undefined = undefined;
   readonly #settings: WatchSettings;
@@ -111,7 +115,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     return this.#closed;
   }
 
-  // --- the consumer's side
+  // --- called by the consumer
 
   [Symbol.asyncIterator](): this {
     return this;
@@ -149,7 +153,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     }
   }
 
-  // --- the session's side
+  // --- called by the session
 
   deliver(type: NodeEvent["type"], path: string, zxid: number | null): void {
     if (zxid !== null && zxid > this.#lastZxid) this.#lastZxid = zxid;
@@ -162,7 +166,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     this.#push({ type: "gap", path: this.path, zxid: sinceZxid, reason });
   }
 
-  /** What an exists found right after the watch was set. */
+  /** Records whether the node existed right after the watch was set. */
   baseline(exists: boolean): void {
     this.#exists ??= exists;
   }
@@ -211,7 +215,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     else this.#overflow();
   }
 
-  /** Too slow: what is queued is worth no more than the news that something was missed. */
+  /** Replaces all buffered events with one `gap`, because the consumer has to read again anyway. */
   #overflow(): void {
     const first = this.#events.peek();
     const zxid = first === undefined || first.zxid === null ? this.#lastZxid : first.zxid - 1;

@@ -11,7 +11,7 @@ const { NodeCreated, NodeDeleted, NodeDataChanged, NodeChildrenChanged } = Event
 const brief = (event: WatchEvent | LostEvent): string => `${event.type} ${event.path}`;
 const last = (received: Received[]): Received => received.at(-1) as Received;
 
-test("an event is seen before the data behind it in the same chunk, by listeners and by loops", async () => {
+test("listeners and iterators receive an event before a later response in the same chunk", async () => {
   const { zk, server, run } = await startBench();
   const order: string[] = [];
   const reading = zk.getData("/a", { watch: () => order.push("listener") });
@@ -35,7 +35,7 @@ test("an event is seen before the data behind it in the same chunk, by listeners
   assert.deepEqual(order, ["listener", "loop", "data"]);
 });
 
-test("the same listener on one path is called once, however often it was given", async () => {
+test("a listener set several times on one path is called once", async () => {
   const { zk, server, run } = await startBench();
   let calls = 0;
   const watch = (): void => void calls++;
@@ -47,7 +47,7 @@ test("the same listener on one path is called once, however often it was given",
   assert.equal(calls, 1);
 });
 
-test("a listener that is taken back is not called; another one on the path is", async () => {
+test("unwatch removes only the given listener", async () => {
   const { zk, server, run } = await startBench();
   const told: string[] = [];
   const leaving = (): void => void told.push("leaving");
@@ -70,7 +70,7 @@ const concerns: [event: number, told: string[]][] = [
   [NodeChildrenChanged, ["child", "persistent"]],
 ];
 for (const [event, expected] of concerns) {
-  test(`event ${event} concerns ${expected.join(", ")}`, async () => {
+  test(`event type ${event} triggers these watches: ${expected.join(", ")}`, async () => {
     const { zk, server, run } = await startBench();
     const told: string[] = [];
     const listener = (name: string) => () => void told.push(name);
@@ -92,7 +92,7 @@ for (const [event, expected] of concerns) {
   });
 }
 
-test("all watches are set again on the next connection, with the newest zxid seen", async () => {
+test("all watches are restored on the next connection with the last seen zxid", async () => {
   const { zk, server, run } = await startBench();
   server.zxid = 41;
   server.on("exists", ({ xid }, connection) => connection.reply(xid, -101));
@@ -114,7 +114,7 @@ test("all watches are set again on the next connection, with the newest zxid see
   });
 });
 
-test("persistent watches need the newer packet, and are checked for what they missed before any call goes out", async () => {
+test("persistent watches are restored with setWatches2 and checked for missed events before any call is sent", async () => {
   const { zk, server, run } = await startBench();
   server.zxid = 41;
   const set = Promise.all([zk.addWatch("/p"), zk.addWatch("/r", { recursive: true })]);
@@ -156,10 +156,10 @@ const gaps: { name: string; existed: boolean | undefined; stat: Stat | null; tol
     stat: { ...S, czxid: 21, mzxid: 21, pzxid: 21 },
     told: ["deleted /a", "created /a"],
   },
-  { name: "missing, and nobody knows whether it was", existed: undefined, stat: null, told: ["gap /a"] },
+  { name: "missing, and its earlier state is unknown", existed: undefined, stat: null, told: ["gap /a"] },
 ];
 for (const { name, existed, stat, told } of gaps) {
-  test(`a gap in which ${name}`, () => {
+  test(`gap check: ${name}`, () => {
     const events: string[] = [];
     const watch = newWatch({ listener: (event) => events.push(brief(event)) });
     if (existed !== undefined) watch.baseline(existed);
@@ -167,7 +167,7 @@ for (const { name, existed, stat, told } of gaps) {
     assert.deepEqual(events, told);
     events.length = 0;
     watch.found(stat, 30);
-    assert.deepEqual(events, [], "told twice");
+    assert.deepEqual(events, [], "the event was delivered twice");
   });
 }
 
@@ -186,7 +186,7 @@ function newWatch(options: {
   });
 }
 
-test("a consumer that is too slow gets one gap instead of what it did not take", async () => {
+test("a slow consumer receives one gap instead of the buffered events", async () => {
   const watch = newWatch({ maxQueuedEvents: 3 });
   for (let zxid = 101; zxid <= 104; zxid++) watch.deliver("dataChanged", "/a", zxid);
   watch.deliver("dataChanged", "/a", 105);
@@ -194,7 +194,7 @@ test("a consumer that is too slow gets one gap instead of what it did not take",
   assert.deepEqual((await watch.next()).value, { type: "dataChanged", path: "/a", zxid: 105 });
 });
 
-test("leaving the loop removes the watch at the server; a second watch on the path keeps it there", async () => {
+test("the server's watch is removed only when the last watch on the path closes", async () => {
   const { zk, server, run } = await startBench();
   const set = Promise.all([zk.addWatch("/a"), zk.addWatch("/a")]);
   await run(1);
@@ -209,7 +209,7 @@ test("leaving the loop removes the watch at the server; a second watch on the pa
   assert.equal(last(server.received).op, "removeWatches");
 });
 
-test("a server that does not know the type of a persistent watch is asked to remove any", async () => {
+test("removal falls back to the type any on servers that reject persistent watcher types", async () => {
   const { zk, server, run } = await startBench();
   const types: number[] = [];
   server.on("removeWatches", ({ xid, body }, connection) => {
@@ -225,7 +225,7 @@ test("a server that does not know the type of a persistent watch is asked to rem
   assert.deepEqual(types, [4, 3]);
 });
 
-test("the end of the session reaches every watch", async () => {
+test("every watch is notified when the session expires", async () => {
   const { zk, server, run } = await startBench();
   const told: string[] = [];
   const listener = (event: WatchEvent | LostEvent): void => {
@@ -246,7 +246,7 @@ test("the end of the session reaches every watch", async () => {
   assert.deepEqual(told, ["lost /a expired", "lost /b expired"]);
 });
 
-test("a listener that throws breaks nothing but is not hidden", async () => {
+test("a listener's exception is rethrown as uncaught and does not affect the client", async () => {
   const { zk, server, run } = await startBench();
   const read = zk.getData("/a", {
     watch: () => {
@@ -264,7 +264,7 @@ test("a listener that throws breaks nothing but is not hidden", async () => {
   assert.ok(await after);
 });
 
-test("events of a chroot are told without it", async () => {
+test("event paths are relative to the chroot", async () => {
   const { zk, server, run } = await startBench({ connectString: "10.0.0.1:2181/app" });
   const events: string[] = [];
   const view = zk.chroot("/x");

@@ -1,9 +1,3 @@
-/**
- * The client that people hold: every operation of ZooKeeper 3.9.5 as a method that returns a promise. Calls take effect
- * in the order in which they are made, whether or not they are awaited.
- *
- * An instance is a view: `chroot` makes another one on the same session.
- */
 import {
   type ACL,
   type ClientInfo,
@@ -77,20 +71,27 @@ import { OneShotWatch, type Watch } from "./watch.ts";
 import type { WatchListener } from "./watch-event.ts";
 
 /**
- * A client of ZooKeeper: one session, and the methods of all its operations. `connect` makes one and waits for its
- * session. Calls take effect in the order in which they are made, awaited or not; a failed one rejects with a
- * RequestError.
+ * A ZooKeeper client with one session. It supports every operation of ZooKeeper 3.9.5 and reconnects automatically.
+ *
+ * Calls take effect in the order in which they are made, whether or not they are awaited. A failed call rejects with a
+ * {@link RequestError}. Use {@link connect} to create a client and wait for its session.
+ *
+ * @example
+ * const client = new ZooKeeper("zk1:2181,zk2:2181/app");
+ * await client.create("/greeting", "hello");
+ * const { data } = await client.getData("/greeting", { codec: text });
+ * await client.close();
  */
 export class ZooKeeper implements AsyncDisposable {
   readonly #core: Core;
-  /** "" or a path. */
+  /** The chroot path, or "" for none. */
   readonly #chroot: string;
   readonly #oneShots = new WeakMap<WatchListener, OneShotWatch>();
 
   /**
-   * Starts to connect and returns at once; calls wait for the session. `connect` is the same and waits.
-   * @param connectString "host:port,host:port/chroot" or "dns-srv://name/chroot"
-   * @throws ClientOptionError
+   * Starts connecting and returns immediately. Calls are queued until the session is established.
+   * @param connectString "host:port,host:port/chroot" or "dns-srv://name/chroot".
+   * @throws {@link ClientOptionError} if the connect string or an option is invalid.
    */
   constructor(connectString: string, options?: ClientOptions);
   /** @internal */
@@ -110,12 +111,20 @@ export class ZooKeeper implements AsyncDisposable {
   // --- nodes
 
   /**
-   * Makes a node; its parent must exist, or be made by `makeParents`.
-   * @throws NodeExistsError, NoNodeError (of the parent), NoChildrenForEphemeralsError, NoAuthError, InvalidAclError,
-   *   QuotaExceededError
+   * Creates a node and returns its path and Stat. The parent must exist unless `makeParents` is set.
+   * @throws {@link NodeExistsError}, {@link NoNodeError} if the parent is missing,
+   *   {@link NoChildrenForEphemeralsError}, {@link NoAuthError}, {@link InvalidAclError} or {@link QuotaExceededError}.
+   * @example
+   * const { path } = await zk.create("/workers/worker-", "10.0.0.5:80", {
+   *   mode: CreateMode.EPHEMERAL_SEQUENTIAL,
+   *   protected: true,
+   * });
    */
   create(path: string, data?: Data, options?: CreateOptions): Promise<CreateResult>;
-  /** Makes a node with a value. @throws as above, and BadArgumentsError when the codec cannot encode it */
+  /**
+   * Creates a node with a value that is encoded by `options.codec`.
+   * @throws {@link BadArgumentsError} if the codec cannot encode the value, or any error of a plain `create`.
+   */
   create<T>(path: string, data: T, options: CreateOptions & { codec: DataCodec<T> }): Promise<CreateResult>;
   create(path: string, data: unknown = null, options: CreateOptions & MaybeCodec = {}): Promise<CreateResult> {
     const { makeParents = false, orSet = false } = options;
@@ -138,7 +147,9 @@ export class ZooKeeper implements AsyncDisposable {
     const isNamedAnew = sequential || options.protected === true;
     const problem =
       problemOf(path, sequential) ??
-      (orSet && isNamedAnew ? "orSet does not go with sequential or protected nodes: their names are new" : undefined);
+      (orSet && isNamedAnew
+        ? "orSet cannot be used with sequential or protected nodes, because their names are always new"
+        : undefined);
     if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "create", path, detail: problem });
     const bytes = encoded("create", path, data, codec);
     const help = { ...options, ...this.#deadline(options) };
@@ -161,7 +172,7 @@ export class ZooKeeper implements AsyncDisposable {
     });
   }
 
-  /** What safe writes build on: this view's plain operations. */
+  /** Returns the basic operations that safe writes and tree helpers build on. */
   #safeTarget(): WriteTarget<CreateOptions> {
     return {
       create: (path, data, options) => this.create(path, data, options),
@@ -182,7 +193,10 @@ export class ZooKeeper implements AsyncDisposable {
     return { timeoutMs: options.timeoutMs ?? this.#core.settings.requestTimeoutMs };
   }
 
-  /** Deletes a node without children. @throws NoNodeError, BadVersionError, NotEmptyError, NoAuthError */
+  /**
+   * Deletes a node that has no children.
+   * @throws {@link NoNodeError}, {@link BadVersionError}, {@link NotEmptyError} or {@link NoAuthError}.
+   */
   delete(path: string, options?: DeleteOptions): Promise<void> {
     if (options?.ifExists === true) return this.#deleteIfExists(path, options);
     if (options?.guaranteed === true || options?.idempotent === true) {
@@ -203,14 +217,22 @@ export class ZooKeeper implements AsyncDisposable {
     }
   }
 
-  /** The node's Stat, or null when it does not exist. */
+  /** Returns the node's Stat, or null if it does not exist. A watch is set in both cases. */
   exists(path: string, options?: ReadOptions): Promise<Stat | null> {
     return this.#read(operations.exists, path, options) as Promise<Stat | null>;
   }
 
-  /** The node's bytes and its Stat. @throws NoNodeError, NoAuthError */
+  /**
+   * Returns the node's data and Stat.
+   * @throws {@link NoNodeError} or {@link NoAuthError}.
+   * @example
+   * const { data, stat } = await zk.getData("/config", { watch: (event) => console.log(event.type) });
+   */
   getData(path: string, options?: ReadOptions): Promise<GetDataResult>;
-  /** The node's value and its Stat. @throws NoNodeError, NoAuthError, and what the codec throws, such as CodecError */
+  /**
+   * Returns the node's Stat and its data, decoded by `options.codec`.
+   * @throws {@link NoNodeError}, {@link NoAuthError}, or the codec's error, usually a {@link CodecError}.
+   */
   getData<T>(path: string, options: ReadOptions & { codec: DataCodec<T> }): Promise<{ data: T; stat: Stat }>;
   getData(path: string, options?: ReadOptions & MaybeCodec): Promise<unknown> {
     const reply = this.#read(operations.getData, path, options) as Promise<GetDataResult>;
@@ -219,9 +241,18 @@ export class ZooKeeper implements AsyncDisposable {
     return reply.then(async ({ data, stat }) => ({ data: await codec.decode(data, path), stat }));
   }
 
-  /** Replaces the node's data. @throws NoNodeError, BadVersionError, NoAuthError, QuotaExceededError */
+  /**
+   * Replaces the node's data and returns its new Stat.
+   * @throws {@link NoNodeError}, {@link BadVersionError}, {@link NoAuthError} or {@link QuotaExceededError}.
+   * @example
+   * const { stat } = await zk.getData("/config");
+   * await zk.setData("/config", "v2", { version: stat.version });
+   */
   setData(path: string, data: Data, options?: SetDataOptions): Promise<Stat>;
-  /** Replaces the node's value. @throws as above, and BadArgumentsError when the codec cannot encode it */
+  /**
+   * Replaces the node's data with a value that is encoded by `options.codec`.
+   * @throws {@link BadArgumentsError} if the codec cannot encode the value, or any error of a plain `setData`.
+   */
   setData<T>(path: string, data: T, options: SetDataOptions & { codec: DataCodec<T> }): Promise<Stat>;
   setData(path: string, data: unknown, options?: SetDataOptions & MaybeCodec): Promise<Stat> {
     if (options?.idempotent === true) return this.#setDataSafely(path, data, options);
@@ -237,27 +268,39 @@ export class ZooKeeper implements AsyncDisposable {
     return idempotentSetData(this.#safeTarget(), path, encoded("setData", path, data, codec), limits);
   }
 
-  /** Names, not paths; in no particular order. @throws NoNodeError, NoAuthError */
+  /**
+   * Returns the names of the node's children, in no particular order, and its Stat.
+   * @throws {@link NoNodeError} or {@link NoAuthError}.
+   */
   getChildren(path: string, options?: ReadOptions): Promise<GetChildrenResult> {
     return this.#read(operations.getChildren, path, options) as Promise<GetChildrenResult>;
   }
 
-  /** How many nodes there are below this one. */
+  /**
+   * Returns the number of descendants of a node. Requires ZooKeeper 3.6 or later.
+   * @throws {@link NoNodeError} or {@link NoAuthError}.
+   */
   getAllChildrenNumber(path: string, options?: CallOptions): Promise<number> {
     return this.#core.submit(this.#request(operations.getAllChildrenNumber, path), options) as Promise<number>;
   }
 
-  /** Paths of this session's ephemeral nodes that begin with `prefix`. */
+  /** Returns the paths of this session's ephemeral nodes that start with `prefix`. Requires ZooKeeper 3.6 or later. */
   getEphemerals(prefix = "/", options?: CallOptions): Promise<string[]> {
     return this.#core.submit(this.#request(operations.getEphemerals, prefix), options) as Promise<string[]>;
   }
 
-  /** Who may do what with the node. @throws NoNodeError, NoAuthError */
+  /**
+   * Returns the node's ACL and Stat.
+   * @throws {@link NoNodeError} or {@link NoAuthError}.
+   */
   getACL(path: string, options?: CallOptions): Promise<GetAclResult> {
     return this.#core.submit(this.#request(operations.getACL, path), options) as Promise<GetAclResult>;
   }
 
-  /** `version` is compared with the node's `aversion`. */
+  /**
+   * Replaces the node's ACL and returns its new Stat. `options.version` is compared with the node's `aversion`.
+   * @throws {@link NoNodeError}, {@link BadVersionError}, {@link InvalidAclError} or {@link NoAuthError}.
+   */
   setACL(path: string, acl: ACL[], options?: VersionOptions): Promise<Stat> {
     const request = this.#request(operations.setACL, path);
     const problem = aclProblem(acl);
@@ -267,24 +310,29 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#core.submit(request, options) as Promise<Stat>;
   }
 
-  /** Waits until the server in use has applied all that its leader had committed: reads after it are not older. */
+  /** Waits until the connected server has caught up with the leader. Later reads see all writes committed before it. */
   sync(path = "/", options?: CallOptions): Promise<void> {
     return this.#core.submit(this.#request(operations.sync, path), options) as Promise<void>;
   }
 
   // --- subtrees
 
-  /** Makes the node at `path` and all that is missing above it. */
+  /**
+   * Creates `path` and any missing ancestors, like `mkdir -p`. Existing nodes are unchanged.
+   * @throws {@link NoAuthError}, or {@link NoNodeError} if the chroot does not exist.
+   */
   ensurePath(path: string, options?: EnsurePathOptions): Promise<void> {
     return ensurePath(this.#safeTarget(), path, options);
   }
 
-  /** All paths from `path` down, each after its parent. The deadline is that of the whole. */
+  /** Returns `path` and all its descendants, parents first. Not atomic. The timeout covers the entire traversal. */
   listSubtree(path: string, options?: CallOptions): Promise<string[]> {
     return listSubtree(this.#safeTarget(), path, options);
   }
 
-  /** Deletes the node at `path` and all below it; nothing there is no error. The deadline is that of the whole. */
+  /**
+   * Deletes `path` and all its descendants. A missing node is not an error. Not atomic. The timeout covers all steps.
+   */
   deleteSubtree(path: string, options?: CallOptions): Promise<void> {
     const deleteTogether = (paths: readonly string[], limits: CallOptions): Promise<unknown> => {
       const together = this.multi();
@@ -294,14 +342,14 @@ export class ZooKeeper implements AsyncDisposable {
     return deleteSubtree({ ...this.#safeTarget(), deleteTogether }, path, options);
   }
 
-  // --- several at once
+  // --- transactions
 
-  /** Writes that all happen or none; see Transaction. */
+  /** Starts building an atomic batch of writes. See {@link Transaction}. */
   multi(): Transaction {
     return new Transaction(this.#transactionHost());
   }
 
-  /** Reads of one moment; see ReadTransaction. */
+  /** Starts building a batch of reads from one consistent state. See {@link ReadTransaction}. */
   multiRead(): ReadTransaction {
     return new ReadTransaction(this.#transactionHost());
   }
@@ -326,8 +374,11 @@ export class ZooKeeper implements AsyncDisposable {
   // --- watches
 
   /**
-   * Sets a persistent watch: an async iterable of events that stays until it is closed, its loop is left, or `signal`
-   * fires. After a reconnect it tells what it missed, or says `gap`.
+   * Sets a persistent watch, which lasts until it is closed, its loop exits or `signal` is aborted. After a reconnect,
+   * it delivers the changes that it missed or a `gap` event. Requires ZooKeeper 3.6 or later.
+   * @example
+   * const watch = await zk.addWatch("/services", { recursive: true });
+   * for await (const event of watch) console.log(event.type, event.path);
    */
   addWatch(path: string, options: AddWatchOptions = {}): Promise<Watch> {
     const request = this.#request(operations.addWatch, path);
@@ -337,8 +388,9 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /**
-   * Removes watches of this session from one path: the listeners of `watch` options, and with "any" persistent ones too.
-   * @throws NoWatcherError
+   * Removes this session's watches from one path.
+   * @param kind "data" or "children" removes those one-shot watches. "any" removes all, including persistent watches.
+   * @throws {@link NoWatcherError} if no such watch is set.
    */
   async removeWatches(path: string, kind: "data" | "children" | "any" = "any", options?: CallOptions): Promise<void> {
     const request = this.#request(operations.removeWatches, path);
@@ -349,18 +401,22 @@ export class ZooKeeper implements AsyncDisposable {
     this.#core.machine.exchange.watches.removeAll(request.path, kind);
   }
 
-  /** Forgets one `watch` listener, which then is not called; the server's own watch goes with its event. */
+  /** Removes one `watch` listener locally. The server keeps its watch until the next event. */
   unwatch(path: string, listener: WatchListener): void {
     const watcher = this.#oneShots.get(listener);
     if (watcher !== undefined) this.#core.machine.exchange.watches.removeOneShot(this.#full(path), watcher);
   }
 
-  // --- the ensemble and who we are
+  // --- authentication and membership
 
   /**
-   * Proves an identity, on this connection and on each that follows. For a proof that ends, such as a token, give a function
-   * that gets one: it is asked again for each connection, and before a JSON Web Token is over.
-   * @throws AuthFailedError, which ends the session; and what the function throws, which does not
+   * Authenticates with a credential, on this connection and on every later one.
+   * @param scheme The authentication scheme, such as "digest".
+   * @param auth The credential. For one that expires, pass a function. It is called for each connection, and again
+   *   before a JWT expires. If it throws, the call rejects but the session continues.
+   * @throws {@link AuthFailedError} if the server rejects the credential. This terminates the client.
+   * @example
+   * await zk.addAuth("digest", "alice:secret");
    */
   async addAuth(scheme: string, auth: IdentityProof, options: CallOptions = {}): Promise<void> {
     const problem = identityProblem({ scheme, auth }) ?? limitsProblem(options);
@@ -368,24 +424,30 @@ export class ZooKeeper implements AsyncDisposable {
     await this.#core.addAuth(scheme, auth, options);
   }
 
-  /** The identities that this connection has proven, its address among them. */
+  /** Returns this connection's authenticated identities, including its IP address. Requires ZooKeeper 3.7 or later. */
   whoAmI(options?: CallOptions): Promise<ClientInfo[]> {
     return this.#core.submit(new Request(operations.whoAmI, "", 0), options) as Promise<ClientInfo[]>;
   }
 
-  /** The ensemble's members, as the server in use goes by them; with a watch for when they change. */
+  /** Returns the ensemble's members according to the connected server. Use `watch` to be notified of a change. */
   async members(options?: ReadOptions): Promise<readonly EnsembleMember[]> {
     return (await this.getConfig(options)).members;
   }
 
-  /** The ensemble's membership, from /zookeeper/config. */
+  /** Returns the ensemble configuration from /zookeeper/config. */
   async getConfig(options?: ReadOptions): Promise<EnsembleConfig> {
     const request = new Request(operations.getData, CONFIG_PATH, 0);
     this.#giveWatch(request, options?.watch);
     return ensembleConfig("getConfig", (await this.#core.submit(request, options)) as GetDataResult);
   }
 
-  /** Changes the ensemble's membership, and resolves with the new one. @throws ReconfigDisabledError, NewConfigNoQuorumError, BadVersionError, ... */
+  /**
+   * Changes the ensemble's membership (dynamic reconfiguration) and returns the new configuration.
+   * @throws {@link ReconfigDisabledError}, {@link ReconfigInProgressError}, {@link NewConfigNoQuorumError},
+   *   {@link BadVersionError}, {@link BadArgumentsError} or {@link NoAuthError}.
+   * @example
+   * await zk.reconfig({ joining: "server.4=zk4:2888:3888;2181", leaving: "1" });
+   */
   async reconfig(options: ReconfigOptions): Promise<EnsembleConfig> {
     const { joining = "", leaving = "", newMembers = "", leader, fromConfig = -1 } = options;
     const request = new Request(operations.reconfig, CONFIG_PATH, 0);
@@ -398,93 +460,109 @@ export class ZooKeeper implements AsyncDisposable {
     return ensembleConfig("reconfig", (await this.#core.submit(request, options)) as GetDataResult);
   }
 
-  /** Replaces the list of servers; moves to another one if that evens out their load. "host:port,host:port" */
+  /**
+   * Replaces the server list. The client may move to another server to balance the load, and keeps its session.
+   * @param servers "host:port,host:port", without a chroot.
+   * @throws {@link ClientOptionError} if the list is invalid.
+   */
   updateServerList(servers: string): void {
     this.#core.useServers(parseHosts(servers));
   }
 
   // --- the session
 
-  /** Always current, also right after the event loop was blocked. */
+  /** The session state. It is checked against the clock, so it is accurate even right after a process pause. */
   get state(): SessionState {
     this.#core.driver.look();
     return this.#core.machine.state;
   }
 
-  /** Id, password and last zxid: enough to resume the session elsewhere. The password is a secret. */
+  /** The session's id, password and last zxid, for resuming it elsewhere. Keep the password secret. */
   get session(): SessionInfo {
     return this.#core.machine.session;
   }
 
-  /** Granted by the server; 0 before. */
+  /** The negotiated session timeout in milliseconds, or 0 before the first connection. */
   get sessionTimeoutMs(): number {
     return this.#core.machine.timeoutMs;
   }
 
-  /** Host and port of the server in use, or tried last. */
+  /** The "host:port" of the current or most recently tried server. */
   get server(): string {
     return this.#core.machine.server;
   }
 
   /**
-   * Milliseconds for which no server can have expired the session, by this process's own clock: negative when it may be
-   * gone. Always current, also after the event loop was blocked.
+   * Milliseconds until a server could expire the session, by the client's clock. Negative if it may have expired. It is
+   * accurate even right after a process pause.
    */
   get sessionRemainingMs(): number {
     return this.#core.machine.safeUntilMs - this.#core.driver.nowMs;
   }
 
-  /** Resolves when no call waits for its turn: what a producer awaits so as not to run ahead of the server. */
+  /** Resolves when no calls are queued. Await it to apply backpressure when making many calls. */
   drained(): Promise<void> {
     return this.#core.machine.exchange.queue.drained();
   }
 
-  /** What this client has done so far, in numbers. */
+  /** Running totals of requests, bytes and connections. */
   get counters(): Readonly<Counters> {
     return this.#core.machine.exchange.counters;
   }
 
-  /** The client's own clock and randomness: what is built on a client takes both from here, so that tests can set them. */
+  /** The client's clock and source of randomness. Recipes use these, so that tests can control both. */
   get ports(): { readonly clock: Clock; readonly random: Random } {
     return this.#core.settings;
   }
 
-  /** Calls `listener` with each session event, at once when it happens. Returns the way to stop. */
+  /**
+   * Calls `listener` synchronously for each session event. Returns a function that removes the listener.
+   * @example
+   * const unsubscribe = zk.onSessionEvent((event) => {
+   *   if (event.type === "maybeExpired") console.warn("locks held by this session may be lost");
+   * });
+   */
   onSessionEvent(listener: (event: SessionEvent) => void): () => void {
     return this.#core.onSessionEvent(listener);
   }
 
-  /** Session events from now on, until the session ends, the loop is left or `signal` fires. */
+  /** Iterates over session events from now until the client terminates, the loop exits or `signal` is aborted. */
   sessionEvents(options: { signal?: AbortSignal } = {}): AsyncGenerator<SessionEvent, void, undefined> {
     return sessionEvents(this.#core, options.signal);
   }
 
   /**
-   * Waits for a session, for `timeoutMs` at most (default `connectTimeoutMs`). The client goes on connecting after a
-   * failure of this: call it again, or `close`.
-   * @throws ConnectionLossError saying, per server, why there is none; AbortError; AuthFailedError, SessionExpiredError or
-   *   ClosedError when this client will never have one.
+   * Waits until a session is established, for at most `timeoutMs` (default: `connectTimeoutMs`). After a timeout the
+   * client keeps connecting, so call this again or call `close`.
+   * @throws {@link ConnectionLossError} on timeout, with the reason for each server, or {@link AbortError}.
+   * @throws {@link AuthFailedError}, {@link SessionExpiredError} or {@link ClosedError} if the client has terminated.
    */
   async connected(options: CallOptions = {}): Promise<this> {
     await this.#core.connected(options);
     return this;
   }
 
-  /** The path that this view puts before all others; "/" for none. */
+  /** The chroot that is prepended to every path, or "/" for none. */
   get chrootPath(): string {
     return this.#chroot === "" ? "/" : this.#chroot;
   }
 
-  /** A view of the subtree at `path`, on the same session. The node is not made by this. */
+  /**
+   * Returns a view rooted at `path` that shares this client's session. It does not create the node.
+   * @throws {@link ClientOptionError} if the path is invalid.
+   */
   chroot(path: string): ZooKeeper {
     return new ZooKeeper(this.#core, this.#chroot + chrootOf(path));
   }
 
-  /** Ends the session, for all views of it, once the calls made before are answered. */
+  /**
+   * Closes the session, including all chroot views, after earlier calls have completed. Deletes its ephemeral nodes.
+   */
   close(): Promise<void> {
     return this.#core.close();
   }
 
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
@@ -500,7 +578,7 @@ export class ZooKeeper implements AsyncDisposable {
     return path === "/" ? this.#chroot : this.#chroot + path;
   }
 
-  /** A request for a path that was checked; with a bad one it has failed already. */
+  /** Creates a request. If the path is invalid, the returned request has already failed. */
   #request(operation: Operation, path: string, sequential = false): Request {
     const problem = problemOf(path, sequential);
     if (problem === undefined) return new Request(operation, this.#full(path), this.#chroot.length);
@@ -532,7 +610,7 @@ export class ZooKeeper implements AsyncDisposable {
   }
 }
 
-/** 32 digits in groups, as other clients write them. */
+/** Formats 16 bytes as a UUID, as Curator does. */
 function guidOf(bytes: Uint8Array): string {
   return Buffer.from(bytes)
     .toString("hex")
@@ -540,9 +618,16 @@ function guidOf(bytes: Uint8Array): string {
 }
 
 /**
- * Makes a client and waits for its session, for `connectTimeoutMs` at most. When that fails nothing is left behind.
- * @param connectString "host:port,host:port/chroot" or "dns-srv://name/chroot"
- * @throws ConnectionLossError saying, per server, why there is no session; AbortError, AuthFailedError, ClientOptionError
+ * Creates a client and waits until its session is established, for at most `connectTimeoutMs`. On failure the client is
+ * closed.
+ * @param connectString "host:port,host:port/chroot" or "dns-srv://name/chroot".
+ * @param options Client options, and an optional `signal` that cancels the wait.
+ * @throws {@link ConnectionLossError} on timeout, with the reason for each server.
+ * @throws {@link AbortError}, {@link AuthFailedError} or {@link ClientOptionError}.
+ * @example
+ * const client = await connect("zk1:2181,zk2:2181,zk3:2181", { sessionTimeoutMs: 10_000 });
+ * const { children } = await client.getChildren("/");
+ * await client.close();
  */
 export async function connect(
   connectString: string,

@@ -1,14 +1,15 @@
 /**
- * node:test reports where its `test` was called, and has no option for it: a failing test would be shown in this package
- * instead of its author's file. So the call is made by a function that is compiled as if it stood at the author's line.
+ * node:test reports the location where `test` was called and has no option to override it. A failing test would be
+ * attributed to this package. So the call goes through a function compiled with the file name and line of the user's
+ * test.
  */
 import { compileFunction } from "node:vm";
 
 const BODY = "return call(...args)";
-/** Where the call stands in the body. */
+/** The column of the call within `BODY`. */
 const CALL_COLUMN = BODY.indexOf("call") + 1;
 
-/** Calls `call(...args)` as from the place where `entry`, a function that is running, was called. */
+/** Calls `call(...args)` so that it appears to come from the caller of `entry`, which must be on the stack. */
 export function callAsCallerOf<Args extends unknown[], Result>(
   entry: (...given: never[]) => unknown,
   call: (...args: Args) => Result,
@@ -25,7 +26,7 @@ export function callAsCallerOf<Args extends unknown[], Result>(
   return compiled(call, args);
 }
 
-/** As it is in the script that runs: whoever reports it maps it back to the source. */
+/** Returns the call site in the running script. The test reporter applies any source map. */
 function callerOf(entry: (...given: never[]) => unknown): NodeJS.CallSite | undefined {
   const { prepareStackTrace, stackTraceLimit } = Error;
   let found: NodeJS.CallSite | undefined;
@@ -36,7 +37,7 @@ function callerOf(entry: (...given: never[]) => unknown): NodeJS.CallSite | unde
   };
   const holder: { stack?: string } = {};
   Error.captureStackTrace(holder, entry);
-  // Reading it is what prepares it.
+  // Reading `stack` triggers `prepareStackTrace`.
   void holder.stack;
   Error.prepareStackTrace = prepareStackTrace;
   Error.stackTraceLimit = stackTraceLimit;

@@ -1,4 +1,4 @@
-/** The client's contract against a test server: over real sockets, and in virtual time. */
+/** Runs the client's contract tests against a test server, over real sockets and in virtual time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
@@ -17,25 +17,25 @@ for (const each of [...dataCases, ...sessionCases, ...exampleCases]) {
   realTest(`real time: ${each.name}`, ({ server }) => runCase(each, server.connectString));
 }
 
-/** What cannot be asked of virtual time. */
+/** Cases that cannot run in virtual time. */
 const realOnly = [
-  // It stops the whole process, which no virtual clock notices.
-  "a process that was blocked for longer than its session timeout hears of it before its queued work goes on",
-  // A four-letter word goes by a socket of its own.
-  "sync, getConfig, srvr and the wide directory answer",
+  // This case blocks the process, which does not advance a virtual clock.
+  "after a pause longer than the session timeout, maybeExpired is emitted before any queued callback",
+  // This case sends a four-letter word over a real socket.
+  "sync, getConfig, srvr and getChildren with many children work",
 ];
 const virtualCases = [...dataCases, ...sessionCases].filter(({ name }) => !realOnly.includes(name));
 const virtualTest = serverTest({ time: "virtual", settings, checkLeaks });
 for (const each of virtualCases) {
   virtualTest(`virtual time: ${each.name}`, async ({ server }, context) => {
     const { clock } = server.clientOptions;
-    // Where a case waits, virtual time is what it waits for.
+    // Run the case's own timeouts on the virtual clock.
     context.mock.method(globalThis, "setTimeout", (action: () => void, ms = 0) => clock.setTimer(ms, action));
     await server.advanceUntil(runVirtually(each, server));
   });
 }
 
-/** As the contract's own runCase does over sockets. */
+/** The equivalent of the contract's `runCase` for virtual time. */
 async function runVirtually(each: ContractCase, server: TestServer): Promise<void> {
   const { network } = server.clientOptions;
   const chroot = await server.chroot();

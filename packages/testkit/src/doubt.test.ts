@@ -1,4 +1,4 @@
-/** A safe write whose first attempt was made, and whose second one fails, must not say that nothing has happened. */
+/** If the first attempt of a retried write was applied and the retry fails, the error must set `mayHaveHappened`. */
 import assert from "node:assert/strict";
 import { CreateMode } from "@vivarium/client";
 import { serverTest } from "./node-test.ts";
@@ -6,12 +6,12 @@ import { serverTest } from "./node-test.ts";
 const test = serverTest({ time: "virtual" });
 
 for (const name of ["RequestTimeoutError", "BadVersionError"]) {
-  test(`an idempotent write that ends with ${name} may have happened`, async ({ server }) => {
+  test(`an idempotent write that fails with ${name} sets mayHaveHappened`, async ({ server }) => {
     const [zk, other] = [await server.connect(), await server.connect()];
     await zk.create("/n", "0");
     server.dropNextReply("setData");
     const writing = zk.setData("/n", "1", { version: 0, idempotent: true, timeoutMs: 3000 });
-    const refused = assert.rejects(writing, { name, mayHaveHappened: true, message: /may have been made/ });
+    const refused = assert.rejects(writing, { name, mayHaveHappened: true, message: /may still have been applied/ });
     await server.advance(0);
     if (name === "BadVersionError") await other.setData("/n", "2", { version: 1 });
     else server.pause();

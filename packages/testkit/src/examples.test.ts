@@ -1,4 +1,3 @@
-/** The example for node:test passes, run as its reader would run it. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";

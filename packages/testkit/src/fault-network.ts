@@ -1,12 +1,3 @@
-/**
- * The network between a test server and its clients, on which faults can be ordered: bytes held back, late, or cut off
- * before a request or a reply. It wraps the connections that the real listener accepts; without orders it only passes on.
- *
- *   client ⇄ socket ⇄ FaultyConnection ⇄ server
- *   seed() ⇄ memory ─ the back door, past all faults ─ ⇄ server
- *
- * It outlives the servers behind it: a restarted one finds the same faults, except that it is not paused.
- */
 import {
   type Clock,
   type Connection,
@@ -17,20 +8,29 @@ import {
 } from "@vivarium/core/runtime";
 import { FaultyConnection } from "./faulty-connection.ts";
 
-/** Where clients of the back door come from, so that limits per address do not mix them with the test's own. */
+/** The source address of bypass clients, so that per-address limits count them separately from the test's clients. */
 export const BACK_DOOR_ADDRESS = "127.0.0.2";
 
+/**
+ * Injects faults between a test server and its clients: pauses, delays, and dropped requests or replies. It wraps the
+ * connections that the real listener accepts.
+ *
+ *   client ⇄ socket ⇄ FaultyConnection ⇄ server
+ *   seed() ⇄ in-memory bypass, without faults ⇄ server
+ *
+ * It outlives the server, so faults persist across a restart, except for a pause.
+ */
 export class FaultNetwork implements Network {
   readonly clock: Clock;
   readonly #inner: Network;
   readonly #connections = new Set<FaultyConnection>();
   #listener: Listener | null = null;
   #backDoor: MemoryNetwork;
-  /** Orders not yet carried out, the oldest first; each is the types of which the next one is lost. */
+  /** Pending faults, oldest first. Each lists opcodes, and drops the next packet that matches one of them. */
   readonly #lostReplies: (readonly number[])[] = [];
   readonly #lostRequests: (readonly number[])[] = [];
   #paused = false;
-  /** How much later than it is sent everything from the server arrives. */
+  /** The delay added to everything that the server sends. */
   delayMs = 0;
 
   constructor(inner: Network, clock: Clock) {
@@ -39,7 +39,7 @@ export class FaultNetwork implements Network {
     this.#backDoor = new MemoryNetwork({ clock });
   }
 
-  /** True: nothing comes in and nothing goes out, as if the server's process stood still. */
+  /** While true, no data flows in either direction, as if the server process were frozen. */
   get paused(): boolean {
     return this.#paused;
   }
@@ -57,23 +57,23 @@ export class FaultNetwork implements Network {
     this.#lostRequests.push(types);
   }
 
-  /** Whether this request is to be lost; asked once for each. */
+  /** Whether to drop this request. A match consumes the fault. */
   losesRequest(type: number): boolean {
     return takeOrder(this.#lostRequests, type);
   }
 
-  /** Whether the reply to a request of this type is to be lost; asked once for each. */
+  /** Whether to drop the reply to this request. A match consumes the fault. */
   losesReply(type: number): boolean {
     return takeOrder(this.#lostReplies, type);
   }
 
-  /** Reaches the server whatever faults are ordered. */
+  /** A network that reaches the server without any faults. */
   get backDoor(): Pick<Network, "connect"> {
     return this.#backDoor.host(BACK_DOOR_ADDRESS);
   }
 
   async listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener> {
-    // Requests are held back here, and so have to be ours to keep.
+    // Requests may be delayed here, so they cannot use borrowed (zero-copy) buffers.
     const listener = await this.#inner.listen({ ...options, lendsInput: false }, (socket) => {
       const connection = new FaultyConnection(socket, this);
       this.#connections.add(connection);
@@ -91,7 +91,7 @@ export class FaultNetwork implements Network {
     return this.#inner.connect(options);
   }
 
-  /** Ends all faults: what waits goes on its way at once, and orders are forgotten. */
+  /** Clears all faults and delivers delayed data immediately. */
   calm(): void {
     this.#paused = false;
     this.delayMs = 0;
@@ -100,7 +100,7 @@ export class FaultNetwork implements Network {
     for (const connection of [...this.#connections]) connection.hurry();
   }
 
-  /** The server's process is gone: its port is closed, its connections break, and it hears of nothing any more. */
+  /** Simulates a crash: closes the listener and all connections without notifying the server. */
   async sever(): Promise<void> {
     for (const connection of [...this.#connections]) connection.sever();
     this.#paused = false;

@@ -1,4 +1,4 @@
-/** Faults on demand, in real time and in virtual time. */
+/** Fault injection, in real and virtual time. */
 import assert from "node:assert/strict";
 import {
   type ClientOptions,
@@ -12,7 +12,7 @@ import {
 import type { OpName } from "./index.ts";
 import { serverTest } from "./node-test.ts";
 
-/** Resolves with the first session event of this type from now on. */
+/** Resolves at the next session event of the given type. */
 function sessionEvent(client: ZooKeeper, type: SessionEvent["type"]): Promise<void> {
   return new Promise((resolve) => {
     const stop = client.onSessionEvent((event) => {
@@ -27,12 +27,12 @@ const uncertain = (error: unknown): boolean => error instanceof ConnectionLossEr
 
 for (const time of ["real", "virtual"] as const) {
   const test = serverTest({ time });
-  /** What a promise gives, while time goes by. */
+  /** Awaits a promise, advancing the clock if time is virtual. */
   const during = <T>(server: { advanceUntil<T>(promise: Promise<T>): Promise<T> }, promise: Promise<T>): Promise<T> =>
     time === "virtual" ? server.advanceUntil(promise) : promise;
   const quick: ClientOptions = { backoff: { firstMs: 1, maxMs: 5 } };
 
-  test(`${time} time: a lost reply: the write happened, and nobody told`, async ({ server }) => {
+  test(`${time} time: dropNextReply applies the write and fails the call`, async ({ server }) => {
     const client = await server.connect(quick);
     server.dropNextReply("create");
     await assert.rejects(client.create("/ghost"), uncertain);
@@ -40,7 +40,7 @@ for (const time of ["real", "virtual"] as const) {
     await during(server, client.create("/next"));
   });
 
-  test(`${time} time: a lost request: the write did not happen, and nobody knows`, async ({ server }) => {
+  test(`${time} time: dropNextRequest fails the call without applying the write`, async ({ server }) => {
     const client = await server.connect(quick);
     server.dropNextRequest("create");
     await assert.rejects(client.create("/lost"), uncertain);
@@ -48,7 +48,7 @@ for (const time of ["real", "virtual"] as const) {
     assert.deepEqual(server.dump(), { "/next": null });
   });
 
-  test(`${time} time: of several requests in one packet, only what follows the fault is lost`, async ({ server }) => {
+  test(`${time} time: a fault does not affect earlier requests in the same packet`, async ({ server }) => {
     const client = await server.connect(quick);
     await client.create("/n");
     server.dropNextReply("setData");
@@ -69,7 +69,7 @@ for (const time of ["real", "virtual"] as const) {
     assert.equal(server.node("/n")?.data, "1");
   });
 
-  test(`${time} time: orders wait for their operation, and are used once`, async ({ server }) => {
+  test(`${time} time: a fault triggers once, on its own operation`, async ({ server }) => {
     const client = await server.connect(quick);
     server.dropNextReply("delete");
     await client.create("/a");
@@ -78,17 +78,17 @@ for (const time of ["real", "virtual"] as const) {
     await during(server, client.delete("/b"));
   });
 
-  test(`${time} time: the reply to a connect can be lost: the client comes again`, async ({ server }) => {
+  test(`${time} time: the client reconnects when the connect reply is dropped`, async ({ server }) => {
     server.dropNextReply("connect");
     const client = await during(server, server.connect(quick));
     assert.equal(client.counters.connectAttempts, 2);
-    // The session of the lost reply is nobody's now.
+    // The session from the dropped reply is orphaned.
     const [ghost, ...others] = server.leaks().sessions;
     assert.ok(ghost !== undefined && others.length === 0);
     await server.expireSession(ghost);
   });
 
-  test(`${time} time: a disconnected session comes back`, async ({ server }) => {
+  test(`${time} time: a disconnected client resumes its session`, async ({ server }) => {
     const client = await server.connect(quick);
     await client.create("/e", null, { mode: CreateMode.EPHEMERAL });
     for (const target of [client, client.session.id, undefined]) {
@@ -102,7 +102,7 @@ for (const time of ["real", "virtual"] as const) {
     assert.equal(server.node("/e")?.stat.ephemeralOwner, client.session.id);
   });
 
-  test(`${time} time: an expired session is gone with its ephemerals, and its client learns it`, async ({ server }) => {
+  test(`${time} time: expireSession deletes ephemeral nodes and the client sees the expiry`, async ({ server }) => {
     const client = await server.connect(quick);
     await client.create("/e", null, { mode: CreateMode.EPHEMERAL });
     const expired = sessionEvent(client, "expired");
@@ -112,7 +112,7 @@ for (const time of ["real", "virtual"] as const) {
     await assert.rejects(client.exists("/"), SessionExpiredError);
   });
 
-  test(`${time} time: a paused server answers nobody, then everybody`, async ({ server, client }) => {
+  test(`${time} time: a paused server responds only after resume`, async ({ server, client }) => {
     server.pause();
     const late = client.create("/late");
     await assert.rejects(during(server, client.create("/x", null, { timeoutMs: 40 })), RequestTimeoutError);
@@ -122,17 +122,17 @@ for (const time of ["real", "virtual"] as const) {
     assert.deepEqual(Object.keys(server.dump()), ["/late", "/seeded", "/x"]);
   });
 
-  test(`${time} time: a client that connects to a paused server is heard after it`, async ({ server }) => {
+  test(`${time} time: a client that connects during a pause is served after resume`, async ({ server }) => {
     server.pause();
     const connecting = server.connect(quick);
     await assert.rejects(during(server, server.connect({ connectTimeoutMs: 30 })), ConnectionLossError);
     server.resume();
     await during(server, connecting);
-    // Whoever gave up had asked for a session all the same.
+    // The client that timed out had already requested a session.
     for (const id of server.leaks().sessions) await server.expireSession(id);
   });
 
-  test(`${time} time: delayed replies keep their order, also when the delay ends`, async ({ server, client }) => {
+  test(`${time} time: delayed replies stay in order after the delay is removed`, async ({ server, client }) => {
     const seen: string[] = [];
     const call = (name: string): Promise<unknown> => client.create(`/${name}`).then(() => seen.push(name));
     const startMs = server.clientOptions.clock.monotonicMs();
@@ -152,14 +152,14 @@ for (const time of ["real", "virtual"] as const) {
     }
   });
 
-  test(`${time} time: what was sent before the server closes a connection still arrives late`, async ({ server }) => {
+  test(`${time} time: delayed data is delivered before the server closes the connection`, async ({ server }) => {
     const client = await server.connect();
     server.delay(20);
     await during(server, client.close());
     assert.deepEqual(server.sessions.length, 1);
   });
 
-  test(`${time} time: faults end with reset`, async ({ server }) => {
+  test(`${time} time: reset clears all faults`, async ({ server }) => {
     server.pause();
     server.delay(60_000);
     server.dropNextReply("create");
@@ -172,17 +172,17 @@ for (const time of ["real", "virtual"] as const) {
 
 const test = serverTest();
 
-test("mistakes are told at once", async ({ server }) => {
-  assert.throws(() => server.dropNextReply("creat" as OpName), /no operation "creat".*create, delete/);
+test("invalid fault arguments throw immediately", async ({ server }) => {
+  assert.throws(() => server.dropNextReply("creat" as OpName), /unknown operation "creat".*create, delete/);
   assert.throws(() => server.delay(-1), /delay\(-1\)/);
   assert.throws(() => server.disconnect(5n), /no session 0x5 .*open sessions: 0x[0-9a-f]+/);
 });
 
-test("expiring what is not there is refused", async ({ server }) => {
+test("expiring an unknown session fails", async ({ server }) => {
   await assert.rejects(server.expireSession(5n), /no session 0x5/);
 });
 
-test("large replies pass a delay whole", async ({ server, client }) => {
+test("large delayed replies arrive intact", async ({ server, client }) => {
   const data = new Uint8Array(900_000).fill(7);
   await client.create("/big", data);
   server.delay(1);
@@ -191,10 +191,10 @@ test("large replies pass a delay whole", async ({ server, client }) => {
 });
 
 for (const [what, before, lost] of [
-  ["that comes in pieces is lost whole", 0, 900_000],
-  ["behind one that comes in pieces is lost", 900_000, 5],
+  ["that arrives in several chunks is dropped entirely", 0, 900_000],
+  ["that follows a multi-chunk request is dropped", 900_000, 5],
 ] as const) {
-  test(`a request ${what}, and what came before it is not`, async ({ server }) => {
+  test(`a request ${what}, and earlier requests are not`, async ({ server }) => {
     const client = await server.connect({ backoff: { firstMs: 1 } });
     await client.create("/n", "old");
     server.dropNextRequest("setData");
@@ -211,7 +211,7 @@ for (const [what, before, lost] of [
   });
 }
 
-test("four-letter words pass, and nonsense is the server's to judge", async ({ server }) => {
+test("four-letter words and malformed input are passed to the server", async ({ server }) => {
   const { network } = server.clientOptions;
   const ask = (bytes: Uint8Array): Promise<string> =>
     new Promise((resolve) => {

@@ -1,21 +1,15 @@
-/**
- * The server's end of one client connection, with the faults that its network orders. @see FaultNetwork
- *
- * Requests and replies are only looked at, to find the ones that are to be lost; what passes is what came. A connection
- * that speaks no ZooKeeper, such as a four-letter word, passes unseen.
- */
 import { FrameBuffer, ProtocolError } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import { type Clock, type Connection, type StartTls, startTls } from "@vivarium/core/runtime";
 import { Gate } from "./gate.ts";
 
-/** Above any length that a request can have, and below every four-letter word read as a number. */
+/** Larger than any valid request length, and smaller than any four-letter word read as an integer. */
 const MAX_FRAME_BYTES = 0x4000_0000;
-/** From here on `write` answers false, as a socket does whose peer does not read. */
+/** Above this many buffered bytes `write` returns false, like a socket under backpressure. */
 const HIGH_WATER_BYTES = 64 * 1024;
 const nothing = (): void => {};
 
-/** What a connection asks of its network. */
+/** The fault settings that a connection reads from its network. */
 interface OrderedFaults {
   readonly clock: Clock;
   readonly delayMs: number;
@@ -23,21 +17,27 @@ interface OrderedFaults {
   losesReply(type: number): boolean;
 }
 
+/**
+ * The server side of one client connection, with the faults configured on its {@link FaultNetwork}.
+ *
+ * It parses packets only to find those to drop, and forwards the original bytes. Other traffic, such as a four-letter
+ * word, is forwarded without parsing.
+ */
 export class FaultyConnection implements Connection {
   readonly #socket: Connection;
   readonly #faults: OrderedFaults;
   readonly #inbound: Gate;
   readonly #outbound: Gate;
   readonly #requests = new FrameBuffer(MAX_FRAME_BYTES);
-  /** By xid, the types of the requests that are not answered yet. */
+  /** The opcodes of pending requests, by xid. */
   readonly #types = new Map<number, number>();
-  /** "new" until the ConnectRequest, "establishing" until its answer; what is "foreign" is not ZooKeeper's protocol. */
+  /** "new" until the ConnectRequest and "establishing" until its response. "foreign" is any other protocol. */
   #state: "new" | "establishing" | "open" | "foreign" = "new";
-  /** A request or reply was lost and the connection with it: whatever else is sent goes nowhere. */
+  /** True once a request or reply was dropped. The connection is closing and discards all further data. */
   #isCut = false;
   #pausedByServer = false;
   #held = false;
-  /** Bytes that the server has sent and a fault still holds back. */
+  /** Bytes written by the server that a fault is still delaying. */
   #waitingBytes = 0;
   #owesDrain = false;
   onForgotten: () => void = nothing;
@@ -79,9 +79,9 @@ export class FaultyConnection implements Connection {
     return this.#socket.bufferedBytes + this.#waitingBytes;
   }
 
-  // --- what the network orders
+  // --- called by the network
 
-  /** While held, both directions wait, in order. */
+  /** While held, data in both directions is queued in order. */
   hold(held: boolean): void {
     this.#held = held;
     if (held) {
@@ -95,14 +95,14 @@ export class FaultyConnection implements Connection {
     this.#inbound.open();
   }
 
-  /** What waits goes on its way at once. */
+  /** Delivers all queued data immediately. */
   hurry(): void {
     if (this.#held) this.hold(false);
     this.#outbound.hurry();
     this.#inbound.hurry();
   }
 
-  /** Breaks the connection under a server that is no longer there to hear of it. */
+  /** Closes the connection without notifying the server, which has crashed. */
   sever(): void {
     this.onData = nothing;
     this.onDrain = nothing;
@@ -127,7 +127,7 @@ export class FaultyConnection implements Connection {
     if (this.#isCut) this.#socket.destroy();
   }
 
-  /** How much of the chunk the server may have: all of it, or what comes before a request that is to be lost. */
+  /** Returns how many bytes of the chunk to forward: all of them, or those before a request that must be dropped. */
   #lookThrough(chunk: Uint8Array): number {
     let seen = -this.#requests.pending;
     this.#requests.append(chunk);
@@ -141,13 +141,13 @@ export class FaultyConnection implements Connection {
       }
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      // The server has its own opinion of such bytes.
+      // Let the server handle malformed input.
       this.#state = "foreign";
     }
     return chunk.length;
   }
 
-  /** The type of the request that has just arrived whole. */
+  /** Records the request that was just framed, and returns its opcode. */
   #noteRequest(): number {
     const { bytes, start, end } = this.#requests;
     if (this.#state === "new") {
@@ -166,7 +166,7 @@ export class FaultyConnection implements Connection {
   write(bytes: Uint8Array): boolean {
     const { delayMs } = this.#faults;
     if (delayMs <= 0 && !this.#outbound.isBusy) return this.#send(bytes);
-    // The server may use its memory again once we return: what waits here needs a copy.
+    // Copy the bytes, because the server may reuse its buffer after this call returns.
     const copy = bytes.slice();
     this.#waitingBytes += copy.length;
     this.#outbound.pass(() => this.#sendLate(copy), delayMs);
@@ -180,7 +180,7 @@ export class FaultyConnection implements Connection {
     const socketIsFree = this.#send(bytes);
     if (!this.#owesDrain || this.#waitingBytes > 0) return;
     this.#owesDrain = false;
-    // Otherwise the socket itself will say when it has room.
+    // Otherwise the socket emits its own drain event.
     if (socketIsFree) this.onDrain();
   }
 
@@ -194,7 +194,7 @@ export class FaultyConnection implements Connection {
     return true;
   }
 
-  /** How many of these bytes come before a reply that is to be lost. The server writes whole packets. */
+  /** Returns how many bytes precede a reply that must be dropped. The server always writes complete packets. */
   #beforeLostReply(bytes: Uint8Array): number {
     if (this.#state === "new" || this.#state === "foreign") return bytes.length;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -205,7 +205,9 @@ export class FaultyConnection implements Connection {
     return bytes.length;
   }
 
-  /** The type of the request that the packet with this xid answers; the first packet of all has none. */
+  /**
+   * Returns the opcode of the request that this reply belongs to. The first reply is the ConnectResponse, with no xid.
+   */
   #typeAnswered(xid: number): number | undefined {
     if (this.#state === "establishing") {
       this.#state = "open";
@@ -216,7 +218,7 @@ export class FaultyConnection implements Connection {
     return type;
   }
 
-  // --- the rest of a connection
+  // --- other Connection methods
 
   pause(): void {
     this.#pausedByServer = true;
@@ -239,7 +241,7 @@ export class FaultyConnection implements Connection {
   }
 
   destroy(reason?: Error): void {
-    // A process that stands still closes nothing.
+    // A frozen process cannot close a socket.
     if (this.#held) this.#outbound.pass(() => this.#socket.destroy(reason));
     else this.#socket.destroy(reason);
   }

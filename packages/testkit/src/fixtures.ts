@@ -1,29 +1,27 @@
-/**
- * What a test gets, whatever runs it: a server, a client, and a check at the end that nothing was left behind. The
- * fixtures for node:test and vitest are thin layers above this.
- */
+/** Options for the node:test, Jest and Vitest fixtures. */
 import type { ZooKeeper } from "@vivarium/client";
 import type { TestServerOptions } from "./server-config.ts";
 import { TestServer } from "./test-server.ts";
 
 export interface ServerTestOptions extends TestServerOptions {
   /**
-   * True: one server for all tests of the file, each test below a random chroot of its own. Default false: a server for
-   * each test, which takes a few milliseconds, and lets every test order faults and move time.
+   * Uses one server for all tests in the file, with a random chroot for each test. Default: false, which starts a
+   * server for each test. That takes a few milliseconds, and lets each test inject faults and advance time.
    */
   shared?: boolean;
-  /** False: what a test leaves behind does not make it fail. Default true. */
+  /** Fails a test that leaks sessions, ephemeral nodes, watches or sockets. Default: true. */
   checkLeaks?: boolean;
 }
 
-/** What a test gets. */
+/** The fixtures that each test receives. */
 export interface ServerFixtures {
+  /** The running test server. */
   server: TestServer;
-  /** Connected below `chroot`, and closed after the test. */
+  /** A client connected to `chroot`. It is closed after the test. */
   client: ZooKeeper;
-  /** "/" on a server of the test's own, otherwise a random node of the shared one. */
+  /** "/" on a dedicated server, or a random node on a shared server. */
   chroot: string;
-  /** For the code under test: leads below `chroot`. */
+  /** A connect string that includes `chroot`, for the code under test. */
   connectString: string;
 }
 
@@ -39,7 +37,7 @@ export function connectStringOf(server: TestServer, chroot: string): string {
   return chroot === "/" ? server.connectString : server.connectString + chroot;
 }
 
-/** The end of one test. @throws Error that names what the test has left behind */
+/** Resets the server after a test. @throws Error that lists any leaks. */
 export async function settle(server: TestServer, options: ServerTestOptions): Promise<void> {
   if (options.shared === true && !server.isUp) await server.restart();
   await server.reset();

@@ -18,7 +18,7 @@ function gateWith(): {
   return { clock, gate, done, pass };
 }
 
-test("an open gate lets pass at once, a delayed action later, and what follows it not before it", () => {
+test("an open gate runs actions immediately, but never ahead of a delayed action", () => {
   const { clock, done, pass } = gateWith();
   pass("a");
   pass("b", 10);
@@ -28,7 +28,7 @@ test("an open gate lets pass at once, a delayed action later, and what follows i
   assert.deepEqual(done, ["a at 0", "b at 10", "c at 10"]);
 });
 
-test("a shut gate lets nothing pass, and all that is due when it opens", () => {
+test("a closed gate runs nothing until it opens", () => {
   const { clock, gate, done, pass } = gateWith();
   gate.shut();
   pass("a");
@@ -43,7 +43,7 @@ test("a shut gate lets nothing pass, and all that is due when it opens", () => {
   assert.equal(gate.isBusy, false);
 });
 
-test("hurry does now what waits, clear does it never", () => {
+test("flush runs queued actions now, and clear discards them", () => {
   const { clock, gate, done, pass } = gateWith();
   pass("a", 1000);
   gate.shut();
@@ -57,7 +57,7 @@ test("hurry does now what waits, clear does it never", () => {
   assert.equal(clock.nextDueMs(), null);
 });
 
-test("whatever is ordered, the order is kept and nothing happens early or twice", () => {
+test("actions run once, in order, and never early", () => {
   const step = fc.oneof(
     fc.record({ pass: fc.integer({ min: 0, max: 30 }) }),
     fc.record({ advance: fc.integer({ min: 0, max: 20 }) }),

@@ -1,7 +1,3 @@
-/**
- * A queue of actions on their way: in order, each at its time at the earliest, and none while the gate is shut. With
- * nothing before it and no delay, an action happens at once, within the call.
- */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 
 interface Waiting {
@@ -9,6 +5,10 @@ interface Waiting {
   readonly action: () => void;
 }
 
+/**
+ * A FIFO queue of delayed actions that can be paused. An action without a delay runs synchronously if the gate is open
+ * and the queue is empty.
+ */
 export class Gate {
   readonly #clock: Clock;
   #waiting: Waiting[] = [];
@@ -19,7 +19,7 @@ export class Gate {
     this.#clock = clock;
   }
 
-  /** True when whatever passes now would not happen at once. */
+  /** Whether a new action would have to wait. */
   get isBusy(): boolean {
     return this.#shut || this.#waiting.length > 0;
   }
@@ -40,7 +40,7 @@ export class Gate {
     this.#run();
   }
 
-  /** Opens the gate, and all that waits happens now. */
+  /** Opens the gate and runs all queued actions now. */
   hurry(): void {
     this.#shut = false;
     this.#disarm();
@@ -49,7 +49,7 @@ export class Gate {
     for (const { action } of waiting) action();
   }
 
-  /** Everything that waits will not happen. */
+  /** Discards all queued actions. */
   clear(): void {
     this.#waiting = [];
     this.#disarm();

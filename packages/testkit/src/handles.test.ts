@@ -1,17 +1,17 @@
-/** What a process holds after servers have come and gone: counted, not timed. */
+/** Checks that stopped servers leave no handles or memory behind. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 
 const door = new URL("./index.js", import.meta.url).href;
 
-/** Runs in a process of its own, with nothing of a test runner in it; prints what is left as JSON. */
+/** Runs `body` repeatedly in a child process without a test runner, and returns the resources that remain. */
 function leftAfter(body: string): { resources: string[]; handles: number; growthBytes: number } {
   const script = `
     import { TestServer } from ${JSON.stringify(door)};
     const turn = () => new Promise((done) => setImmediate(done));
     const rounds = async (count) => { for (let i = 0; i < count; i++) { ${body} } };
-    // Memory outside the heap is given back some turns after it was found to be free.
+    // Off-heap memory is released a few event-loop turns after garbage collection.
     const held = async () => {
       for (let i = 0; i < 10; i++) { gc(); await turn(); }
       const { heapUsed, arrayBuffers } = process.memoryUsage();
@@ -46,7 +46,7 @@ const lives: [name: string, body: string][] = [
     "const zk = await TestServer.start({ time: 'virtual' }); await zk.connect(); await zk.advance(60_000); await zk.stop();",
   ],
 ];
-/** What 100 servers may leave in memory: far less than one buffer each. */
+/** The memory growth allowed for 100 servers: far less than one buffer each. */
 const GROWTH_LIMIT_BYTES = 2_000_000;
 
 for (const [name, body] of lives) {

@@ -1,4 +1,4 @@
-/** ZooKeeper servers inside a test process. */
+/** In-process ZooKeeper servers for tests. */
 export type { Leaks } from "./leaks.ts";
 export type { OpName } from "./op-names.ts";
 export type { SeedTree } from "./seed.ts";

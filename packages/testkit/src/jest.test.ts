@@ -1,4 +1,4 @@
-/** The fixtures for jest, by globals like those of jest, and by jest itself where it is installed. */
+/** Tests the Jest fixtures with fake Jest globals, and with Jest itself if it is installed. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { serverTest } from "./jest.ts";
 
-test("each test gets a server and a client, and fails for what it leaves behind", async (t) => {
-  assert.throws(() => serverTest(), /There is no jest here/);
+test("each test gets a server and a client, and fails if it leaks", async (t) => {
+  assert.throws(() => serverTest(), /Jest globals not found/);
   const added: (() => Promise<void>)[] = [];
   const add = (_name: string, run: () => Promise<void>) => void added.push(run);
   const afterAll: (() => Promise<void>)[] = [];

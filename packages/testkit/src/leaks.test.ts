@@ -1,4 +1,4 @@
-/** Leaks: found, named, and not seen where there are none. */
+/** Leak detection, including the absence of false positives. */
 import assert from "node:assert/strict";
 import { CreateMode, connect } from "@vivarium/client";
 import { serverTest } from "./node-test.ts";
@@ -6,7 +6,7 @@ import { serverTest } from "./node-test.ts";
 for (const time of ["real", "virtual"] as const) {
   const test = serverTest({ time, checkLeaks: false });
 
-  test(`${time} time: nothing is left behind by those who clean up`, async ({ server, client }) => {
+  test(`${time} time: a client that cleans up leaks nothing`, async ({ server, client }) => {
     const own = await connect(server.connectString, server.clientOptions);
     await own.create("/e", null, { mode: CreateMode.EPHEMERAL });
     const watch = await own.addWatch("/e");
@@ -18,7 +18,7 @@ for (const time of ["real", "virtual"] as const) {
     assert.deepEqual(server.leaks(), { sessions: [], ephemerals: [], watches: [], sockets: [] });
   });
 
-  test(`${time} time: everything that is left behind is named`, async ({ server }) => {
+  test(`${time} time: every leak is reported`, async ({ server }) => {
     const own = await connect(server.connectString, server.clientOptions);
     await own.create("/a");
     await own.create("/a/e", null, { mode: CreateMode.EPHEMERAL });
@@ -36,7 +36,7 @@ for (const time of ["real", "virtual"] as const) {
     await server.assertNoLeaks();
   });
 
-  test(`${time} time: of the kit's own clients, what they hold counts, but not that they are open`, async ({
+  test(`${time} time: clients from server.connect can leak nodes and watches, but not sessions or sockets`, async ({
     server,
     client,
   }) => {

@@ -1,20 +1,19 @@
-/** What tests have left behind on a server. */
 import type { ServerInService } from "@vivarium/server/internal/service";
 import { BACK_DOOR_ADDRESS } from "./fault-network.ts";
 
-/** What was not given back. Sessions and sockets of clients that the test server itself will close are not among it. */
+/** Resources still held on a test server. Sessions and sockets of clients from `TestServer.connect` are excluded. */
 export interface Leaks {
-  /** Sessions that nobody has closed. */
+  /** The ids of open sessions. */
   sessions: bigint[];
-  /** Paths of ephemeral nodes, whosever they are. */
+  /** The paths of all ephemeral nodes, from any session. */
   ephemerals: string[];
-  /** Paths that are watched, each once, whoever watches. */
+  /** All watched paths, from any session, without duplicates. */
   watches: string[];
-  /** The clients' ends of open connections, "address:port". */
+  /** The client addresses of open connections, as "address:port". */
   sockets: string[];
 }
 
-/** @param ours ids of sessions that will be closed without the test's doing */
+/** @param managedSessions Ids of the sessions that the test server closes itself. */
 export function findLeaks({ tree, sessions, listener }: ServerInService, ours: ReadonlySet<bigint>): Leaks {
   const connections = [...listener.connections()].filter(
     ({ sessionId, socket }) => !ours.has(sessionId) && socket.remoteAddress !== BACK_DOOR_ADDRESS,
@@ -30,7 +29,7 @@ export function findLeaks({ tree, sessions, listener }: ServerInService, ours: R
 
 export const sessionText = (id: bigint): string => `0x${BigInt.asUintN(64, id).toString(16)}`;
 
-/** One sentence that names everything, or undefined when there is nothing. */
+/** Returns a message that lists the leaks, or undefined if there are none. */
 export function describeLeaks({ sessions, ephemerals, watches, sockets }: Leaks): string | undefined {
   const kinds = [
     ["session", sessions.map(sessionText)],

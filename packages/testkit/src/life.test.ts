@@ -1,4 +1,4 @@
-/** Restarts, deaths and ends. */
+/** Restarting, killing and stopping a test server. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ const forms: [name: string, options: () => TestServerOptions][] = [
 
 for (const [name, options] of forms) {
   for (const end of ["restart", "kill"] as const) {
-    test(`${name}: data, sessions and ephemerals outlive a ${end}`, async () => {
+    test(`${name}: data, sessions and ephemeral nodes survive a ${end}`, async () => {
       const server = await TestServer.start(options());
       const client = await server.connect(quick);
       await client.create("/a", "1");
@@ -36,7 +36,7 @@ for (const [name, options] of forms) {
     });
   }
 
-  test(`${name}: every acknowledged write survives deaths in the midst of writing`, async () => {
+  test(`${name}: every acknowledged write survives a crash during writes`, async () => {
     const server = await TestServer.start(options());
     const client = await server.connect(quick);
     await client.create("/n", "0");
@@ -64,7 +64,7 @@ for (const [name, options] of forms) {
     await server.stop();
   });
 
-  test(`${name}: a directory or disk is free again after death`, async () => {
+  test(`${name}: the data directory is unlocked after a kill`, async () => {
     const chosen = options();
     const server = await TestServer.start(chosen);
     await server.seed({ a: "1" });
@@ -77,15 +77,15 @@ for (const [name, options] of forms) {
   });
 }
 
-test("a server that is down says so, and restarts", async () => {
+test("a killed server throws on use and can be restarted", async () => {
   const server = await TestServer.start();
   await server.kill();
   assert.equal(server.isUp, false);
   for (const use of [() => server.dump(), () => server.sessions, () => server.leaks(), () => server.disconnect()]) {
-    assert.throws(use, /down; restart\(\)/);
+    assert.throws(use, /down; call restart\(\)/);
   }
-  await assert.rejects(server.seed({ a: null }), /down; restart\(\)/);
-  await assert.rejects(server.kill(), /down; restart\(\)/);
+  await assert.rejects(server.seed({ a: null }), /down; call restart\(\)/);
+  await assert.rejects(server.kill(), /down; call restart\(\)/);
   await server.restart();
   assert.deepEqual(server.dump(), {});
   await server.stop();
@@ -93,21 +93,21 @@ test("a server that is down says so, and restarts", async () => {
   assert.equal(server.isUp, false);
 });
 
-test("a server that stops by itself says why", async () => {
+test("a server that fails reports the cause", async () => {
   const dataDir = mkdtempSync(join(scratch, "gone-"));
   const server = await TestServer.start({ dataDir, settings: { preAllocSize: 0, snapCount: 2 } });
   const client = await server.connect();
   rmSync(dataDir, { recursive: true });
-  // Its next snapshot or log file finds no directory.
+  // Creating the next snapshot or log file fails, because the directory is gone.
   const writes = Array.from({ length: 50 }, (_, i) => client.create(`/n${i}`, null, { timeoutMs: 2000 }));
   await Promise.allSettled(writes);
   const connecting = server.connect();
-  await assert.rejects(connecting, (error: Error) => /stopped by itself: .*ENOENT/s.test(error.message));
-  assert.throws(() => server.dump(), /stopped by itself: .*ENOENT/s);
+  await assert.rejects(connecting, (error: Error) => /stopped unexpectedly: .*ENOENT/s.test(error.message));
+  assert.throws(() => server.dump(), /stopped unexpectedly: .*ENOENT/s);
   await server.stop();
 });
 
-test("the server may die and stop under any fault, with clients in the midst of calls", async () => {
+test("kill and stop work with active faults and calls in flight", async () => {
   for (const time of ["real", "virtual"] as const) {
     const server = await TestServer.start({ time });
     const client = await server.connect();
@@ -121,7 +121,7 @@ test("the server may die and stop under any fault, with clients in the midst of 
   }
 });
 
-test("what `await using` calls stops the server", async () => {
+test("Symbol.asyncDispose stops the server", async () => {
   const server = await TestServer.start();
   const client = await server.connect();
   await server[Symbol.asyncDispose]();
@@ -129,7 +129,7 @@ test("what `await using` calls stops the server", async () => {
   assert.equal(server.isUp, false);
 });
 
-/** Runs text with syntax that this file may not use; undefined where Node.js does not know it. */
+/** Compiles code with newer syntax. Returns undefined if this Node.js version does not support it. */
 function compile(body: string): ((TestServers: typeof TestServer) => Promise<TestServer>) | undefined {
   try {
     return new Function("TestServer", `return (async () => { ${body} })()`) as ReturnType<typeof compile>;
@@ -141,6 +141,8 @@ function compile(body: string): ((TestServers: typeof TestServer) => Promise<Tes
 
 const scoped = compile("let kept; { await using zk = await TestServer.start(); kept = zk; } return kept;");
 
-test("await using itself", { skip: scoped === undefined && "this Node.js has no `await using`" }, async () => {
+test("await using stops the server", {
+  skip: scoped === undefined && "this Node.js has no `await using`",
+}, async () => {
   assert.equal((await scoped?.(TestServer))?.isUp, false);
 });

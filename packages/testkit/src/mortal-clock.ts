@@ -1,7 +1,4 @@
-/**
- * The time of one server's life. When the server is killed its timers end with it, so that nothing of it happens later
- * and nothing stays open.
- */
+/** The clock for one run of a server. Killing the server cancels its timers, so that none fires later or stays open. */
 import type { Clock, Timer, TimerOptions } from "@vivarium/core/runtime";
 
 export class MortalClock implements Clock {
@@ -13,7 +10,7 @@ export class MortalClock implements Clock {
     this.#clock = clock;
   }
 
-  /** Timers set and neither fired nor cancelled. */
+  /** The number of pending timers. */
   get openTimers(): number {
     return this.#timers.size;
   }

@@ -1,6 +1,6 @@
 /**
- * The files of one server's life. When the server is killed, no operation answers any more, files are closed and locks
- * released; what was under way is waited for, so that it cannot disturb the next life.
+ * The disk for one run of a server. After a kill, operations never complete, files are closed and locks are released.
+ * The kill waits for operations in flight, so that they cannot affect the next run.
  */
 import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "@vivarium/core/runtime";
 

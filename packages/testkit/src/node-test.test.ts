@@ -1,4 +1,4 @@
-/** The fixtures for node:test, by what they do to tests that run in a process of their own. */
+/** Tests the node:test fixtures, both directly and through test files run in a child process. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -13,7 +13,7 @@ const shared = serverTest({ shared: true });
 const seen: unknown[] = [];
 
 for (const round of [1, 2]) {
-  own(`a server of its own is empty, round ${round}`, async ({ server, client, chroot, connectString }) => {
+  own(`a dedicated server starts empty, round ${round}`, async ({ server, client, chroot, connectString }) => {
     assert.deepEqual([server.dump(), chroot, connectString], [{}, "/", server.connectString]);
     await client.create("/a");
   });
@@ -35,11 +35,11 @@ const scratch = mkdtempSync(join(tmpdir(), "vivarium-fixtures-"));
 after(() => rmSync(scratch, { recursive: true }));
 const door = new URL("./node-test.js", import.meta.url).href;
 
-/** What the runner says of a file of tests. */
+/** Runs a test file in a child process and returns the runner's exit code and output. */
 async function outcome(name: string, body: string): Promise<{ code: number | null; output: string }> {
   const file = join(scratch, `${name}.mjs`);
   writeFileSync(file, `import { serverTest } from ${JSON.stringify(door)};\n${body}`);
-  // Within a test, a runner must not take itself for part of the outer run.
+  // Remove NODE_TEST_CONTEXT, so that the child does not treat itself as part of this test run.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const child = spawn(process.execPath, ["--test", "--test-reporter=tap", fileURLToPath(`file://${file}`)], { env });
   let output = "";
@@ -50,7 +50,7 @@ async function outcome(name: string, body: string): Promise<{ code: number | nul
   return { code, output };
 }
 
-test("a test that leaves something behind fails, and so does one that fails itself", async () => {
+test("a leaking test fails, and a failing test reports its own error", async () => {
   const { code, output } = await outcome(
     "failing",
     `const test = serverTest();
@@ -70,7 +70,7 @@ test("a test that leaves something behind fails, and so does one that fails itse
   assert.match(output, /^ok 4 - is skipped # SKIP/m);
 });
 
-test("a file with a shared server ends by itself", async () => {
+test("a test file with a shared server exits when done", async () => {
   const { code, output } = await outcome(
     "ending",
     `const test = serverTest({ shared: true });

@@ -1,7 +1,6 @@
-/** The operations on which a fault can be ordered, by the names that the client's methods have. */
 import { OpCode } from "@vivarium/core/protocol";
 
-/** What each name stands for on the wire: a client may use any of these for it. */
+/** The opcodes that a client may use for each operation. */
 const TYPES = {
   /** The first packet of a connection, which opens or resumes the session. */
   connect: [OpCode.createSession],
@@ -20,7 +19,7 @@ const TYPES = {
   multiRead: [OpCode.multiRead],
   addWatch: [OpCode.addWatch],
   removeWatches: [OpCode.removeWatches],
-  /** By which a client that reconnects sets its watches again. */
+  /** Sent by a reconnecting client to restore its watches. */
   setWatches: [OpCode.setWatches, OpCode.setWatches2],
   addAuth: [OpCode.auth],
   whoAmI: [OpCode.whoAmI],
@@ -29,11 +28,12 @@ const TYPES = {
   close: [OpCode.closeSession],
 } as const satisfies Record<string, readonly OpCode[]>;
 
+/** An operation that a fault can target. Most are named after the client's methods. */
 export type OpName = keyof typeof TYPES;
 
-/** @throws Error that lists the names */
+/** Returns the opcodes of an operation. @throws Error for an unknown name. */
 export function typesOf(op: OpName): readonly number[] {
   const types: readonly number[] | undefined = TYPES[op];
   if (types !== undefined) return types;
-  throw new Error(`there is no operation "${op}"; it must be one of ${Object.keys(TYPES).join(", ")}`);
+  throw new Error(`unknown operation "${op}"; expected one of ${Object.keys(TYPES).join(", ")}`);
 }

@@ -1,10 +1,14 @@
-/** Trees as test code writes them, put on a server. */
 import { NodeExistsError, type ZooKeeper } from "@vivarium/client";
 
-/** By name or path: the data of a node, or the nodes below it. Both at once: give the data under the name "". */
+/**
+ * Nodes to create with `TestServer.seed`. Each key is a name or path, and each value is the node's data or its
+ * children. To give a node both, put its data under the key "".
+ * @example
+ * const tree: SeedTree = { config: { "": "v1", "db/host": "localhost" }, workers: null };
+ */
 export type SeedTree = { [nameOrPath: string]: string | Uint8Array | null | SeedTree };
 
-/** By full path, every parent before what is below it. Null: only make sure that the node is there. */
+/** Returns the data by full path, parents first. Null means that the node only has to exist. */
 export function flatten(tree: SeedTree): Map<string, string | Uint8Array | null> {
   const found = new Map<string, string | Uint8Array | null>();
   const add = (value: SeedTree[string], at: string): void => {
@@ -33,7 +37,7 @@ function isLeaf(value: SeedTree[string]): value is string | Uint8Array | null {
   return value === null || typeof value === "string" || value instanceof Uint8Array;
 }
 
-/** Makes what is missing under the client's root, in one go; nodes that are there get the data, unless it is null. */
+/** Creates missing nodes and updates existing ones, unless their data is null. The requests are pipelined. */
 export async function plant(client: ZooKeeper, tree: SeedTree): Promise<void> {
   const all = [...flatten(tree)].map(([path, data]) => put(client, path, data));
   await Promise.all(all);

@@ -1,34 +1,39 @@
-/** From what a test asks for to the configuration of a server. */
+/** Options for `TestServer.start`. */
 
 import type { Logger } from "@vivarium/core/runtime";
 import { ConfigError, type Override, parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 
 export interface TestServerOptions {
-  /** As in zoo.cfg, or names of zookeeper.* properties: { tickTime: 500, extendedTypesEnabled: true }. */
+  /** Settings from zoo.cfg or zookeeper.* properties, such as `{ tickTime: 500, extendedTypesEnabled: true }`. */
   settings?: Readonly<Record<string, string | number | boolean>>;
-  /** Who may log in by SASL, with their passwords: { bob: "secret" }. */
+  /** SASL users and their passwords, such as `{ bob: "secret" }`. */
   users?: Readonly<Record<string, string>>;
-  /** True: the port takes TLS too, with a certificate made for this server, and clients of `connect` speak it. */
+  /**
+   * Also accepts TLS on the port, with a generated certificate. Clients from `connect` then use TLS. Requires real
+   * time.
+   */
   tls?: boolean;
-  /** Keeps the data in this directory instead of in memory. */
+  /** Stores the data in this directory instead of in memory. Requires real time. */
   dataDir?: string;
   /**
-   * "virtual": time moves only by `advance`, everything else happens at once, and clients come from `connect` or use
-   * `clientOptions`. Default "real".
+   * With "virtual", time advances only through `advance` and `advanceUntil`, and I/O is instant. Clients must come from
+   * `connect` or use `clientOptions`. Default: "real".
    */
   time?: "real" | "virtual";
-  /** Default 0, any free port. */
+  /** The TCP port. Default: 0, which picks a free port. */
   port?: number;
-  /** Where the server logs to; default nowhere. */
+  /** Receives the server's log. Default: no logging. */
   logger?: Logger;
 }
 
 export const HOST = "127.0.0.1";
 
-/** Sessions of 4 to 40 seconds may be asked for, as with the zoo.cfg that ZooKeeper comes with. */
+/** This tickTime allows session timeouts of 4 to 40 seconds, like ZooKeeper's sample zoo.cfg. */
 const DEFAULTS = { tickTime: 2000, "4lw.commands.whitelist": "*" };
 
-/** @throws ConfigError, also for what a running server would only warn of: in a test it is a mistake */
+/**
+ * Builds the server configuration. @throws ConfigError for errors, and also for warnings, which are mistakes in a test.
+ */
 export function serverConfig({ settings, users, dataDir }: TestServerOptions, port: number): ServerConfig {
   const overrides: Override[] = Object.entries({ ...DEFAULTS, ...settings }).map(([name, value]) => ({
     name,
@@ -39,12 +44,12 @@ export function serverConfig({ settings, users, dataDir }: TestServerOptions, po
     dataDir: dataDir ?? "/testkit",
     clientPort: String(port),
     clientPortAddress: HOST,
-    // A log file grown ahead of its content is for disks, not for memory.
+    // Preallocating log files only helps on a real disk.
     ...(dataDir === undefined && settings?.["preAllocSize"] === undefined && { preAllocSize: "0" }),
   };
   for (const [name, value] of Object.entries(own)) {
     if (settings?.[name] !== undefined) {
-      throw new Error(`settings["${name}"] is the test server's own business: use its options dataDir and port`);
+      throw new Error(`settings["${name}"] is managed by the test server; use the options dataDir and port instead`);
     }
     overrides.push({ name, value });
   }

@@ -1,6 +1,6 @@
 /**
- * Time that stands still until a test moves it, while everything that is due now still happens by itself: replies
- * arrive and disks answer, but no session grows older.
+ * A virtual clock that advances only when the test says so, but runs zero-delay timers automatically. Replies and disk
+ * operations complete, while sessions do not age.
  */
 import { type Timer, VirtualClock } from "@vivarium/core/runtime";
 
@@ -13,7 +13,7 @@ export class TestClock extends VirtualClock {
     return timer;
   }
 
-  /** Runs what is due on a fresh turn, so that promises settle in between as they would in real time. */
+  /** Runs due timers in a new event-loop turn, so that promises settle in between as they would in real time. */
   #schedule(): void {
     if (this.#pump !== null) return;
     this.#pump = setImmediate(() => {
@@ -23,7 +23,7 @@ export class TestClock extends VirtualClock {
     });
   }
 
-  /** Moves time on, from one thing that is due to the next, until the promise settles. */
+  /** Advances from timer to timer until the promise settles. */
   async runUntilSettled<T>(promise: Promise<T>, limitMs: number): Promise<T> {
     let settled = false;
     const settle = (): void => {
@@ -34,7 +34,7 @@ export class TestClock extends VirtualClock {
     await this.run(0);
     while (!settled) {
       const stepMs = this.nextDueMs();
-      if (stepMs === null) throw new Error("nothing is due any more, and the promise is not settled");
+      if (stepMs === null) throw new Error("the promise has not settled, and no timers are pending");
       if (this.monotonicMs() + stepMs > untilMs) {
         throw new Error(`${limitMs} ms of virtual time have passed, and the promise is not settled`);
       }

@@ -1,4 +1,4 @@
-/** For runners whose tests are functions without fixtures of their own: node:test and jest. */
+/** Fixture support for test runners that have none built in: node:test and Jest. */
 import {
   chrootFor,
   connectStringOf,
@@ -11,10 +11,10 @@ import type { TestServer } from "./test-server.ts";
 
 type Run = (fixtures: ServerFixtures) => void | Promise<void>;
 
-/** Runs the function of one test with what it gets. */
+/** Runs one test function with its fixtures. */
 export type WithFixtures = (run: Run) => Promise<void>;
 
-/** @param afterAll the runner's own: calls back when all tests of the file are over */
+/** @param afterAll The runner's hook that runs after all tests in the file. */
 export function fixturesFor(
   options: ServerTestOptions,
   afterAll: (callback: () => Promise<void>) => void,
@@ -51,7 +51,7 @@ function oneForAll(options: ServerTestOptions, afterAll: (callback: () => Promis
   };
 }
 
-/** A failure of the test itself is told rather than what it then left behind. */
+/** Runs a test and checks for leaks. If the test fails, its own error is reported instead of any leak. */
 async function runOn(server: TestServer, options: ServerTestOptions, run: Run): Promise<void> {
   try {
     const chroot = await chrootFor(server, options);

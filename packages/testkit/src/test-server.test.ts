@@ -29,7 +29,7 @@ for (const time of ["real", "virtual"] as const) {
     await server.stop();
   });
 
-  test(`${time} time: what seed plants, dump shows and a client reads`, async ({ server, client }) => {
+  test(`${time} time: seeded nodes are visible to dump and to clients`, async ({ server, client }) => {
     const bytes = Uint8Array.of(0xff, 0);
     await server.seed({ config: { "": "v1", "db/host": "localhost" }, "/flags": { raw: bytes, none: null } });
     const expected = {
@@ -45,7 +45,7 @@ for (const time of ["real", "virtual"] as const) {
     assert.equal((await client.getData("/config/db/host")).data?.toString(), "localhost");
   });
 
-  test(`${time} time: seed keeps what is there and changes what it names`, async ({ server }) => {
+  test(`${time} time: seed updates the given nodes and keeps the others`, async ({ server }) => {
     await server.seed({ "/a/b": "1", c: "1" });
     await server.seed({ a: { "": "2", b: null }, c: "2" });
     assert.deepEqual(server.dump(), { "/a": "2", "/a/b": "1", "/c": "2" });
@@ -53,7 +53,7 @@ for (const time of ["real", "virtual"] as const) {
     assert.deepEqual(server.dump("/a"), { "/b": "1", "/b/d": "3" });
   });
 
-  test(`${time} time: what dump gives, seed takes`, async ({ server }) => {
+  test(`${time} time: seed accepts the output of dump`, async ({ server }) => {
     await server.seed({ a: { b: { c: "1" }, d: Uint8Array.of(200) } });
     const other = await TestServer.start({ time });
     await other.seed(server.dump());
@@ -61,7 +61,7 @@ for (const time of ["real", "virtual"] as const) {
     await other.stop();
   });
 
-  test(`${time} time: node tells everything about one node`, async ({ server, client }) => {
+  test(`${time} time: node returns the data, Stat, ACL and children`, async ({ server, client }) => {
     const { stat } = await client.create("/a", "1");
     await client.create("/a/z");
     await client.create("/a/b");
@@ -72,7 +72,7 @@ for (const time of ["real", "virtual"] as const) {
     assert.deepEqual(server.node("/")?.children, ["a", "zookeeper"]);
   });
 
-  test(`${time} time: each chroot is a place of its own`, async ({ server }) => {
+  test(`${time} time: chroots are isolated from each other`, async ({ server }) => {
     const [here, there] = [await server.chroot(), await server.chroot()];
     assert.notEqual(here, there);
     assert.match(here, /^\/test-1-[0-9a-f]{8}$/);
@@ -82,7 +82,7 @@ for (const time of ["real", "virtual"] as const) {
     assert.deepEqual(server.dump(there), {});
   });
 
-  test(`${time} time: a client that the test makes itself`, async ({ server }) => {
+  test(`${time} time: a test can create its own client`, async ({ server }) => {
     const client = await connect(server.connectString, server.clientOptions);
     await client.create("/mine");
     assert.deepEqual(Object.keys(server.dump()), ["/mine"]);
@@ -106,7 +106,7 @@ test("settings reach the server", async () => {
   await server.stop();
 });
 
-test("data in a directory outlives the server", async () => {
+test("data in dataDir survives a stop", async () => {
   const options: TestServerOptions = { dataDir: join(scratch, "data") };
   const first = await TestServer.start(options);
   await first.seed({ a: "kept" });
@@ -118,39 +118,39 @@ test("data in a directory outlives the server", async () => {
 
 const refusals: [why: string, options: TestServerOptions, error: RegExp][] = [
   ["a misspelt setting", { settings: { tickTim: 1 } }, /settings\["tickTim"\]: .*tickTime/],
-  ["a value that cannot be used", { settings: { tickTime: "soon" } }, /settings\["tickTime"\]: "soon" cannot be used/],
-  ["a setting that the test server makes", { settings: { clientPort: 1 } }, /settings\["clientPort"\].*options/],
-  ["virtual time on a real disk", { time: "virtual", dataDir: scratch }, /leave out dataDir/],
+  ["an invalid value", { settings: { tickTime: "soon" } }, /settings\["tickTime"\]: "soon" cannot be used/],
+  ["a setting that the test server manages", { settings: { clientPort: 1 } }, /settings\["clientPort"\].*options/],
+  ["virtual time on a real disk", { time: "virtual", dataDir: scratch }, /remove dataDir/],
 ];
 for (const [why, options, error] of refusals) {
-  test(`refused: ${why}`, async () => {
+  test(`start rejects ${why}`, async () => {
     await assert.rejects(TestServer.start(options), error);
   });
 }
 
-test("a refused setting is a ConfigError", async () => {
+test("an invalid setting causes a ConfigError", async () => {
   await assert.rejects(TestServer.start({ settings: { tickTim: 1 } }), ConfigError);
 });
 
-test("a port that is taken is refused, and says so", async () => {
+test("a port in use fails with EADDRINUSE", async () => {
   const server = await TestServer.start();
   await assert.rejects(TestServer.start({ port: server.port }), { code: "EADDRINUSE" });
   await server.stop();
 });
 
-test("asking for a node that is not there to dump", async () => {
+test("dump throws for a missing node", async () => {
   const server = await TestServer.start();
   assert.throws(() => server.dump("/no"), /there is no node \/no/);
   await server.stop();
 });
 
-test("time can be moved on only where it is virtual", async () => {
+test("advance requires virtual time", async () => {
   const server = await TestServer.start();
   await assert.rejects(server.advance(5), /TestServer.start\(\{ time: "virtual" \}\)/);
   await server.stop();
 });
 
-test("TLS and users in one line: the certificate is this server's alone, and faults and restarts work as ever", async (t) => {
+test("with TLS and SASL users, each server has its own certificate, and faults and restarts still work", async (t) => {
   const server = await TestServer.start({ tls: true, users: { bob: "secret" } });
   const other = await TestServer.start({ tls: true });
   t.after(() => Promise.all([server.stop(), other.stop()]));
@@ -163,5 +163,5 @@ test("TLS and users in one line: the certificate is this server's alone, and fau
   assert.equal((await client.getData("/a")).data?.toString(), "2");
   await (await connect(server.connectString, { tls: server.tls })).close();
   await assert.rejects(server.connect({ tls: other.tls, connectTimeoutMs: 300 }), ConnectionLossError);
-  await assert.rejects(TestServer.start({ tls: true, time: "virtual" }), /leave out tls/);
+  await assert.rejects(TestServer.start({ tls: true, time: "virtual" }), /remove tls/);
 });

@@ -1,14 +1,3 @@
-/**
- * A real ZooKeeper server in the test's own process: the one that `vivarium server` runs, on a free port of the
- * loopback address, with its data in memory, and with faults to order.
- *
- * @example
- * await using zk = await TestServer.start(); // or: const zk = ..., and await zk.stop() at the end
- * const client = await zk.connect();
- * await client.create("/config", "v1");
- * zk.disconnect(client); // the client comes back by itself
- * assert.deepEqual(zk.dump(), { "/config": "v1" });
- */
 import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
 import {
   type Clock,
@@ -36,25 +25,37 @@ import { TestCertificate } from "./test-certificate.ts";
 import { TestClock } from "./test-clock.ts";
 import { type Dump, dumpTree, findNode, type TestNode } from "./tree-view.ts";
 
-/** A session: its id, or the client that has it. */
+/** Identifies a session by its id or by its client. */
 export type SessionOf = bigint | ZooKeeper;
 
-/** One time that the server runs: from its start to its stop or death. */
+/** One run of the server, from start until it is stopped or killed. */
 interface Life {
   readonly running: RunningServer;
   readonly clock: MortalClock;
   readonly disk: MemoryDisk | MortalDisk;
-  /** Aborted when the server stops by itself, because of a disk that cannot be written for instance. */
+  /** Aborted when the server stops unexpectedly, for example after a disk write error. */
   readonly failed: AbortSignal;
 }
 
-/** The same in every run, so that a test in virtual time fails always or never. */
+/** A fixed seed makes tests in virtual time deterministic. */
 const VIRTUAL_SEED = 1;
-/** How long what was closed may take to be seen as closed. */
+/** How long to wait for closed resources to be released before reporting them as leaks. */
 const LEAK_GRACE_MS = 1000;
 const LEAK_POLL_MS = 5;
 const HOUR_MS = 3_600_000;
 
+/**
+ * A real ZooKeeper server that runs in the test's process, with fault injection and optional virtual time. It runs the
+ * same code as `vivarium server`, on a free loopback port, and keeps its data in memory by default.
+ *
+ * @example
+ * const server = await TestServer.start();
+ * const client = await server.connect();
+ * await client.create("/config", "v1");
+ * server.disconnect(client); // The client reconnects automatically.
+ * console.log(server.dump()); // { "/config": "v1" }
+ * await server.stop();
+ */
 export class TestServer implements AsyncDisposable {
   readonly #options: TestServerOptions;
   readonly #clock: Clock;
@@ -68,7 +69,10 @@ export class TestServer implements AsyncDisposable {
   #port: number;
   #chroots = 0;
 
-  /** @throws ConfigError for settings that cannot be used; the error of listening when `port` is taken */
+  /**
+   * Starts a server and resolves when it accepts clients.
+   * @throws ConfigError for invalid settings, or an EADDRINUSE error if `port` is in use.
+   */
   static async start(options: TestServerOptions = {}): Promise<TestServer> {
     const server = new TestServer(options);
     await server.#start();
@@ -79,9 +83,9 @@ export class TestServer implements AsyncDisposable {
     const { dataDir, time = "real", port = 0, tls = false } = options;
     const isVirtual = time === "virtual";
     if (isVirtual && dataDir !== undefined) {
-      throw new Error("virtual time goes with data in memory, because files take real time: leave out dataDir");
+      throw new Error("virtual time requires in-memory storage: remove dataDir");
     }
-    if (isVirtual && tls) throw new Error("virtual time has no sockets, and TLS needs them: leave out tls");
+    if (isVirtual && tls) throw new Error("virtual time does not use real sockets, which TLS requires: remove tls");
     this.#certificate = tls ? new TestCertificate() : null;
     this.#options = options;
     this.#clock = isVirtual ? new TestClock() : new NodeClock();
@@ -104,14 +108,14 @@ export class TestServer implements AsyncDisposable {
     const running = await startServer({ config, logger: this.#options.logger ?? silentLogger, ports });
     const failure = new AbortController();
     running.stopped.catch((cause: Error) => {
-      failure.abort(new Error(`the test server has stopped by itself: ${cause.message}`, { cause }));
+      failure.abort(new Error(`the test server stopped unexpectedly: ${cause.message}`, { cause }));
     });
     this.#life = { running, clock, disk, failed: failure.signal };
     this.#port = running.address.port;
   }
 
   get #up(): Life {
-    if (this.#life === null) throw new Error("this test server is down; restart() brings it back with its data");
+    if (this.#life === null) throw new Error("the test server is down; call restart() to start it again with its data");
     this.#life.failed.throwIfAborted();
     return this.#life;
   }
@@ -122,28 +126,31 @@ export class TestServer implements AsyncDisposable {
 
   // --- clients
 
+  /** The client port. It stays the same across restarts. */
   get port(): number {
     return this.#port;
   }
 
-  /** "127.0.0.1:port", for clients in any language. In virtual time it needs `clientOptions` as well. */
+  /** "127.0.0.1:port", for clients in any language. In virtual time, clients also need `clientOptions`. */
   get connectString(): string {
     return `${HOST}:${this.#port}`;
   }
 
-  /** What a client needs besides the connect string when time is virtual: `connect(zk.connectString, zk.clientOptions)`. */
+  /** The options that a client needs in virtual time: `connect(server.connectString, server.clientOptions)`. */
   get clientOptions(): { clock: Clock; network: Network; random: Random } {
     return { clock: this.#clock, network: this.#network, random: this.#random };
   }
 
-  /** What a client has to trust, as PEM: `connect(zk.connectString, { tls: zk.tls })`. Empty without the option `tls`. */
+  /**
+   * The TLS options that trust this server: `connect(server.connectString, { tls: server.tls })`. Empty without TLS.
+   */
   get tls(): { ca?: string } {
     return this.#certificate === null ? {} : { ca: this.#certificate.pem };
   }
 
   /**
-   * A connected client, closed at `stop` unless the test has closed it before. While the server is down or paused it
-   * waits, for `connectTimeoutMs` at most.
+   * Returns a connected client, which `stop` and `reset` close. If the server is down or paused, this waits for at most
+   * `connectTimeoutMs`.
    */
   async connect(options: ClientOptions = {}): Promise<ZooKeeper> {
     const isSecure = this.#certificate !== null || options.tls !== undefined;
@@ -159,7 +166,7 @@ export class TestServer implements AsyncDisposable {
     }
   }
 
-  /** Makes a node with a name of its own, for `connect({ chroot })`: tests that share a server do not meet. */
+  /** Creates a uniquely named node and returns its path. Pass it to `connect({ chroot })` to isolate tests. */
   async chroot(): Promise<string> {
     this.#chroots++;
     const suffix = Buffer.from(this.#random.bytes(4)).toString("hex");
@@ -170,7 +177,12 @@ export class TestServer implements AsyncDisposable {
 
   // --- nodes
 
-  /** Puts nodes below `under`, whatever faults are ordered. Missing parents are made, existing nodes get the data. */
+  /**
+   * Creates nodes under `under`, bypassing any faults. Missing parents are created, and existing nodes are updated.
+   * @example
+   * const server = await TestServer.start();
+   * await server.seed({ config: "v1", "services/web": { a: "10.0.0.1:80" } });
+   */
   async seed(tree: SeedTree, under = "/"): Promise<void> {
     const { port } = this.#up.running.address;
     const options = { ...this.clientOptions, network: this.#faults.backDoor, chroot: under };
@@ -183,26 +195,29 @@ export class TestServer implements AsyncDisposable {
   }
 
   /**
-   * The data of all nodes below `under`, by the paths that a client with that chroot sees; without /zookeeper. What
-   * `dump` gives, `seed` takes.
+   * Returns the data of all descendants of `under` by relative path, excluding /zookeeper. `seed` accepts the result.
+   * @throws Error if `under` does not exist.
    */
   dump(under = "/"): Dump {
     return dumpTree(this.#server.tree, under);
   }
 
-  /** Data, Stat, ACL and children of one node; undefined when it is not there. */
+  /** Returns a node's data, Stat, ACL and children, or undefined if it does not exist. */
   node(path: string): TestNode | undefined {
     return findNode(this.#server.tree, path);
   }
 
   // --- sessions
 
-  /** Ids of the open sessions, those of the code under test included. */
+  /** The ids of all open sessions. */
   get sessions(): bigint[] {
     return [...this.#server.sessions.all()].filter(({ closing }) => !closing).map(({ id }) => id);
   }
 
-  /** Ends a session as if its time were over: its ephemerals are gone when this resolves. */
+  /**
+   * Expires a session. Its ephemeral nodes have been deleted when this resolves.
+   * @throws Error if the session does not exist.
+   */
   async expireSession(session: SessionOf): Promise<void> {
     const { running, clock } = this.#up;
     const id = this.#idOf(session);
@@ -212,7 +227,10 @@ export class TestServer implements AsyncDisposable {
     }
   }
 
-  /** Breaks a session's connection, or without argument all connections. The sessions go on. */
+  /**
+   * Drops a session's connection, or all connections if no session is given. The sessions stay valid.
+   * @throws Error if the session does not exist.
+   */
   disconnect(session?: SessionOf): void {
     const server = this.#server;
     if (session !== undefined) server.connectionOf(this.#idOf(session))?.socket.destroy();
@@ -228,48 +246,59 @@ export class TestServer implements AsyncDisposable {
 
   // --- faults
 
-  /** From now on nothing comes in and nothing goes out, as if the process stood still; new connections are accepted. */
+  /** Stops all traffic in both directions, as if the server were frozen. New connections are still accepted. */
   pause(): void {
     this.#faults.paused = true;
   }
 
-  /** Ends `pause`: what has waited arrives, in order. */
+  /** Ends a `pause` and delivers the queued traffic in order. */
   resume(): void {
     this.#faults.paused = false;
   }
 
-  /** Everything that the server sends from now on arrives this many milliseconds later, in order; 0 ends that. */
+  /**
+   * Delays everything that the server sends, preserving order.
+   * @param ms The delay in milliseconds: finite and at least 0. Use 0 to remove the delay.
+   */
   delay(ms: number): void {
-    if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) throw new Error(`delay(${ms}): milliseconds from 0 expected`);
+    if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY))
+      throw new Error(`delay(${ms}): expected a finite, non-negative number of milliseconds`);
     this.#faults.delayMs = ms;
   }
 
-  /** The next such request is carried out, but its reply is lost and the connection breaks: did it happen or not? */
+  /**
+   * Executes the next request of this kind, but drops its reply and closes the connection.
+   * @example
+   * const server = await TestServer.start();
+   * const client = await server.connect();
+   * server.dropNextReply("create");
+   * await client.create("/a").catch((error) => console.log(error.mayHaveHappened)); // true
+   */
   dropNextReply(op: OpName): void {
     this.#faults.loseReply(typesOf(op));
   }
 
-  /** The next such request is lost on its way and the connection breaks: it is not carried out. */
+  /** Drops the next request of this kind without executing it, and closes the connection. */
   dropNextRequest(op: OpName): void {
     this.#faults.loseRequest(typesOf(op));
   }
 
-  // --- life and death
+  // --- lifecycle
 
-  /** False after `kill` and `stop` until `restart`, and when the server has stopped by itself. */
+  /** Whether the server is running. False after `kill`, `stop` or a fatal error, until `restart`. */
   get isUp(): boolean {
     return this.#life !== null && !this.#life.failed.aborted;
   }
 
-  /** Stops the server in order, if it is up, and starts it on the same data and port. Sessions that are not over go on. */
+  /** Stops the server gracefully if it is running, and starts it with the same data and port. Sessions survive. */
   async restart(): Promise<void> {
     await this.#shutDown();
     await this.#start();
   }
 
   /**
-   * Lets the server die as by a power failure, and stay down until `restart`. What it had acknowledged survives; of what
-   * was not yet synced the disk in memory keeps or loses any part.
+   * Crashes the server as in a power failure. It stays down until `restart`. Acknowledged writes survive. The in-memory
+   * disk may lose any part of the data that was not yet synced.
    */
   async kill(): Promise<void> {
     const { clock, disk } = this.#up;
@@ -288,25 +317,26 @@ export class TestServer implements AsyncDisposable {
     life?.clock.end();
   }
 
-  /** Ends all faults and closes the clients that came from `connect`: what tests that share a server do in between. */
+  /** Clears all faults and closes the clients from `connect`. Call it between tests that share a server. */
   async reset(): Promise<void> {
     this.#faults.calm();
     const clients = [...this.#clients];
     this.#clients.clear();
     await Promise.allSettled(clients.map((client) => client.close()));
     if (!this.isUp) return;
-    // The session of a client that was closed without a connection would live on until its time is over.
+    // A client that closes while disconnected leaves its session open until it expires.
     const open = new Set(this.sessions);
     const left = clients.map((client) => client.session.id).filter((id) => open.has(id));
     await Promise.all(left.map((id) => this.expireSession(id)));
   }
 
-  /** Closes the clients that came from `connect`, then the server. Nothing stays open. Also what `await using` does. */
+  /** Closes the clients from `connect` and stops the server, releasing all resources. */
   async stop(): Promise<void> {
     await this.reset();
     await this.#shutDown();
   }
 
+  /** Calls `stop`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
@@ -315,18 +345,29 @@ export class TestServer implements AsyncDisposable {
 
   get #virtual(): TestClock {
     if (this.#clock instanceof TestClock) return this.#clock;
-    throw new Error('only virtual time can be moved on: TestServer.start({ time: "virtual" })');
+    throw new Error('advancing time requires virtual time: use TestServer.start({ time: "virtual" })');
   }
 
-  /** Moves virtual time on: timers run and sessions expire in no time at all. */
+  /**
+   * Advances virtual time, running timers and expiring sessions without really waiting.
+   * @param ms Milliseconds: finite and at least 0.
+   * @throws Error if the server uses real time.
+   * @example
+   * const server = await TestServer.start({ time: "virtual" });
+   * await server.connect({ sessionTimeoutMs: 30_000 });
+   * server.pause();
+   * await server.advance(35_000); // The session has now expired.
+   */
   async advance(ms: number): Promise<void> {
-    if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) throw new Error(`advance(${ms}): milliseconds from 0 expected`);
+    if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY))
+      throw new Error(`advance(${ms}): expected a finite, non-negative number of milliseconds`);
     await this.#virtual.run(ms);
   }
 
   /**
-   * Moves virtual time on until the promise settles, and gives what it gives.
-   * @param limitMs of virtual time, after which this rejects; default an hour
+   * Advances virtual time until the promise settles, and returns its result.
+   * @throws Error if it does not settle within `limitMs` of virtual time (default: one hour), or the server uses real
+   *   time.
    */
   advanceUntil<T>(promise: Promise<T>, { limitMs = HOUR_MS }: { limitMs?: number } = {}): Promise<T> {
     return this.#virtual.runUntilSettled(promise, limitMs);
@@ -334,19 +375,22 @@ export class TestServer implements AsyncDisposable {
 
   // --- leaks
 
-  /** What is still held on the server now. The sessions and sockets of `connect`'s clients do not count. */
+  /** Returns the resources currently held on the server, except the sessions and sockets of clients from `connect`. */
   leaks(): Leaks {
     return findLeaks(this.#server, new Set([...this.#clients].map((client) => client.session.id)));
   }
 
-  /** Waits a moment for what was closed to be gone. @throws Error that names all that is left */
+  /**
+   * Checks for leaks, allowing up to one second for closed resources to be released.
+   * @throws Error that lists the leaks.
+   */
   async assertNoLeaks(): Promise<void> {
     const untilMs = performance.now() + LEAK_GRACE_MS;
     for (;;) {
       const problem = describeLeaks(this.leaks());
       if (problem === undefined) return;
       if (performance.now() > untilMs) throw new Error(problem);
-      // After the timer the sockets have their say: a process that was held up must not blame its clients.
+      // Let the event loop poll its sockets after the timer, so that a process pause does not cause a false leak.
       await new Promise((resolve) => setTimeout(() => setImmediate(resolve), LEAK_POLL_MS));
     }
   }

@@ -1,17 +1,19 @@
-/** The tree of a running server as plain data, read in this process: no session, no watch, no trace on the server. */
+/** Reads a running server's tree directly from memory, without creating a session or a watch. */
 import type { ACL, Stat } from "@vivarium/core/protocol";
 import type { ServerInService } from "@vivarium/server/internal/service";
 
-/** Data by path, in the order of the paths' parts: text where the bytes are UTF-8, otherwise the bytes. */
+/** Node data by path, in depth-first order with sorted siblings. Valid UTF-8 is a string, and other data is bytes. */
 export type Dump = Record<string, string | Uint8Array | null>;
 
-/** All there is to know of one node. */
+/** A snapshot of one node. */
 export interface TestNode {
-  /** Text where the bytes are UTF-8, otherwise the bytes; null where none were ever given. */
+  /** A string if the data is valid UTF-8, otherwise bytes. Null if the node has no data. */
   data: string | Uint8Array | null;
+  /** The node's Stat. */
   stat: Stat;
+  /** The node's ACL. */
   acl: readonly ACL[];
-  /** Names, sorted. */
+  /** The sorted names of its children. */
   children: string[];
 }
 
@@ -20,13 +22,13 @@ type Tree = ServerInService["tree"];
 const NONE = -1;
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Everything below `under`, parents first, by the paths that a client with that chroot would see. */
+/** Returns all descendants of `under` by relative path, parents first. */
 export function dumpTree(tree: Tree, under: string): Dump {
   const found: Dump = {};
   const visit = (node: number, path: string): void => {
     for (const child of children(tree, node)) {
       const childPath = `${path}/${child.name}`;
-      // ZooKeeper's own nodes are no test's doing.
+      // Skip ZooKeeper's system nodes.
       if (under === "/" && childPath === "/zookeeper") continue;
       found[childPath] = readable(tree.nodes.data(child.node));
       visit(child.node, childPath);

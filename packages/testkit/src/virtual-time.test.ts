@@ -1,4 +1,4 @@
-/** Virtual time: long waits in no time, the same in every run. */
+/** Virtual time makes long waits instant and runs deterministic. */
 import assert from "node:assert/strict";
 import { CreateMode, type SessionEvent, type ZooKeeper } from "@vivarium/client";
 import { TestServer } from "./index.ts";
@@ -12,7 +12,7 @@ function expired(client: ZooKeeper): Promise<SessionEvent> {
   return new Promise((resolve) => client.onSessionEvent((event) => event.type === "expired" && resolve(event)));
 }
 
-test("a session of 30 s expires in no wall time", async ({ server }) => {
+test("a 30 s session expires without really waiting", async ({ server }) => {
   const client = await server.connect({ sessionTimeoutMs: 30_000 });
   await client.create("/e", null, { mode: CreateMode.EPHEMERAL });
   const wallMs = performance.now();
@@ -34,7 +34,7 @@ test("a session that pings does not expire", async ({ server, client }) => {
   assert.ok(client.counters.pings > 300, `${client.counters.pings} pings`);
 });
 
-test("a TTL node goes when its time is over", async ({ server, client }) => {
+test("a TTL node is deleted after its TTL", async ({ server, client }) => {
   await client.create("/t", null, { mode: CreateMode.PERSISTENT_WITH_TTL, ttlMs: 10 * MINUTE_MS });
   await server.advance(9 * MINUTE_MS);
   assert.deepEqual(Object.keys(server.dump()), ["/t"]);
@@ -42,7 +42,7 @@ test("a TTL node goes when its time is over", async ({ server, client }) => {
   assert.deepEqual(server.dump(), {});
 });
 
-test("a container goes some time after its last child", async ({ server, client }) => {
+test("a container is deleted some time after its last child", async ({ server, client }) => {
   await client.create("/c", null, { mode: CreateMode.CONTAINER });
   await client.create("/c/child");
   await server.advance(HOUR_MS);
@@ -52,7 +52,7 @@ test("a container goes some time after its last child", async ({ server, client 
   assert.deepEqual(server.dump(), {});
 });
 
-test("time stands still until it is moved", async ({ server, client }) => {
+test("time changes only when it is advanced", async ({ server, client }) => {
   const { clock } = server.clientOptions;
   const nowMs = clock.monotonicMs();
   for (let i = 0; i < 100; i++) await client.exists("/");
@@ -76,7 +76,7 @@ test("sessions get their full timeout after a restart", async ({ server }) => {
   assert.deepEqual(server.dump(), {});
 });
 
-test("advanceUntil gives what the promise gives", async ({ server, client }) => {
+test("advanceUntil returns the promise's result", async ({ server, client }) => {
   const { clock } = server.clientOptions;
   const later = new Promise<string>((resolve) => clock.setTimer(7000, () => resolve("done")));
   assert.equal(await server.advanceUntil(later), "done");
@@ -84,16 +84,16 @@ test("advanceUntil gives what the promise gives", async ({ server, client }) => 
   await assert.rejects(server.advanceUntil(client.getData("/no")), /NONODE/);
 });
 
-test("advanceUntil gives up in virtual time", async ({ server }) => {
+test("advanceUntil rejects after its limit", async ({ server }) => {
   await assert.rejects(server.advanceUntil(new Promise(() => {})), /3600000 ms of virtual time/);
   await assert.rejects(server.advanceUntil(new Promise(() => {}), { limitMs: 10 }), /10 ms of virtual time/);
 });
 
-test("time does not go back", async ({ server }) => {
+test("advance rejects a negative duration", async ({ server }) => {
   await assert.rejects(server.advance(-1), /advance\(-1\)/);
 });
 
-test("the same test takes the same course every time", async () => {
+test("the same scenario produces the same trace on every run", async () => {
   const courses = [await course(), await course()];
   assert.deepEqual(courses[0], courses[1]);
   assert.ok((courses[0]?.length ?? 0) > 10);

@@ -1,4 +1,4 @@
-/** The fixtures for vitest, called as vitest calls them, and by vitest itself where it is installed. */
+/** Tests the Vitest fixtures by calling them directly, and with Vitest itself if it is installed. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -15,7 +15,7 @@ interface Given {
   connectString: string;
 }
 
-/** Sets the fixtures up in the order of their needs, runs the test, and takes them down in the reverse order. */
+/** Sets up the fixtures in dependency order, runs the test, and tears them down in reverse order. */
 async function runTest(fixtures: VitestFixtures, run: (given: Given) => Promise<void>): Promise<void> {
   const { server: serverFixture, chroot: chrootFixture, client: clientFixture, connectString: textFixture } = fixtures;
   await serverFixture[0]({}, (server) =>
@@ -42,7 +42,7 @@ for (const shared of [false, true]) {
     assert.equal(used?.isUp, false);
   });
 
-  test(`what is left behind fails the test, and the server stops all the same; shared: ${shared}`, async () => {
+  test(`a leak fails the test, and the server still stops; shared: ${shared}`, async () => {
     let used: TestServer | undefined;
     const running = runTest(serverFixtures({ shared }), async ({ server }) => {
       used = server;
@@ -58,7 +58,7 @@ for (const shared of [false, true]) {
   });
 }
 
-test("vitest can read from each fixture what it needs", () => {
+test("vitest can parse each fixture's dependencies from its source", () => {
   const { server, chroot, client, connectString } = serverFixtures();
   const needs = (fixture: unknown): string | undefined => /^async \((\{.*?\}), use\)/.exec(String(fixture))?.[1];
   assert.deepEqual([server[0], chroot, client, connectString].map(needs), [
@@ -67,7 +67,7 @@ test("vitest can read from each fixture what it needs", () => {
     "{ server, chroot }",
     "{ server, chroot }",
   ]);
-  // Without a word that it knows an older vitest takes the pair for the fixture's value.
+  // Without a known option key, older Vitest versions treat the tuple as the fixture's value.
   assert.deepEqual(server[1], { auto: false, scope: "test" });
   assert.deepEqual(serverFixtures({ shared: true }).server[1], { auto: false, scope: "file" });
 });

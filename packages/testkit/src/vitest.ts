@@ -1,11 +1,4 @@
-/**
- * For vitest, and for other runners whose `test.extend` takes fixtures of the same shape.
- *
- * @example
- * import { test as base } from "vitest";
- * const test = base.extend<ServerFixtures>(serverFixtures());
- * test("a lock is freed when its holder dies", async ({ server, client }) => { ... });
- */
+/** Test server fixtures for Vitest and other runners with a compatible `test.extend`. */
 import type { ZooKeeper } from "@vivarium/client";
 import { chrootFor, connectStringOf, type ServerTestOptions, settle, startFor } from "./fixtures.ts";
 import type { TestServer } from "./test-server.ts";
@@ -13,23 +6,35 @@ import type { TestServer } from "./test-server.ts";
 export type { ServerFixtures, ServerTestOptions } from "./fixtures.ts";
 
 type Use<T> = (value: T) => Promise<void>;
-/** A function that sets up, hands over by calling `use`, and cleans up when that returns. */
+/** A fixture sets up a value, passes it to `use`, and cleans up after `use` returns. */
 type Fixture<Needs, T> = (needs: Needs, use: Use<T>) => Promise<void>;
 
-/** For `base.extend<ServerFixtures>(...)`: each test that names one of these gets it. */
+/** The fixture definitions to pass to `test.extend`. See {@link ServerFixtures} for their values. */
 export interface VitestFixtures {
+  /** Starts a server for each test, or for each file with `shared`. */
   server: [Fixture<object, TestServer>, { auto: false; scope: "test" | "file" }];
+  /** Provides the test's chroot. */
   chroot: Fixture<{ server: TestServer }, string>;
+  /** Provides a client connected to the chroot. */
   client: Fixture<{ server: TestServer; chroot: string }, ZooKeeper>;
+  /** Provides a connect string that includes the chroot. */
   connectString: Fixture<{ server: TestServer; chroot: string }, string>;
 }
 
-/** Fixtures that give each test a server of its own, or with `shared` a chroot of its own on one server per file. */
+/**
+ * Creates fixtures that give each test a new server, or with `shared` a new chroot on one server per file. Pass them to
+ * Vitest's `test.extend<ServerFixtures>()`.
+ * @example
+ * import { serverFixtures } from "@vivarium/testkit/vitest";
+ *
+ * // const test = base.extend<ServerFixtures>(fixtures), where `base` is Vitest's `test`.
+ * const fixtures = serverFixtures({ time: "virtual" });
+ */
 export function serverFixtures(options: ServerTestOptions = {}): VitestFixtures {
-  // vitest reads from the source of these functions what each of them needs.
+  // Vitest parses the source of these functions to find their dependencies.
   return {
     server: [
-      // biome-ignore lint/correctness/noEmptyPattern: so says a fixture that it needs nothing.
+      // biome-ignore lint/correctness/noEmptyPattern: Vitest requires this pattern for a fixture without dependencies.
       async ({}, use) => {
         const server = await startFor(options);
         try {
@@ -39,7 +44,7 @@ export function serverFixtures(options: ServerTestOptions = {}): VitestFixtures 
           await server.stop();
         }
       },
-      // Vitest before 3.2 knows no scopes, and by `auto` that these are a fixture's options.
+      // Vitest before 3.2 has no scopes. It needs `auto` to recognize this object as fixture options.
       { auto: false, scope: options.shared === true ? "file" : "test" },
     ],
     chroot: async ({ server }, use) => {

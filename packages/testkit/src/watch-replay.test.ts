@@ -4,7 +4,7 @@ import { serverTest } from "./node-test.ts";
 
 const test = serverTest({ time: "virtual" });
 
-test("a client that reconnects gets the events that it missed on nodes that only it may read", async ({ server }) => {
+test("a reconnecting client receives missed events for ACL-protected nodes that it may read", async ({ server }) => {
   const auth = [{ scheme: "digest", auth: "alice:secret" }];
   const writer = await server.connect({ auth });
   const watcher = await server.connect({ auth });

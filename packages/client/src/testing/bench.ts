@@ -1,4 +1,4 @@
-/** A client and scripted servers on one virtual clock: nothing happens but by `run`. */
+/** A client and a scripted server on a virtual clock. Time advances only through `run`. */
 import { MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { type ClientOptions, type SessionEvent, ZooKeeper } from "../index.ts";
 import { ScriptedServer } from "./scripted-server.ts";
@@ -16,9 +16,9 @@ export interface Bench {
 
 export interface BenchOptions extends ClientOptions {
   connectString?: string;
-  /** Granted by the server; default 6000. */
+  /** The session timeout that the server negotiates. Default: 6000. */
   timeoutMs?: number;
-  /** Prepares the server before the client is made. */
+  /** Configures the server before the client is created. */
   prepare?: (server: ScriptedServer, network: MemoryNetwork) => void | Promise<void>;
 }
 

@@ -45,7 +45,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "makeParents, orSet and ifExists clear what stands in the way, whoever else is at it",
+    name: "makeParents, orSet and ifExists work under concurrent changes",
     run: async ({ zk }) => {
       assert.equal((await zk.create("/p/q/r", "1", { makeParents: true })).path, "/p/q/r");
       assert.equal((await zk.getData("/p/q")).data, null);
@@ -65,7 +65,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "errors say which node is missing",
+    name: "errors name the missing node",
     run: async ({ zk }) => {
       const messages: [call: Promise<unknown>, says: RegExp][] = [
         [zk.create("/x/y/z"), /NONODE in create \/x\/y\/z: its parent \/x\/y does not exist; makeParents/],
@@ -81,7 +81,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "null, empty and large data come back as they were",
+    name: "null, empty and large data round-trip",
     run: async ({ zk }) => {
       const large = Buffer.alloc(900_000, 7);
       await zk.create("/null", null);
@@ -93,7 +93,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "names in any script survive",
+    name: "Unicode and long names round-trip",
     run: async ({ zk }) => {
       for (const name of ["ä", "名前", "with space", "a".repeat(300)]) {
         assert.equal((await zk.create(`/${name}`, name)).path, `/${name}`);
@@ -103,7 +103,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "each refusal is an error of its own class, with code, path and op",
+    name: "each error code has its own class, with code, path and op",
     run: async ({ zk }) => {
       await zk.create("/a");
       await zk.create("/a/b");
@@ -117,7 +117,7 @@ export const dataCases: ContractCase[] = [
         [zk.delete("/a/b", { version: 5 }), BadVersionError, -103, "delete", "/a/b"],
         [zk.delete("/a"), NotEmptyError, -111, "delete", "/a"],
         [zk.setACL("/a", OPEN_ACL_UNSAFE, { version: 5 }), BadVersionError, -103, "setACL", "/a"],
-        [zk.create("/i", null, { acl: [acl("nonsense", "x")] }), InvalidAclError, -114, "create", "/i"],
+        [zk.create("/i", null, { acl: [acl("bogus", "x")] }), InvalidAclError, -114, "create", "/i"],
         [zk.create("/i", null, { acl: CREATOR_ALL_ACL }), InvalidAclError, -114, "create", "/i"],
       ];
       const outcomes = await Promise.allSettled(refusals.map(([call]) => call));
@@ -133,7 +133,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "bad arguments are refused before they reach the wire",
+    name: "invalid arguments are rejected without sending anything",
     run: async ({ zk }) => {
       const before = zk.counters.sentBytes;
       const refused = [
@@ -155,7 +155,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "an error's stack leads to the caller",
+    name: "an error's stack includes the caller",
     run: async ({ zk }) => {
       const calls: Record<string, () => Promise<unknown>> = {
         read: () => zk.getData("/missing"),
@@ -195,7 +195,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "containers and TTL nodes are made",
+    name: "containers and TTL nodes are created",
     run: async ({ zk }) => {
       assert.equal((await zk.create("/c", null, { mode: CreateMode.CONTAINER })).stat.ephemeralOwner, 0n);
       try {
@@ -208,7 +208,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "a multi happens as a whole, and its results follow its operations",
+    name: "a multi is atomic and returns one result per operation",
     run: async ({ zk }) => {
       await zk.create("/a", "0");
       const [created, checked, changed, sequential, deleted] = await zk
@@ -226,7 +226,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "a multi that fails changes nothing and names the operation at fault",
+    name: "a failed multi changes nothing and identifies the failed operation",
     run: async ({ zk }) => {
       await zk.create("/a");
       const failing = zk.multi().create("/m").setData("/a", "x", { version: 9 }).delete("/a").commit();
@@ -250,7 +250,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "the operations of a multi and of a multiRead take codecs",
+    name: "multi and multiRead operations accept codecs",
     run: async ({ zk }) => {
       const codec = json<{ port: number }>();
       await zk.multi().create("/a", { port: 1 }, { codec }).create("/b", "no JSON").commit();
@@ -262,7 +262,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "digest identities open what they protect",
+    name: "digest authentication grants access to protected nodes",
     run: async ({ zk, connect }) => {
       await zk.create("/s", "secret", { acl: [digestAcl("me", "pw")] });
       await assert.rejects(zk.getData("/s"), NoAuthError);
@@ -279,7 +279,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "a chroot view shares the session and sees its own paths",
+    name: "a chroot view shares the session and uses relative paths",
     run: async ({ zk }) => {
       await zk.ensurePath("/x/y");
       const view = zk.chroot("/x/y");
@@ -297,7 +297,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "codecs encode, decode, and say what does not fit",
+    name: "codecs encode, decode and report invalid data",
     run: async ({ zk }) => {
       const numbers = json<number[]>();
       await zk.create("/j", [1, 2], { codec: numbers });
@@ -312,7 +312,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "subtrees are made, counted, listed and deleted",
+    name: "subtrees are created, counted, listed and deleted",
     run: async ({ zk }) => {
       await zk.ensurePath("/t/a/b");
       await zk.ensurePath("/t/a/c");
@@ -324,7 +324,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "an answer that is too large fails its call and nothing else",
+    name: "an oversized response fails only its own call",
     run: async ({ zk, connect }) => {
       await zk.create("/big", Buffer.alloc(100_000));
       await zk.create("/small", "s");
@@ -336,7 +336,7 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
-    name: "sync, getConfig, srvr and the wide directory answer",
+    name: "sync, getConfig, srvr and getChildren with many children work",
     run: async ({ zk, server }) => {
       await zk.sync();
       assert.match(await fourLetterWord(server, "srvr"), /Mode: /);

@@ -1,4 +1,4 @@
-/** Contract: the programs under examples/ do what they show. */
+/** Contract: the programs under examples/ work as described. */
 import assert from "node:assert/strict";
 import type { ZooKeeper } from "../index.ts";
 import type { ContractCase } from "./contract.ts";
@@ -17,7 +17,7 @@ async function load<Module>(file: string): Promise<Module> {
   return (await import(new URL(`../../../../examples/${file}.mjs`, import.meta.url).href)) as Module;
 }
 
-/** The same client, but before its next call of `method` something else happens. */
+/** Wraps a client so that `first` runs before the next call of `method`. */
 function interrupted(zk: ZooKeeper, method: "delete" | "getChildren", first: () => Promise<unknown>): ZooKeeper {
   let isFirst = true;
   return new Proxy(zk, {
@@ -37,7 +37,7 @@ function interrupted(zk: ZooKeeper, method: "delete" | "getChildren", first: () 
 
 const raceCases: ContractCase[] = [
   {
-    name: "the example presence joins although its old node goes at that very moment",
+    name: "the presence example joins even if its old node is deleted concurrently",
     run: async ({ zk, connect }) => {
       const { join } = await load<{ join: (zk: ZooKeeper, ...words: string[]) => Promise<void> }>("presence");
       const old = await connect();
@@ -52,7 +52,7 @@ const raceCases: ContractCase[] = [
     },
   },
   {
-    name: "a candidate of the example leader-election whose node is gone does not lead",
+    name: "a candidate in the leader-election example does not lead after its node is deleted",
     run: async ({ zk }) => {
       const { campaign } = await load<{ campaign: (zk: ZooKeeper, ...words: string[]) => Promise<string> }>(
         "leader-election",
@@ -60,7 +60,7 @@ const raceCases: ContractCase[] = [
       const robbed = interrupted(zk, "getChildren", async () => {
         for (const path of await zk.getEphemerals()) await zk.delete(path);
       });
-      await assert.rejects(campaign(robbed, "/election", "ada"), /is gone, and our candidacy with it/);
+      await assert.rejects(campaign(robbed, "/election", "ada"), /candidate node .* no longer exists/);
     },
   },
 ];

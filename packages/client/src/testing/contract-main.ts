@@ -1,6 +1,6 @@
 /**
- * `node contract-main.js host:port [word]`: the contract against a server that is there. Prints "ok name" or
- * "FAIL name: why" per case, then "passed N"; a word picks the cases whose name contains it.
+ * Runs the contract tests against a running server: `node contract-main.js host:port [filter]`. Prints "ok name" or
+ * "FAIL name: reason" for each case, then "passed N". `filter` selects the cases whose name contains it.
  */
 import { errorStack } from "@vivarium/core/base";
 import { runCase } from "./contract.ts";
@@ -9,7 +9,7 @@ import { exampleCases } from "./contract-examples.ts";
 import { sessionCases } from "./contract-session.ts";
 
 const [server, word = ""] = process.argv.slice(2);
-if (server === undefined) throw new Error("usage: node contract-main.js host:port [word]");
+if (server === undefined) throw new Error("usage: node contract-main.js host:port [filter]");
 
 let passed = 0;
 let failed = 0;

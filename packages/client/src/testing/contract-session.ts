@@ -1,4 +1,4 @@
-/** Contract: order, watches, broken connections, the end of sessions. */
+/** Contract: ordering, watches, connection loss and session expiry. */
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import {
@@ -17,12 +17,12 @@ import { type ContractCase, sessionEvent } from "./contract.ts";
 
 type AnyEvent = WatchEvent | LostEvent;
 const brief = (event: AnyEvent): string => `${event.type} ${event.path}`;
-/** Everything that was sent before has been answered, events included. */
+/** Resolves once all earlier responses and watch events have arrived. */
 const flushed = (zk: ZooKeeper): Promise<unknown> => zk.exists("/");
 
 export const sessionCases: ContractCase[] = [
   {
-    name: "calls take effect in the order they are made, however narrow the window",
+    name: "calls take effect in call order for any maxInFlight",
     run: async ({ zk, connect }) => {
       await zk.create("/n", "");
       for (const maxInFlight of [1, 7, 1000]) {
@@ -57,7 +57,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "a persistent watch is an iterable that is removed when its loop is left",
+    name: "a persistent watch is an async iterable that is removed when the loop exits",
     run: async ({ zk }) => {
       await zk.create("/a");
       const watch = await zk.addWatch("/a");
@@ -79,7 +79,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "a recursive watch sees everything below, with zxids, but no childrenChanged",
+    name: "a recursive watch reports all descendants with zxids, but no childrenChanged",
     run: async ({ zk }) => {
       const events: AnyEvent[] = [];
       const watch = await zk.addWatch("/", { recursive: true, listener: (event) => events.push(event) });
@@ -108,7 +108,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "a watch event is seen before the data behind it",
+    name: "a watch event arrives before the changed data",
     run: async ({ zk, connect }) => {
       const other = await connect();
       await zk.create("/a", "0");
@@ -155,7 +155,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "a call ends with its signal or its deadline",
+    name: "a call rejects on abort or timeout",
     run: async ({ connectThrough }) => {
       const { zk, proxy } = await connectThrough();
       proxy.mutesServer = true;
@@ -170,7 +170,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "a broken connection: the session goes on, reads are repeated, writes say that they may have happened",
+    name: "after a connection loss the session resumes, reads are retried and writes fail with mayHaveHappened",
     run: async ({ connectThrough }) => {
       const { zk, proxy } = await connectThrough();
       await zk.create("/a", "0");
@@ -190,7 +190,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "watches survive a broken connection and tell what they missed",
+    name: "watches survive a connection loss and report missed changes",
     run: async ({ zk, connectThrough }) => {
       const { zk: cut, proxy } = await connectThrough();
       await zk.create("/a", "0");
@@ -222,7 +222,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "a reconnect without changes brings no events",
+    name: "a reconnect without changes produces no events",
     run: async ({ zk, connectThrough }) => {
       const { zk: cut, proxy } = await connectThrough();
       await zk.create("/a", "0");
@@ -238,7 +238,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "more watches than fit one packet are set again",
+    name: "watches that need several setWatches packets are restored",
     run: async ({ zk, connectThrough }) => {
       const { zk: cut, proxy } = await connectThrough();
       const paths = Array.from({ length: 1500 }, (_, i) => `/${"w".repeat(180)}-${i}`);
@@ -255,7 +255,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "protected creates make one node, idempotent writes one change, when the answer is lost",
+    name: "protected and idempotent writes are applied once when the response is lost",
     run: async ({ zk, connectThrough }) => {
       const { zk: cut, proxy } = await connectThrough();
       await zk.create("/q");
@@ -281,7 +281,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "a guaranteed delete goes on after its call has failed",
+    name: "a guaranteed delete continues after its call has failed",
     run: async ({ zk, connectThrough }) => {
       const { zk: cut, proxy } = await connectThrough();
       await zk.create("/d");
@@ -296,7 +296,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "a client that is closing refuses writes once, however sure they are to be made",
+    name: "a closing client rejects protected and guaranteed writes without retrying",
     run: async ({ zk, connect }) => {
       const closing = await connect();
       const closed = closing.close();
@@ -329,7 +329,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "an expired session ends its watches; renewed, it keeps them and says what it cannot know",
+    name: "session expiry ends watches, unless renewSession restores them and reports a gap",
     run: async ({ zk, connectThrough }) => {
       const ending = await connectThrough({ sessionTimeoutMs: 4000 });
       const renewing = await connectThrough({ sessionTimeoutMs: 4000, renewSession: true });
@@ -367,7 +367,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "a process that was blocked for longer than its session timeout hears of it before its queued work goes on",
+    name: "after a pause longer than the session timeout, maybeExpired is emitted before any queued callback",
     run: async ({ connect }) => {
       const zk = await connect({ sessionTimeoutMs: 4000, stallGuard: true });
       const order: string[] = [];
@@ -393,7 +393,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "every call is told on the diagnostics channel",
+    name: "every call is published on the diagnostics channel",
     run: async ({ zk }) => {
       const traces: { op: string; result: string; path: string; replyBytes: number }[] = [];
       const listener = (message: unknown): void => void traces.push(message as (typeof traces)[number]);
@@ -413,7 +413,7 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
-    name: "a new list of servers is taken over without losing the session",
+    name: "updateServerList keeps the session",
     run: async ({ zk, connectThrough, server }) => {
       const { zk: moving, proxy } = await connectThrough();
       const { id } = moving.session;

@@ -1,6 +1,6 @@
 /**
- * What the client promises against a real server, whoever wrote it: run by `npm run interop` against Apache ZooKeeper
- * and against Vivarium, and by the testkit's own tests. Each case gets a chroot of its own.
+ * The context of one contract test. These tests specify the client's behaviour against any real server. `npm run
+ * interop` runs them against Apache ZooKeeper and Vivarium, and the testkit's tests run them too.
  */
 import { randomUUID } from "node:crypto";
 import { type ClientOptions, connect, type ZooKeeper } from "../index.ts";
@@ -9,13 +9,13 @@ import { CuttingProxy } from "./cutting-proxy.ts";
 export interface ContractContext {
   /** "host:port" of the server, without chroot. */
   server: string;
-  /** The server with the case's own chroot. */
+  /** The server address with a chroot that is unique to this case. */
   connectString: string;
-  /** Connected below the case's own chroot; closed after the case. */
+  /** A client connected to that chroot. Closed after the case. */
   zk: ZooKeeper;
-  /** Another client of the same chroot; closed after the case. */
+  /** Connects another client to the same chroot. Closed after the case. */
   connect(options?: ClientOptions): Promise<ZooKeeper>;
-  /** A client that reaches the server only through a proxy. */
+  /** Connects a client through a fault-injecting proxy. */
   connectThrough(options?: ClientOptions): Promise<{ zk: ZooKeeper; proxy: CuttingProxy }>;
 }
 
@@ -56,7 +56,7 @@ export async function runCase(each: ContractCase, server: string): Promise<void>
   }
 }
 
-/** Resolves with the first session event of that type from now on. */
+/** Resolves at the next session event of the given type. */
 export function sessionEvent(zk: ZooKeeper, type: string): Promise<void> {
   return new Promise((resolve) => {
     const stop = zk.onSessionEvent((event) => {

@@ -1,4 +1,3 @@
-/** A TCP proxy in front of a real server that breaks, refuses and holds back on demand. */
 import net from "node:net";
 
 interface Pair {
@@ -6,13 +5,14 @@ interface Pair {
   upstream: net.Socket;
 }
 
+/** A TCP proxy that drops connections, refuses new ones or discards responses on demand. */
 export class CuttingProxy {
   readonly connectString: string;
   readonly #server: net.Server;
   readonly #pairs: Set<Pair>;
-  /** False: connections are accepted and closed at once. */
+  /** If false, new connections are closed immediately. */
   accepts = true;
-  /** True: what the server says is lost. */
+  /** If true, data from the server is discarded. */
   mutesServer = false;
 
   private constructor(server: net.Server, pairs: Set<Pair>) {
@@ -51,7 +51,7 @@ export class CuttingProxy {
     return proxy;
   }
 
-  /** Breaks all connections. */
+  /** Drops all connections. */
   cut(): void {
     for (const { client } of this.#pairs) client.destroy();
   }

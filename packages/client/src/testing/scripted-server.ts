@@ -1,7 +1,3 @@
-/**
- * A server that does what a test tells it: it speaks the client wire on an in-memory network, keeps no tree, records
- * what it is asked and answers by script.
- */
 import { FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
 import {
   ConnectRequest,
@@ -26,7 +22,7 @@ export interface ScriptedServerOptions {
   network: MemoryNetwork;
   address?: string;
   port?: number;
-  /** Granted whatever was asked. */
+  /** The session timeout to negotiate, regardless of the requested one. */
   timeoutMs?: number;
 }
 
@@ -44,19 +40,20 @@ export const someStat: Stat = {
   pzxid: 1,
 };
 
+/** A fake server on an in-memory network. It has no data tree: it records requests and responds as scripted. */
 export class ScriptedServer {
-  /** The newest transaction of the pretended ensemble. */
+  /** The zxid to put in responses. */
   zxid = 0;
-  /** How a connect request is met. */
+  /** How to respond to a connect request. */
   greets: "grants" | "expires" | "hangs" | "closes" | "closesBehind" | "garbage" = "grants";
   readOnly = false;
-  /** The answer to the four-letter word `isro`. */
+  /** The response to the four-letter word `isro`. */
   isro = "rw";
-  /** False: requests are recorded and not answered. */
+  /** If false, requests are recorded but get no response. */
   answers = true;
   answersPings = true;
   readonly connects: ConnectRequest[] = [];
-  /** All requests but pings, of all connections. */
+  /** All requests except pings, across all connections. */
   readonly received: Received[] = [];
   pings = 0;
   readonly connections: ServerConnection[] = [];
@@ -78,10 +75,10 @@ export class ScriptedServer {
     return server;
   }
 
-  /** The connection accepted last. */
+  /** The most recently accepted connection. */
   get last(): ServerConnection {
     const last = this.connections.at(-1);
-    if (last === undefined) throw new Error("nobody has connected");
+    if (last === undefined) throw new Error("no client has connected");
     return last;
   }
 
@@ -89,7 +86,7 @@ export class ScriptedServer {
     return this.received.map((request) => request.op);
   }
 
-  /** Replaces the answer to one operation. */
+  /** Overrides the response to one operation. */
   on(op: string, script: (request: Received, connection: ServerConnection) => void): void {
     this.#scripts.set(op, script);
   }
@@ -107,7 +104,7 @@ export class ScriptedServer {
         connection.close();
         return;
       case "closesBehind":
-        // What real servers do with a client that has seen more than they have.
+        // Real servers close the connection of a client whose last zxid is ahead of theirs.
         if (request.lastZxidSeen > this.zxid) connection.close();
         else connection.grant(this.#timeoutMs, this.#nextSession++, this.readOnly);
         return;
@@ -214,7 +211,7 @@ export class ServerConnection {
     else this.#held.push(writer.copy());
   }
 
-  /** All that `say` sends arrives as one chunk. */
+  /** Delivers everything that `send` writes as a single chunk. */
   inOneChunk(say: () => void): void {
     this.#held = [];
     say();
@@ -232,7 +229,7 @@ export class ServerConnection {
   }
 }
 
-/** A plausible good answer to any operation. */
+/** Returns a plausible successful response for any operation. */
 function answerTo({ op, body }: Received): Body {
   const path = (): string => new Reader(body).ustring();
   const stat = (writer: Writer): void => StatCodec.write(writer, someStat);

@@ -1,7 +1,3 @@
-/**
- * The client's contract, which the client's own package keeps among its tests: loaded from where it was built, as
- * `npm run interop` does, because it is part of no package's door.
- */
 import type { ClientOptions, ZooKeeper } from "@vivarium/client";
 
 export interface ContractProxy {
@@ -33,6 +29,7 @@ interface Contract {
   runCase(each: ContractCase, server: string): Promise<void>;
 }
 
+/** Loads the client's contract tests from its build output, because the client package does not export them. */
 export async function loadContract(): Promise<Contract> {
   const load = (name: string): Promise<Contract> =>
     import(new URL(`testing/${name}.js`, import.meta.resolve("@vivarium/client")).href) as Promise<Contract>;

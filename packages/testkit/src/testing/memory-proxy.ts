@@ -1,4 +1,4 @@
-/** What the client's CuttingProxy is over sockets, over any network: it breaks, refuses and holds back on demand. */
+/** The equivalent of the client's FaultProxy for any `Network`, including the in-memory one. */
 import type { Connection, Listener, Network } from "@vivarium/core/runtime";
 import type { ContractProxy } from "./client-contract.ts";
 

@@ -1,6 +1,6 @@
 /**
- * `node packages/testkit/dist/testing/start-bench.js [count]`: how long importing the testkit takes, and starting and
- * stopping a server, alone and with a client's first write.
+ * Measures the time to import the testkit, start a server, make a first write and stop it. Usage: `node
+ * packages/testkit/dist/testing/start-bench.js [count]`.
  */
 const count = Number(process.argv[2] ?? 200);
 
