@@ -39,7 +39,7 @@ function program(type) {
     : [...imports, "async function main() {", ...body, "}", "void main();", ""].join("\n");
 }
 
-const expected = /it says "hello", version 0\ndataChanged \/app\/greeting\n$/;
+const expected = /read "hello", version 0\ndataChanged \/app\/greeting\n$/;
 
 function runOn(node, file) {
   const { stdout, stderr, status } = spawnSync(node, [file], { encoding: "utf8", timeout: 60_000 });

@@ -33,7 +33,7 @@ export interface ServerView {
   /** How many transactions the server is behind the leader. Null if either zxid is unknown or their epochs differ. */
   readonly lag: number | null;
   /** The response time in milliseconds, or null if the server did not respond. */
-  readonly answerMs: number | null;
+  readonly responseTimeMs: number | null;
   /** When the server last responded, in milliseconds since the Unix epoch. Null if it never did. */
   readonly lastContactMs: number | null;
   /** Why the status is unavailable, without a trailing period. Null if it is available. */
@@ -63,7 +63,7 @@ export interface ViewOptions {
 }
 
 type Asked = Pick<ServerView, "id" | "role" | "client"> & { readonly isTls: boolean };
-type Answer = Pick<ServerView, "state" | "version" | "zxid" | "answerMs" | "problem">;
+type Answer = Pick<ServerView, "state" | "version" | "zxid" | "responseTimeMs" | "problem">;
 
 const DEFAULT_TIMEOUT_MS = 5000;
 const SERVING: readonly string[] = ["leader", "follower", "observer", "standalone"];
@@ -124,29 +124,29 @@ async function viewAll(asked: readonly Asked[], options: ViewOptions): Promise<S
       epoch,
       // The servers are not queried at the same instant, so a follower can appear to be ahead of the leader.
       lag: isComparable ? Math.max(0, zxidCounter(last) - zxidCounter(zxid)) : null,
-      lastContactMs: answer.answerMs === null ? (before?.lastContactMs ?? null) : nowMs,
+      lastContactMs: answer.responseTimeMs === null ? (before?.lastContactMs ?? null) : nowMs,
     };
   });
 }
 
 async function ask({ client, isTls }: Asked, { timeoutMs = DEFAULT_TIMEOUT_MS, tls }: ViewOptions): Promise<Answer> {
-  const silent = { state: "no answer", version: null, zxid: null, answerMs: null };
+  const silent = { state: "no answer", version: null, zxid: null, responseTimeMs: null };
   if (client === null) {
     return { ...silent, state: "unknown", problem: "its configuration entry has no client port" };
   }
   const startedMs = performance.now();
   try {
     const answer = await fourLetterWord(client, "srvr", { timeoutMs, tls: isTls ? tls : undefined });
-    const answerMs = Math.round(performance.now() - startedMs);
+    const responseTimeMs = Math.round(performance.now() - startedMs);
     const version = /^Zookeeper version: ([^,\s]+)/.exec(answer)?.[1] ?? null;
     const mode = /^Mode: (.+)$/m.exec(answer)?.[1];
     const zxid = /^Zxid: 0x([0-9a-f]+)$/m.exec(answer)?.[1];
-    if (mode === undefined) return { ...silent, state: "not serving", answerMs, problem: answer.trim() };
+    if (mode === undefined) return { ...silent, state: "not serving", responseTimeMs, problem: answer.trim() };
     return {
       state: mode,
       version,
       zxid: zxid === undefined ? null : Number.parseInt(zxid, 16),
-      answerMs,
+      responseTimeMs,
       problem: null,
     };
   } catch (error) {

@@ -18,7 +18,7 @@ test("examples/first-use.mjs runs against a new server", { timeout: 30_000 }, as
   try {
     await server.serving();
     const { stdout } = await promisify(execFile)(process.execPath, [example, `127.0.0.1:${server.port}`]);
-    assert.equal(stdout, 'it says "hello", version 0\ndataChanged /app/greeting\n');
+    assert.equal(stdout, 'read "hello", version 0\ndataChanged /app/greeting\n');
   } finally {
     await server.kill();
     rmSync(dataDir, { recursive: true, force: true });

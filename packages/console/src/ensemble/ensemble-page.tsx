@@ -20,7 +20,7 @@ interface Server {
   readonly zxid: number | null;
   readonly epoch: number | null;
   readonly lag: number | null;
-  readonly answerMs: number | null;
+  readonly responseTimeMs: number | null;
   readonly lastContactMs: number | null;
   readonly problem: string | null;
 }
@@ -122,15 +122,15 @@ export function EnsemblePage() {
 
 /** `version`: of the configuration, where that may be changed. */
 function ServerCard({ server, version }: { readonly server: Server; readonly version: number | undefined }) {
-  const { id, role, state, isServing, client, zxid, epoch, lag, answerMs, lastContactMs, problem } = server;
+  const { id, role, state, isServing, client, zxid, epoch, lag, responseTimeMs, lastContactMs, problem } = server;
   const name = id === null ? (client ?? "Server") : `Server ${id}`;
   const rows: [string, string | null][] = [
     ["Clients", id === null ? null : (client ?? "not known")],
     ["Has a vote", role === null ? null : role === "participant" ? "yes" : "no"],
     ["Last change", zxid === null ? null : `0x${zxid.toString(16)}, epoch ${epoch}`],
     ["Behind by", lag === null || state === "leader" ? null : `${whole(lag)} changes`],
-    ["Answers in", answerMs === null ? null : `${answerMs} ms`],
-    ["Last heard", answerMs !== null || lastContactMs === null ? null : agoText(lastContactMs, Date.now())],
+    ["Answers in", responseTimeMs === null ? null : `${responseTimeMs} ms`],
+    ["Last heard", responseTimeMs !== null || lastContactMs === null ? null : agoText(lastContactMs, Date.now())],
   ];
   return (
     <section class="panel" aria-label={name}>

@@ -20,7 +20,7 @@ const Server = z.object({
   zxid: number.describe("Of the last transaction that it has."),
   epoch: number,
   lag: number.describe("Transactions that the leader has and it has not."),
-  answerMs: number,
+  responseTimeMs: number,
   lastContactMs: number.describe("Milliseconds since 1970."),
   problem: z.string().nullable(),
 });

@@ -37,7 +37,7 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const { config, servers: views, problems } = await viewEnsemble(zk, { hosts, timeoutMs, tls: identity.tls });
     // The client port in a server line is a plaintext port.
     const queryOptions = { timeoutMs, tls: config === undefined ? identity.tls : undefined };
-    if (config === undefined && views.every(({ answerMs }) => answerMs === null)) return unreachable(views);
+    if (config === undefined && views.every(({ responseTimeMs }) => responseTimeMs === null)) return unreachable(views);
     const members = await Promise.all(views.map((view) => queryServer(view, queryOptions)));
     const { nonMembers, unidentified } = await queryNonMembers(members, options);
     const servers = [...members, ...nonMembers];

@@ -61,7 +61,7 @@ test("list shows each member's state, even if one or most members are down", { t
   await servers.kill(2);
   const one = await list(servers.hosts(2, 3));
   assert.equal(one.code, 1);
-  assert.match(one.problems.join(), /No quorum says who the members are/);
+  assert.match(one.problems.join(), /Cannot read the membership without a quorum/);
   assert.deepEqual(
     one.members.map(({ id, state }) => [id, state]),
     [

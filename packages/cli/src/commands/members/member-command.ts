@@ -206,12 +206,12 @@ function readHosts(text: string): string {
 
 function tableOf({ config, servers }: EnsembleView): string {
   const columns = ["id", "role", "state", "lag", "latency", "zxid", "address"];
-  const rows = servers.map(({ id, role, state, lag, answerMs, zxid, client }) => [
+  const rows = servers.map(({ id, role, state, lag, responseTimeMs, zxid, client }) => [
     id,
     role,
     state,
     lag,
-    answerMs === null ? null : `${answerMs} ms`,
+    responseTimeMs === null ? null : `${responseTimeMs} ms`,
     zxid === null ? null : `0x${zxidHex(zxid)}`,
     client,
   ]);

@@ -53,7 +53,7 @@ export async function moveLeader(zk: ZooKeeper, view: QueriedEnsemble, to: numbe
 function successorIn(servers: readonly ServerView[], to: number | undefined): number {
   const [best] = servers
     .filter(({ id, state, role }) => state === "follower" && role === Role.participant && (to ?? id) === id)
-    .sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0) || (a.answerMs ?? 0) - (b.answerMs ?? 0));
+    .sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0) || (a.responseTimeMs ?? 0) - (b.responseTimeMs ?? 0));
   if (best !== undefined && best.id !== null) return best.id;
   if (to === undefined)
     throw new ChangeRefusedError("No other voting member is serving, so leadership cannot be transferred.");

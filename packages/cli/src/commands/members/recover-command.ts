@@ -65,7 +65,7 @@ async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal)
   try {
     const running = (
       await viewMembers(others, { hosts: `localhost:${config.clientPort}`, timeoutMs: PROBE_TIMEOUT_MS })
-    ).filter(({ answerMs }) => answerMs !== null);
+    ).filter(({ responseTimeMs }) => responseTimeMs !== null);
     if (running.length > 0) {
       const names = running.map(({ id, client, state }) => `server ${id} at ${client} (${state})`).join(", ");
       terminal.complain(

@@ -108,7 +108,7 @@ async function isResponding({ survey }: SwitchOptions): Promise<boolean> {
     survey.members.filter(({ id }) => id === self.id),
     queryOptions,
   );
-  return now?.answerMs !== null;
+  return now?.responseTimeMs !== null;
 }
 
 /** @throws Error if the server exits, does not catch up in time, or has different data from the leader */
