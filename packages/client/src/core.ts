@@ -1,4 +1,3 @@
-/** The state shared by a client and all its chroot views: the session, its driver and its listeners. */
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
 import { limitsProblem, refuse } from "./arguments.ts";
 import type { CallOptions } from "./call-options.ts";
@@ -17,6 +16,7 @@ import { SignalledCalls } from "./signalled-calls.ts";
 import { beginSpan } from "./spans.ts";
 import type { Watcher } from "./watch-registry.ts";
 
+/** The state shared by a client and all its chroot views: the session, its driver and its listeners. */
 export class Core {
   readonly settings: Settings;
   readonly driver: Driver;

@@ -1,4 +1,3 @@
-/** Starts a TCP server that sends a fixed response, and returns its port. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
@@ -6,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { makeZxid, parseMembership } from "@vivarium/core/protocol";
 import { viewMembers } from "./ensemble-view.ts";
 
+/** Starts a TCP server that sends a fixed response, and returns its port. */
 async function answering(t: TestContext, answer: string): Promise<number> {
   const server = createServer((socket) => socket.on("error", () => {}).end(answer)).listen(0, "127.0.0.1");
   t.after(() => server.close());

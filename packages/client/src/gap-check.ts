@@ -1,14 +1,14 @@
+import type { Stat } from "@vivarium/core/protocol";
+import { operations } from "./operations.ts";
+import { type ErrorSource, Request } from "./request.ts";
+import type { PersistentWatcher } from "./watch-registry.ts";
+
 /**
  * An `exists` request that finds the changes that a non-recursive persistent watch missed while disconnected.
  *
  * The server does not replay events for persistent watches. This request is sent right after setWatches and before any
  * user call, so the consumer receives the event before it can read the changed data.
  */
-import type { Stat } from "@vivarium/core/protocol";
-import { operations } from "./operations.ts";
-import { type ErrorSource, Request } from "./request.ts";
-import type { PersistentWatcher } from "./watch-registry.ts";
-
 export class GapCheck extends Request {
   readonly #watcher: PersistentWatcher;
 

@@ -1,4 +1,3 @@
-/** The client operations needed by the helpers that create parents and list or delete subtrees. */
 import { batches } from "@vivarium/core/base";
 import type { ACL, CreateMode, Stat } from "@vivarium/core/protocol";
 import type { CallOptions } from "./call-options.ts";
@@ -7,6 +6,7 @@ import { NodeExistsError, NoNodeError, NotEmptyError, RequestError } from "./err
 import type { CreateResult, GetChildrenResult } from "./operations.ts";
 import type { Data } from "./request.ts";
 
+/** The client operations needed by the helpers that create parents and list or delete subtrees. */
 export interface HelperTarget {
   create(path: string, data: Data, options: CallOptions & { mode?: CreateMode; acl?: ACL[] }): Promise<CreateResult>;
   setData(path: string, data: Data, options: CallOptions & { idempotent?: boolean }): Promise<Stat>;

@@ -1,12 +1,12 @@
-/**
- * The size limit for the paths in one setWatches packet. A server rejects packets above its jute.maxbuffer, so without
- * chunking a session with many watches could never be resumed (ZOOKEEPER-706).
- */
 import type { Writer } from "@vivarium/core/jute";
 import { utf8Length } from "@vivarium/core/jute";
 import { OpCode, SetWatches, SetWatches2, SpecialXid } from "@vivarium/core/protocol";
 import type { RearmLists } from "./watch-registry.ts";
 
+/**
+ * The size limit for the paths in one setWatches packet. A server rejects packets above its jute.maxbuffer, so without
+ * chunking a session with many watches could never be resumed (ZOOKEEPER-706).
+ */
 export const REARM_CHUNK_BYTES = 128 * 1024;
 const KINDS = ["data", "exist", "child", "persistent", "recursive"] as const;
 

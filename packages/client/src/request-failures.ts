@@ -1,9 +1,9 @@
-/** The context used to explain an error response, for example by naming the missing node or the required setting. */
 import { errorMessage } from "@vivarium/core/base";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { BadArgumentsError, requestError } from "./errors.ts";
 import type { Request } from "./request.ts";
 
+/** The context used to explain an error response, for example by naming the missing node or the required setting. */
 export interface Refused {
   op: string;
   /** The path that the caller passed. */

@@ -1,7 +1,7 @@
-/** Reads a Stat field by field. The generic record codec is too slow for this hot path. */
 import type { Reader } from "@vivarium/core/jute";
 import type { Stat } from "@vivarium/core/protocol";
 
+/** Reads a Stat field by field. The generic record codec is too slow for this hot path. */
 export function readStat(reader: Reader): Stat {
   const czxid = reader.number();
   const mzxid = reader.number();

@@ -1,10 +1,10 @@
-/** Adapts the `watch` listener of a read. It strips the chroot from event paths. */
 import { Fifo } from "@vivarium/core/base";
 import type { Stat } from "@vivarium/core/protocol";
 import { withoutChroot } from "./operations.ts";
 import type { GapEvent, LostEvent, NodeEvent, WatchEvent, WatchListener } from "./watch-event.ts";
 import type { PersistentWatcher, Watcher } from "./watch-registry.ts";
 
+/** Adapts the `watch` listener of a read. It strips the chroot from event paths. */
 export class OneShotWatch implements Watcher {
   readonly #listener: WatchListener;
   readonly #chrootLength: number;

@@ -126,7 +126,8 @@ for (const [name, use] of Object.entries(uses)) {
         await advance();
         const requests = user.counters.requests - before;
         assert.ok(requests <= MOST_REQUESTS, `${requests} requests`);
-        if (error !== null) assert.match(`${error}`, /^NoAuthError: .* in the ACL of \/guarded\/it; prove by addAuth/);
+        if (error !== null)
+          assert.match(`${error}`, /^NoAuthError: .* in the ACL of \/guarded\/it; authenticate with addAuth/);
         // Nodes may remain only if DELETE is denied, and then the recipe must have reported an error.
         if (missing !== "DELETE" || error === null) assert.deepEqual(leftIn(server), []);
         await user.close();

@@ -1,8 +1,8 @@
-/** Options for the node:test, Jest and Vitest fixtures. */
 import type { ZooKeeper } from "@vivarium/client";
 import type { TestServerOptions } from "./server-config.ts";
 import { TestServer } from "./test-server.ts";
 
+/** Options for the node:test, Jest and Vitest fixtures. */
 export interface ServerTestOptions extends TestServerOptions {
   /**
    * Uses one server for all tests in the file, with a random chroot for each test. Default: false, which starts a

@@ -1,6 +1,6 @@
-/** The clock for one run of a server. Killing the server cancels its timers, so that none fires later or stays open. */
 import type { Clock, Timer, TimerOptions } from "@vivarium/core/runtime";
 
+/** The clock for one run of a server. Killing the server cancels its timers, so that none fires later or stays open. */
 export class MortalClock implements Clock {
   readonly #clock: Clock;
   readonly #timers = new Set<Timer>();

@@ -1,9 +1,9 @@
+import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "@vivarium/core/runtime";
+
 /**
  * The disk for one run of a server. After a kill, operations never complete, files are closed and locks are released.
  * The kill waits for operations in flight, so that they cannot affect the next run.
  */
-import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "@vivarium/core/runtime";
-
 export class MortalDisk implements Disk {
   readonly #disk: Disk;
   readonly #open = new Set<{ close(): Promise<void> }>();

@@ -1,8 +1,7 @@
-/** Options for `TestServer.start`. */
-
 import type { Logger } from "@vivarium/core/runtime";
 import { ConfigError, type Override, parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 
+/** Options for `TestServer.start`. */
 export interface TestServerOptions {
   /** Settings from zoo.cfg or zookeeper.* properties, such as `{ tickTime: 500, extendedTypesEnabled: true }`. */
   settings?: Readonly<Record<string, string | number | boolean>>;

@@ -1,10 +1,10 @@
-/** A self-signed certificate and key for one test server. They stay the same across restarts. */
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FileMode } from "@vivarium/core/runtime";
 import { selfSigned } from "@vivarium/server/internal/tls";
 
+/** A self-signed certificate and key for one test server. They stay the same across restarts. */
 export class TestCertificate {
   readonly #own = selfSigned();
 

@@ -1,9 +1,9 @@
+import { type Timer, VirtualClock } from "@vivarium/core/runtime";
+
 /**
  * A virtual clock that advances only when the test says so, but runs zero-delay timers automatically. Replies and disk
  * operations complete, while sessions do not age.
  */
-import { type Timer, VirtualClock } from "@vivarium/core/runtime";
-
 export class TestClock extends VirtualClock {
   #pump: NodeJS.Immediate | null = null;
 

@@ -1,8 +1,8 @@
-/** A client and a scripted server on a virtual clock. Time advances only through `run`. */
 import { MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { type ClientOptions, type SessionEvent, ZooKeeper } from "../index.ts";
 import { ScriptedServer } from "./scripted-server.ts";
 
+/** A client and a scripted server on a virtual clock. Time advances only through `run`. */
 export interface Bench {
   clock: VirtualClock;
   network: MemoryNetwork;

@@ -1,11 +1,11 @@
-/**
- * The context of one contract test. These tests specify the client's behaviour against any real server. `npm run
- * interop` runs them against Apache ZooKeeper and Vivarium, and the testkit's tests run them too.
- */
 import { randomUUID } from "node:crypto";
 import { type ClientOptions, connect, type ZooKeeper } from "../index.ts";
 import { CuttingProxy } from "./cutting-proxy.ts";
 
+/**
+ * The context of one contract test. These tests specify the client's behaviour against any real server. `npm run
+ * interop` runs them against Apache ZooKeeper and Vivarium, and the testkit's tests run them too.
+ */
 export interface ContractContext {
   /** "host:port" of the server, without chroot. */
   server: string;

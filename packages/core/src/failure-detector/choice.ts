@@ -12,6 +12,7 @@ export type DetectorKind = (typeof DETECTOR_KINDS)[number];
 
 /** Selects a failure detector and its parameters. See docs/failure-detection.md. */
 export interface DetectorChoice extends Partial<Omit<Tuning, "intervalMs">> {
+  /** The failure detection algorithm. */
   readonly kind: DetectorKind;
   /** The number of heartbeats that the detector must receive before its verdict is used. Default 10. */
   readonly warmUp?: number;

@@ -45,8 +45,11 @@ export function errorName(code: number): string {
 
 /** An error with a ZooKeeper error code. `code` is the `err` field of the reply header. */
 export class ZooKeeperError extends Error {
+  /** The class name. */
   override readonly name: string = "ZooKeeperError";
+  /** The protocol's error code. See `ErrorCode`. */
   readonly code: number;
+  /** The path of the failed operation, if it has one. */
   readonly path: string | undefined;
 
   constructor(code: number, path?: string) {

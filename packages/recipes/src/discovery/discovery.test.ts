@@ -110,7 +110,7 @@ recipeTest(
     await server.advanceUntil(registration.close());
     await advance(5000);
     assert.deepEqual(api.names, []);
-    await assert.rejects(discovery.register({ name: "a/b" }), /"a\/b" cannot name a node below \/services/);
+    await assert.rejects(discovery.register({ name: "a/b" }), /invalid child name "a\/b" under \/services/);
     await api.close();
   },
 );

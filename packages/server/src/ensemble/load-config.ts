@@ -17,9 +17,11 @@ import {
 
 const JAAS_FILE = "java.security.auth.login.config";
 
+/** Options for {@link loadConfig}. */
 export interface LoadConfigOptions {
   /** The path of zoo.cfg. If undefined, all settings come from `overrides` and `systemProperties`. */
   readonly file?: string | undefined;
+  /** Settings that take precedence over the file, such as `{ name: "clientPort", value: "2182" }`. */
   readonly overrides?: readonly Override[];
   /** The Java system properties that Apache's JVM would have received. Later entries take precedence. */
   readonly systemProperties?: readonly SystemProperty[];
@@ -32,7 +34,15 @@ export interface LoadConfigOptions {
   readonly disk?: Disk;
 }
 
-/** @throws ConfigError when the file, or one that it names, cannot be read or used. */
+/**
+ * Reads and validates zoo.cfg and the files that it refers to: the dynamic configuration, the JAAS file and myid.
+ *
+ * @returns The configuration, and warnings about misspelled, ineffective or adjusted settings.
+ * @throws ConfigError if a file cannot be read or a setting is invalid.
+ * @example
+ * const { config, warnings } = await loadConfig({ file: "zoo.cfg", overrides: [{ name: "clientPort", value: "2182" }] });
+ * for (const warning of warnings) console.warn(warning.message);
+ */
 export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConfig> {
   const { file, overrides = [], systemProperties = [], disk } = options;
   const hint = "Check the path, or omit the file to start a server with the default settings.";

@@ -15,9 +15,13 @@ import type { Traffic } from "../traffic/index.ts";
 import type { Rules } from "../zab/index.ts";
 import type * as Membership from "./start-peer.ts";
 
+/** Options for {@link startServer}. */
 export interface StartServerOptions {
+  /** The validated configuration, from `loadConfig`. */
   readonly config: ServerConfig;
+  /** Receives the server's log. Create one with `createLogger` from `@vivarium/core/runtime`. */
   readonly logger: Logger;
+  /** Replaces the clock, disk, network or source of randomness, for tests. Default: those of this machine. */
   readonly ports?: Partial<ServerPorts>;
   /**
    * Called and awaited after the server is created but before it reads its files, so that monitoring can cover the
@@ -37,7 +41,21 @@ export async function loadMembership(): Promise<typeof Membership> {
   return membership;
 }
 
-/** @throws StorageError, ConfigError, or the error of listening, each with what to do about it */
+/**
+ * Starts a standalone server or an ensemble member, depending on the configuration. It recovers the data from disk and
+ * binds the ports. An ensemble member serves clients only after it has joined a quorum.
+ *
+ * @throws StorageError if the data cannot be recovered, ConfigError if a key store or plug-in cannot be loaded, or a
+ *   system error such as EADDRINUSE if a port cannot be bound.
+ * @example
+ * import { createLogger } from "@vivarium/core/runtime";
+ *
+ * const { config } = await loadConfig({ file: "zoo.cfg" });
+ * const logger = createLogger({ now: Date.now, write: (record) => console.log(record) });
+ * const server = await startServer({ config, logger });
+ * console.log(`listening on port ${server.address.port}`);
+ * await server.stop();
+ */
 export function startServer(options: StartServerOptions): Promise<RunningServer> {
   return startServerWithRules(options, {});
 }

@@ -1,13 +1,12 @@
-/**
- * A handle to a started server, either standalone or an ensemble member. Call {@link RunningServer.stop} to release its
- * ports and data directories.
- */
-
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Address } from "../connections/client-port.ts";
 import type { ServerFacts } from "./server-facts.ts";
 import type { ZooKeeperServer } from "./zookeeper-server.ts";
 
+/**
+ * A handle to a started server, either standalone or an ensemble member. Call {@link RunningServer.stop} to release its
+ * ports and data directories.
+ */
 export interface RunningServer {
   /** The bound host and port for plaintext clients. Equal to `secureAddress` if the server accepts only TLS. */
   readonly address: Address;

@@ -1,7 +1,7 @@
-/** The equivalent of the client's FaultProxy for any `Network`, including the in-memory one. */
 import type { Connection, Listener, Network } from "@vivarium/core/runtime";
 import type { ContractProxy } from "./client-contract.ts";
 
+/** The equivalent of the client's FaultProxy for any `Network`, including the in-memory one. */
 export class MemoryProxy implements ContractProxy {
   readonly connectString: string;
   readonly #listener: Listener;
