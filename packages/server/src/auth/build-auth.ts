@@ -1,4 +1,3 @@
-/** How a server knows its clients: the schemes of ACLs, built in or named by its settings, and logins by SASL. */
 import { createHash } from "node:crypto";
 import type { Clock, Logger, Random } from "@vivarium/core/runtime";
 import { KerberosMissingError, SaslError } from "@vivarium/core/sasl";
@@ -18,9 +17,10 @@ import { loadAuthProviders } from "./load-auth-providers.ts";
 import { SaslLogins, warnOfPasswords } from "./sasl-logins.ts";
 import { SessionPasswords } from "./session-passwords.ts";
 
+/** A server's client authentication: the built-in and configured ACL schemes, SASL, and session passwords. */
 export interface ServerAuth {
   readonly registry: AuthRegistry;
-  /** Undefined: nobody can log in by SASL. */
+  /** Undefined if SASL is not configured. */
   readonly sasl: SaslLogins | undefined;
   readonly sessionPasswords: SessionPasswords;
 }
@@ -59,14 +59,14 @@ export async function buildAuth({ config, ports, logger }: BuildAuthOptions): Pr
   return { registry, sasl: await openLogins(login, { config, random: ports.random }), sessionPasswords };
 }
 
-/** @throws ConfigError when this machine has no Kerberos, or no key for the principal: nobody could log in */
+/** @throws ConfigError if Kerberos is not installed, or the keytab has no key for the principal */
 async function openLogins(login: SaslLogin, options: { config: ServerConfig; random: Random }): Promise<SaslLogins> {
   try {
     return await SaslLogins.open(login, options);
   } catch (error) {
     if (!(error instanceof KerberosMissingError || error instanceof SaslError)) throw error;
     const { jaasFile: file, saslServerSection } = options.config;
-    const hint = error instanceof SaslError ? "Correct principal and keyTab, and see klist -k." : "";
+    const hint = error instanceof SaslError ? "Check principal and keyTab against the output of klist -k." : "";
     const key = `section ${saslServerSection}`;
     throw new ConfigError([{ file, line: undefined, key, message: error.message, hint }]);
   }

@@ -1,4 +1,4 @@
-/** Who the clients of a server are: the schemes of its ACLs, logins by SASL, proofs that end; and what they did. */
+/** Client authentication and auditing: ACL schemes, SASL, credential expiry, session passwords and the audit log. */
 export type { AuditTrail } from "./audit/audit-trail.ts";
 export type { AuditedRequest } from "./audit/audited-write.ts";
 export { NO_AUDIT, openAudit } from "./audit/open-audit.ts";

@@ -11,7 +11,7 @@ const provider = (scheme: string): string => `export const createAuthProvider = 
   scheme: ${scheme}, isAuthenticated: true, authenticate() {}, isValid() {}, matches() {}, userName() {},
 });`;
 
-test("providers come from modules of the working directory, in order, and get the settings", async (t) => {
+test("providers are loaded in order from the working directory, and receive the settings", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-auth-"));
   t.after(() => rm(directory, { recursive: true }));
   const installed = join(directory, "node_modules", "@me", "auth");
@@ -31,7 +31,7 @@ test("providers come from modules of the working directory, in order, and get th
   );
 });
 
-test("a module that is missing, broken or none of ours is named", async (t) => {
+test("the error names a module that is missing, broken or not a provider", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-auth-"));
   t.after(() => rm(directory, { recursive: true }));
   await writeFile(join(directory, "other.mjs"), "export const something = 1;");
@@ -49,7 +49,7 @@ test("a module that is missing, broken or none of ours is named", async (t) => {
     ["./missing.mjs", /cannot be loaded/],
     ["./other.mjs", /does not export createAuthProvider/],
     ["./empty.mjs", /is not an AuthProvider/],
-    ["./unset.mjs", /does not start: Error: no key/],
+    ["./unset.mjs", /failed to initialize: Error: no key/],
     ["./throws.mjs", /cannot be loaded: broken/],
   ];
   for (const [module, wanted] of cases) {
@@ -62,7 +62,7 @@ test("a module that is missing, broken or none of ours is named", async (t) => {
   }
 });
 
-test("a provider that fails, or answers later than it is asked, proves nothing and tells no secret", async (t) => {
+test("a provider that throws or returns a promise authenticates no client and leaks no secret", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-auth-"));
   t.after(() => rm(directory, { recursive: true }));
   const methods = (body: string) =>

@@ -1,8 +1,8 @@
-// authProvider.X: further authentication schemes, from npm modules.
+// Loads additional authentication schemes from the npm modules that `authProvider.X` names.
 //
-// A module exports `createAuthProvider(settings)`, which returns an AuthProvider (or a promise of one); `settings` are all
-// settings given, by name, so that a provider can have its own. Modules are looked up from the working directory, where an
-// operator installs them, then from where Vivarium itself is installed.
+// A module exports `createAuthProvider(settings)`, which returns an AuthProvider or a promise of one. `settings` holds
+// every configured setting by name, so a provider can define its own. A module is resolved from the working directory
+// first, then from Vivarium's installation.
 
 import { createRequire } from "node:module";
 import { isAbsolute, join, resolve } from "node:path";
@@ -13,7 +13,7 @@ import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
 import type { AuthProvider } from "../tree/index.ts";
 
-/** What a module named by authProvider.X exports. */
+/** The exports of a module named by `authProvider.X`. */
 export interface AuthProviderModule {
   createAuthProvider(settings: ReadonlyMap<string, string>): AuthProvider | Promise<AuthProvider>;
 }
@@ -21,7 +21,8 @@ export interface AuthProviderModule {
 /**
  * Loads the providers in the order of their keys.
  *
- * @throws ConfigError for a module that cannot be loaded or is none: a server that lacks a scheme refuses its users.
+ * @throws ConfigError if a module cannot be loaded or is not a provider. Starting without the scheme would lock its
+ *   users out.
  */
 export async function loadAuthProviders(
   config: Pick<ServerConfig, "authProviders" | "file" | "given">,
@@ -42,18 +43,18 @@ export async function loadAuthProviders(
       );
     });
     if (!isProviderModule(loaded)) {
-      throw refuse(`"${module}" does not export createAuthProvider`, "Write the name of a module made for Vivarium.");
+      throw refuse(`"${module}" does not export createAuthProvider`, "Use a module that implements a Vivarium authentication provider.");
     }
     let provider: AuthProvider;
     try {
       provider = await loaded.createAuthProvider(config.given);
     } catch (error) {
       if (error instanceof ConfigError) throw error;
-      throw refuse(`"${module}" does not start: ${String(error)}`, "Correct its settings.");
+      throw refuse(`"${module}" failed to initialize: ${String(error)}`, "Correct its settings.");
     }
     if (!isProvider(provider)) {
       throw refuse(
-        `what createAuthProvider of "${module}" returned is not an AuthProvider`,
+        `the value returned by createAuthProvider of "${module}" is not an AuthProvider`,
         "See AuthProvider in @vivarium/server.",
       );
     }
@@ -68,7 +69,8 @@ async function importFrom(directory: string, module: string): Promise<unknown> {
     const path = createRequire(join(directory, "zoo.cfg")).resolve(module);
     return await import(pathToFileURL(path).href);
   } catch (error) {
-    // A package without a CommonJS entry cannot be resolved like this; import() from here finds it if it is beside us.
+    // `require.resolve` fails for a package without a CommonJS entry. `import()` finds it if it is installed next to
+    // Vivarium.
     if (!(error instanceof Error && "code" in error)) throw error;
     return await import(module);
   }
@@ -92,15 +94,16 @@ function isProvider(value: unknown): value is AuthProvider {
 }
 
 /**
- * What others have written may fail at anything that a client sends: then it has proven nothing, and the server lives on. Only
- * a list is a list of ids, and only true is true: a promise, of a function that should not be async, lets in nobody.
+ * Wraps a third-party provider so that an exception fails the authentication and does not crash the server. Results are
+ * checked strictly: identities must be an array, and only `true` counts as true. A method that wrongly returns a
+ * promise therefore grants no access.
  */
 function guarded(provider: AuthProvider, logger: Logger): AuthProvider {
   const { scheme } = provider;
-  // Any client can make a provider fail, as often as it likes.
+  // Throttled, because any client can trigger these failures repeatedly.
   const log = new LogThrottle({ logger, now: () => performance.now() });
   const failed = (error: unknown): undefined => {
-    // Not the message: those of JSON.parse and others quote what they were given.
+    // The message is not logged: errors such as those of JSON.parse quote their input, which may be a credential.
     const [, at] = error instanceof Error ? (error.stack?.match(/^ +at (.*)$/m) ?? []) : [];
     log.error("an authentication provider has failed", {
       scheme,

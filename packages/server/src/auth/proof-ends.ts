@@ -1,26 +1,27 @@
-/**
- * When what a connection has proven ends: a token is good for an hour, its connection may live for months. An identity that
- * is proven anew lasts on; otherwise the connection is closed, and its client comes back with its session and proves who it is.
- */
 import type { Id } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { Proof } from "../tree/index.ts";
 
-/** The clock on the wall may be set meanwhile, and timers have a longest time. */
+/** Expiry is rechecked at this interval, because the wall clock can change and timers have a maximum delay. */
 const LONGEST_WAIT_MS = 60 * 60 * 1000;
 
 interface Ends {
-  /** By identity. */
+  /** The expiry time of each identity. */
   readonly untilMs: Map<string, number>;
   timer: Timer | null;
 }
 
 export interface ProofEndsOptions<Connection extends object> {
   readonly clock: Clock;
-  /** An identity of this connection is no longer proven. */
+  /** Called when one of the connection's identities expires. */
   over(connection: Connection): void;
 }
 
+/**
+ * Tracks when the credentials of each connection expire. A token may be valid for an hour, while its connection lasts
+ * for months. Authenticating again extends an identity. Otherwise the connection is closed, and the client reconnects
+ * to its session and authenticates again.
+ */
 export class ProofEnds<Connection extends object> {
   readonly #options: ProofEndsOptions<Connection>;
   readonly #connections = new Map<Connection, Ends>();
@@ -40,7 +41,7 @@ export class ProofEnds<Connection extends object> {
     this.#wait(connection, ends);
   }
 
-  /** The connection is over. */
+  /** Stops tracking a closed connection. */
   forget(connection: Connection): void {
     this.#connections.get(connection)?.timer?.cancel();
     this.#connections.delete(connection);

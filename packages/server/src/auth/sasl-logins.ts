@@ -1,25 +1,27 @@
-/** How clients log in by SASL: the conversations under way, and what names become of those who have logged in. */
 
 import type { Id } from "@vivarium/core/protocol";
 import type { Logger, Random } from "@vivarium/core/runtime";
 import { Door, isVerifier, MAX_TOKEN_BYTES, SaslError, type SaslServer } from "@vivarium/core/sasl";
 import { type Naming, type SaslLogin, type ServerConfig, saslId } from "../config/index.ts";
 
-/** Both names are fixed between Apache's server and its clients. */
+/** Apache's server and clients hard-code this service name and host name. */
 const SERVICE = "zookeeper";
 const HOST = "zk-sasl-md5";
 
 export interface SaslAnswer {
   readonly token: Uint8Array | null;
-  /** What the client has proven by now; none while the conversation goes on. */
+  /** The identities that the client has authenticated as. Empty until the exchange completes. */
   readonly ids: readonly Id[];
 }
 
+/**
+ * Authenticates clients with SASL: tracks the exchanges in progress, and maps authenticated names to ACL identities.
+ */
 export class SaslLogins {
   readonly #door: Door;
   readonly #naming: Naming;
   readonly #superUsers: ReadonlySet<string>;
-  /** Conversations that are not over, by the connection that each lives on. */
+  /** The exchanges in progress, by connection. */
   readonly #conversations = new WeakMap<object, SaslServer>();
 
   private constructor(door: Door, config: ServerConfig) {
@@ -38,9 +40,9 @@ export class SaslLogins {
     return new SaslLogins(await Door.open({ ...login, random, service: SERVICE, host: HOST }), config);
   }
 
-  /** Goes on with the connection's conversation, or begins one. @throws SaslError when it has failed */
+  /** Continues the connection's exchange, or starts one. @throws SaslError if authentication fails */
   respond(connection: object, token: Uint8Array): SaslAnswer {
-    if (token.length > MAX_TOKEN_BYTES) throw new SaslError(`a token of ${token.length} bytes`);
+    if (token.length > MAX_TOKEN_BYTES) throw new SaslError(`the SASL token has ${token.length} bytes; the limit is ${MAX_TOKEN_BYTES}`);
     const conversation = this.#conversations.get(connection) ?? this.#door.begin(token);
     this.#conversations.delete(connection);
     const answer = conversation.respond(token);
@@ -49,7 +51,7 @@ export class SaslLogins {
     return { token: answer, ids: user === undefined ? [] : this.#idsOf(user) };
   }
 
-  /** The connection is over, perhaps in the middle of a conversation. */
+  /** Discards the exchange of a closed connection, if one is in progress. */
   forget(connection: object): void {
     this.#conversations.get(connection)?.dispose?.();
     this.#conversations.delete(connection);
@@ -62,11 +64,11 @@ export class SaslLogins {
   }
 }
 
-/** Said once, when the server starts. */
+/** Warns at startup if clients can use DIGEST-MD5. */
 export function warnOfPasswords(login: SaslLogin, logger: Logger): void {
   const inTheClear = [...login.users.values()].filter((secret) => !isVerifier(secret)).length;
   if (inTheClear === 0) return;
   const message =
-    "clients can log in by DIGEST-MD5, which was given up in 2011: whoever hears them can guess their passwords. Use TLS beside it, or SCRAM-SHA-256 where clients have it, with passwords hashed in the JAAS file";
+    "clients can log in with DIGEST-MD5, which is obsolete (RFC 6331): an eavesdropper can guess passwords offline. Use TLS, or use SCRAM-SHA-256 with hashed passwords in the JAAS file if the clients support it";
   logger.warn(message, { users: inTheClear });
 }

@@ -1,4 +1,4 @@
-// Checks that the tests of a whole server do not reach.
+// Security checks that the end-to-end server tests do not cover.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -46,7 +46,7 @@ test("session 0 has no valid password", async () => {
   );
 });
 
-test("a plug-in authenticates only if it says so and returns a list of identities", async (t) => {
+test("a plug-in authenticates only if it sets isAuthenticated and returns a list of identities", async (t) => {
   const module = await fileWith(
     t,
     "plug-in.mjs",

@@ -15,7 +15,7 @@ export interface GeneratedSecret {
   readonly isCurrent: boolean;
 }
 
-/** What monitoring and `vivarium doctor` are told. It does not reveal the secret. */
+/** The status that monitoring and `vivarium doctor` report. It does not reveal the secret. */
 export interface SessionPasswordStatus {
   /** Whether passwords that can be computed from the session ID are accepted. */
   readonly acceptsComputed: boolean;
@@ -26,11 +26,11 @@ export interface SessionPasswordStatus {
 }
 
 /**
- * Issues and verifies session passwords. A client that knows a session's password can take the session over, with its
- * locks. Apache ZooKeeper computes the password from the session ID, which any client can do too. With a secret that all
- * servers of an ensemble share, only they can.
+ * Issues and verifies session passwords. A client that knows a session's password can take over the session and its
+ * locks. Apache ZooKeeper computes the password from the session ID, which any client can do too. With a secret shared
+ * by the servers of an ensemble, only those servers can compute it.
  *
- *   computed ─► both ─► secret      the values of `session.passwords` by which a running ensemble moves over
+ * To migrate a running ensemble, change `session.passwords` in this order: computed, both, secret.
  */
 export class SessionPasswords {
   readonly #mode: ServerConfig["sessionPasswords"];
@@ -98,7 +98,7 @@ function derivationFrom(secret: string): Derivation {
   };
 }
 
-/** The input is longer than a session ID, so the result is no part of any password. */
+/** The HMAC input is longer than a session ID, so the fingerprint cannot reveal part of a password. */
 function fingerprintOf(secret: string): number {
   return createHmac("sha256", secret).update("session secret fingerprint").digest().readUInt32BE() >>> 1 || 1;
 }

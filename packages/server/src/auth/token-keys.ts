@@ -1,7 +1,3 @@
-/**
- * The public keys of whoever issues tokens, from a file in the format JWKS. Looked at again for each token, so that keys that
- * are exchanged count at once; what cannot be read changes nothing but the log.
- */
 
 import { readFile, stat } from "node:fs/promises";
 import { errorMessage } from "@vivarium/core/base";
@@ -12,11 +8,15 @@ export interface TokenKeysOptions {
   warn(message: string, fields: Record<string, unknown>): void;
 }
 
+/**
+ * The token issuer's public keys, read from a JWKS file. The file is checked for changes on every token, so key
+ * rotation takes effect immediately. If the new file is invalid, a warning is logged and the previous keys stay active.
+ */
 export class TokenKeys {
   readonly #options: TokenKeysOptions;
   #keys: JWTVerifyGetKey;
   #seen: string;
-  /** However many ask, one looks: a disk that hangs must not take the process's threads. */
+  /** Concurrent callers share one check, so that a hung disk cannot exhaust the thread pool. */
   #look: Promise<void> | null = null;
 
   private constructor(options: TokenKeysOptions, keys: JWTVerifyGetKey, seen: string) {
@@ -25,7 +25,7 @@ export class TokenKeys {
     this.#seen = seen;
   }
 
-  /** @throws Error that says what is wrong with the file */
+  /** @throws Error if the file is unreadable or invalid */
   static async open(options: TokenKeysOptions): Promise<TokenKeys> {
     const seen = await signatureOf(options.file);
     return new TokenKeys(options, await readKeys(options.file), seen);
@@ -46,7 +46,7 @@ export class TokenKeys {
       this.#keys = await readKeys(file);
     } catch (error) {
       const problem = errorMessage(error);
-      warn("the keys for tokens have changed and cannot be used; the old ones stay in force", { file, problem });
+      warn("the token key file changed but cannot be used; keeping the previous keys", { file, problem });
     }
   }
 }
@@ -55,15 +55,15 @@ async function readKeys(file: string): Promise<JWTVerifyGetKey> {
   try {
     const set: JSONWebKeySet = JSON.parse(await readFile(file, "utf8"));
     const keys = createLocalJWKSet(set);
-    if (set.keys.some((key) => "d" in key)) throw new Error("it holds a private key");
+    if (set.keys.some((key) => "d" in key)) throw new Error("it contains a private key");
     return keys;
   } catch (error) {
-    // The parser quotes what it has read, and a file that was named by mistake may be a secret.
+    // A SyntaxError quotes its input, and a file configured by mistake may contain a secret.
     throw error instanceof SyntaxError ? new Error("it is not JSON") : error;
   }
 }
 
-/** Changes whenever the file does. */
+/** Returns a string that changes whenever the file does. */
 async function signatureOf(file: string): Promise<string> {
   const info = await stat(file).catch(() => null);
   return info === null ? "missing" : `${info.ino} ${info.mtimeMs} ${info.size}`;

@@ -1,11 +1,3 @@
-/**
- * "token": who shows a JSON Web Token that a known issuer has signed for this ensemble is whom its claims name. The issuer is
- * asked nothing: its public keys are in a file. What a token proves ends with it.
- *
- *   {"sub": "alice", "groups": ["admins"]} ─► token:alice, token:groups=admins
- *
- * Source: RFC 7519, RFC 7517, RFC 8725 (which is why algorithms are named by the server and never taken from the token).
- */
 
 import type { Id } from "@vivarium/core/protocol";
 import type { Clock, Logger } from "@vivarium/core/runtime";
@@ -14,7 +6,7 @@ import { ConfigError, type ServerConfig, type TokenSettings } from "../config/in
 import type { AuthProvider, Proof } from "../tree/index.ts";
 import { TokenKeys } from "./token-keys.ts";
 
-/** Longer ones are refused unread. */
+/** Longer tokens are rejected without being parsed. */
 const MAX_TOKEN_BYTES = 64 * 1024;
 
 export interface TokenProviderOptions {
@@ -23,6 +15,15 @@ export interface TokenProviderOptions {
   readonly clock: Pick<Clock, "wallMs">;
 }
 
+/**
+ * The `token` scheme. It authenticates a client by a JSON Web Token that a trusted issuer signed for this ensemble. The
+ * claims become identities, which expire with the token. The issuer is never contacted: its public keys are read from a
+ * file.
+ *
+ *   {"sub": "alice", "groups": ["admins"]} ─► token:alice, token:groups=admins
+ *
+ * See RFC 7519 and RFC 7517. As RFC 8725 requires, the server's configuration decides which algorithms are allowed.
+ */
 export class TokenProvider implements AuthProvider {
   readonly scheme = "token";
   readonly isAuthenticated = true;
@@ -33,7 +34,7 @@ export class TokenProvider implements AuthProvider {
     this.#options = options;
   }
 
-  /** @throws ConfigError when there are no keys to be had */
+  /** @throws ConfigError if the keys cannot be loaded */
   static async open(config: ServerConfig, { clock, logger }: { clock: Clock; logger: Logger }): Promise<TokenProvider> {
     const { tokens: settings, file } = config;
     const keyFile = settings.keys ?? "";
@@ -43,19 +44,19 @@ export class TokenProvider implements AuthProvider {
     } catch (error) {
       if (!(error instanceof Error)) throw error;
       const message = `${keyFile} cannot be used: ${error.message}`;
-      const hint = 'Write the issuer\'s public keys there, {"keys":[...]}: what its jwks_uri answers.';
+      const hint = 'Save the issuer\'s public keys there: the {"keys":[...]} document at its jwks_uri.';
       throw new ConfigError([{ file, line: undefined, key: "token.jwks", message, hint }]);
     }
   }
 
-  /** Proofs that end are made by `authenticateAsync`. */
+  /** Unused: token verification is asynchronous and yields an expiry time, so it is done in `authenticateAsync`. */
   authenticate(): undefined {
     return undefined;
   }
 
-  /** @throws Error that says why the token is refused, without a word of it */
+  /** @throws Error with the reason for the rejection. The message never quotes the token. */
   async authenticateAsync(auth: Uint8Array): Promise<Proof> {
-    if (auth.length > MAX_TOKEN_BYTES) throw new Error(`a token of ${auth.length} bytes`);
+    if (auth.length > MAX_TOKEN_BYTES) throw new Error(`the token has ${auth.length} bytes; the limit is ${MAX_TOKEN_BYTES}`);
     const { settings, keys, clock } = this.#options;
     const { issuer = "", audience, algorithms, clockToleranceSec: clockTolerance } = settings;
     try {
@@ -81,8 +82,8 @@ export class TokenProvider implements AuthProvider {
       if (index > 0) return values.map((value) => `${claim}=${value}`);
       const [name] = values;
       if (name === undefined || name === "") throw new Error(`the token has no claim ${claim}, which names its user`);
-      // A user who may choose his name must not choose that of a group.
-      if (claims.some((other) => name.startsWith(`${other}=`))) throw new Error("a user is called like a group");
+      // Otherwise a user who can choose a name could impersonate a group.
+      if (claims.some((other) => name.startsWith(`${other}=`))) throw new Error("the user name has the form of a group identity (claim=value)");
       return [name];
     });
     const ids = names.map((id) => ({ scheme: this.scheme, id }));
@@ -102,7 +103,10 @@ export class TokenProvider implements AuthProvider {
   }
 }
 
-/** A token need not name its key, and while keys are exchanged several may fit: the library leaves it to us to try each. */
+/**
+ * A token need not name its key, so several keys can match during key rotation. jose leaves it to the caller to try
+ * each.
+ */
 async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOptions) {
   try {
     return await jwtVerify(token, keys, options);
@@ -119,7 +123,10 @@ async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOp
   }
 }
 
-/** A claim by its whole name, "https://example.com/groups", or by its way, "realm_access.roles". */
+/**
+ * Returns the string values of a claim, given by its literal name ("https://example.com/groups") or a dotted path
+ * ("realm_access.roles").
+ */
 function textsOf(payload: JWTPayload, claim: string): string[] {
   let value: unknown = payload;
   for (const part of Object.hasOwn(payload, claim) ? [claim] : claim.split(".")) {
@@ -129,10 +136,10 @@ function textsOf(payload: JWTPayload, claim: string): string[] {
   return [value].flat().filter((one) => typeof one === "string");
 }
 
-/** What the library finds wrong, and what to do where that is not plain. */
+/** Replaces common jose errors with messages that refer to the server's settings. */
 function explained(error: unknown): unknown {
-  if (error instanceof errors.JWKSNoMatchingKey) return new Error("no key in token.jwks has signed it");
-  if (error instanceof errors.JWTExpired) return new Error("it has expired: its client has to send a fresh one");
-  if (error instanceof errors.JOSEAlgNotAllowed) return new Error("it is signed in a way that token.algorithms lacks");
+  if (error instanceof errors.JWKSNoMatchingKey) return new Error("the token is not signed by any key in token.jwks");
+  if (error instanceof errors.JWTExpired) return new Error("the token has expired; the client must send a new one");
+  if (error instanceof errors.JOSEAlgNotAllowed) return new Error("the token's signature algorithm is not listed in token.algorithms");
   return error;
 }

@@ -1,4 +1,4 @@
-// Settings of continuous archiving (docs/backup.md), which Apache ZooKeeper does not have.
+// Settings for continuous archiving (docs/backup.md). Apache ZooKeeper has no equivalent.
 
 import { integer, kept, word } from "./kinds.ts";
 import { built, optional } from "./setting.ts";
@@ -7,28 +7,28 @@ export const archiveSettings = {
   archiveFolder: optional("archive.folder", {
     form: "property",
     kind: word("path"),
-    doc: "Copies snapshots and log into this folder as long as the server runs, as vivarium backup does. Each server needs one of its own.",
+    doc: "Enables continuous archiving: the server copies its snapshots and transaction log to this directory, in the format of vivarium backup. Each server needs a separate directory.",
   }),
   archiveIntervalMs: built("archive.interval", {
     form: "property",
     kind: integer({ min: 10, unit: "ms" }),
     default: "10000",
-    doc: "How often what is new is copied.",
+    doc: "Interval at which new transactions are copied to the archive.",
   }),
   archiveRenewalMs: built("archive.renewal", {
     form: "property",
     kind: integer({ min: 10, unit: "ms" }),
     default: "86400000",
-    doc: "How often another backup is begun, with the newest snapshot: once a day. Restoring reads one snapshot and the log after it.",
+    doc: "Interval at which a new backup is started from the latest snapshot. The default is one day. A restore reads one snapshot and the log that follows it.",
   }),
   archiveKept: optional("archive.keep", {
     form: "property",
     kind: kept,
-    doc: "Which backups are kept: the newest 7, or those that the moments of the last 14d need. Left out, all are.",
+    doc: "Retention of archived backups: a count (7 keeps the latest seven) or a number of days (14d keeps what a point-in-time restore of the last 14 days needs). If unset, all backups are kept.",
   }),
   archiveKeyFile: optional("archive.keyFile", {
     form: "property",
     kind: word("path"),
-    doc: "Encrypts them with the secret in this file, 32 characters or more.",
+    doc: "File with a secret of at least 32 characters that is used to encrypt the archive.",
   }),
 };

@@ -1,30 +1,30 @@
-// Settings of failure detectors (docs/failure-detection.md), which Apache ZooKeeper does not have.
+// Settings for failure detectors (docs/failure-detection.md). Apache ZooKeeper has no equivalent.
 
 import { DETECTOR_KINDS, type DetectorChoice, parseChoice } from "@vivarium/core/failure-detector";
 import type { Kind } from "./kinds.ts";
 import { optional } from "./setting.ts";
 
-const kind: Kind<DetectorChoice> = { label: `${DETECTOR_KINDS.join(", ")}; then name=number`, parse: parseChoice };
+const kind: Kind<DetectorChoice> = { label: `${DETECTOR_KINDS.join(", ")}; followed by name=number options`, parse: parseChoice };
 
 export const detectorSettings = {
   leaderDetector: optional("failureDetector.leader", {
     form: "property",
     kind,
-    doc: "Lets a follower or an observer give up a silent leader before syncLimit, for example: phi marginMs=200.",
+    doc: "Failure detector with which a follower or observer abandons an unresponsive leader before syncLimit expires. Example: phi marginMs=200.",
   }),
   learnerDetector: optional("failureDetector.learners", {
     form: "property",
     kind,
-    doc: "Lets a leader give up a silent follower or observer before syncLimit.",
+    doc: "Failure detector with which the leader disconnects an unresponsive follower or observer before syncLimit expires.",
   }),
   connectionDetector: optional("failureDetector.connections", {
     form: "property",
     kind,
-    doc: "Closes the connection of a silent client before its session's timeout. The session lives on.",
+    doc: "Failure detector that closes the connection of an unresponsive client before its session times out. The session stays open.",
   }),
   sessionDetector: optional("failureDetector.sessions", {
     form: "property",
     kind,
-    doc: "Gives a session whose client is known to pause more than its timeout, up to maxSessionTimeout. Never less.",
+    doc: "Failure detector that extends the session timeout of a client with a history of pauses, up to maxSessionTimeout. It never shortens a timeout.",
   }),
 };

@@ -1,80 +1,80 @@
-// Settings of a member of an ensemble. Facts: reference/zookeeper-features.md 4.5; QuorumPeerConfig, Learner, Leader,
-// FastLeaderElection, QuorumCnxManager.
+// Settings for ensemble members. See Apache's QuorumPeerConfig, Learner, Leader, FastLeaderElection and
+// QuorumCnxManager.
 
 import { decimal, flag, hexadecimalZxid, integer, strictFlag, word, yesNo } from "./kinds.ts";
 import { built, optional } from "./setting.ts";
 
-// Ranges are for a member of an ensemble only: Apache's standalone server starts with whatever number stands there.
+// The range is validated only in an ensemble, because Apache's standalone server accepts any number.
 const ticks = integer({ unit: "ticks" });
 
 export const ensembleSettings = {
   initLimit: optional("initLimit", {
     form: "zoo.cfg",
     kind: ticks,
-    doc: "Time a learner has to connect to the leader and catch up. Required in an ensemble.",
+    doc: "Time allowed for a follower or observer to connect to the leader and sync. Required in an ensemble.",
   }),
   syncLimit: optional("syncLimit", {
     form: "zoo.cfg",
     kind: ticks,
-    doc: "Time a learner may be silent, or a proposal unanswered. Required in an ensemble.",
+    doc: "Time that a follower or observer may be unresponsive, or a proposal unacknowledged, before the connection is dropped. Required in an ensemble.",
   }),
   connectToLearnerMasterLimit: optional("connectToLearnerMasterLimit", {
     form: "zoo.cfg",
     kind: integer({ min: 0, unit: "ticks" }),
-    doc: "Time a learner has to reach its leader's port. Left out or 0: initLimit.",
+    doc: "Time allowed for a follower or observer to open its connection to the leader. If unset or 0, initLimit applies.",
   }),
   quorumListenOnAllIps: built("quorumListenOnAllIPs", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "Listens for other servers on every address of the machine.",
+    doc: "Binds the quorum and election ports to all local addresses instead of the address in the server line.",
   }),
   multiAddressEnabled: built("multiAddress.enabled", {
     form: "both",
     kind: strictFlag,
     default: "false",
-    doc: "Allows several addresses per server: server.1=a.zk1:2888:3888|b.zk1:2888:3888. The same on all servers.",
+    doc: "Allows several addresses per server, as in server.1=a.zk1:2888:3888|b.zk1:2888:3888. Must be the same on all servers.",
   }),
   reachabilityCheckEnabled: built("multiAddress.reachabilityCheckEnabled", {
     form: "both",
     kind: strictFlag,
     default: "true",
-    doc: "In an election, a server that is silent at one of its addresses is tried at all of them.",
+    doc: "During an election, tries all addresses of a server that does not respond at the current one.",
   }),
   reachabilityCheckTimeoutMs: built("multiAddress.reachabilityCheckTimeoutMs", {
     form: "both",
     kind: integer({ min: 1, unit: "ms" }),
     default: "1000",
-    doc: "How long it may be silent before.",
+    doc: "Time that a server may be unresponsive at one address before its other addresses are tried.",
   }),
   oraclePath: optional("oraclePath", {
     form: "zoo.cfg",
     kind: word("file"),
-    doc: "With two voters: while this file begins with 1, this server may go on without the other.",
+    doc: "Oracle file for an ensemble of two voters. While the file starts with 1, this server may form a quorum without the other.",
   }),
   syncEnabled: built("syncEnabled", {
     form: "both",
     also: ["observer.syncEnabled"],
     kind: strictFlag,
     default: "true",
-    doc: "Observers write log and snapshots. Ours always do: it costs little and makes their restart cheap.",
+    doc: "In Apache ZooKeeper, whether observers write the transaction log and snapshots. Vivarium's observers always do, which costs little and speeds up restarts.",
   }),
   dynamicConfigFile: optional("dynamicConfigFile", {
     form: "zoo.cfg",
     kind: word("file"),
-    doc: "The file that holds server.N, group.N and weight.N in place of this one. With reconfigEnabled the server writes it, and its name here.",
+    doc: "File that contains the server.N, group.N and weight.N lines instead of zoo.cfg. With reconfigEnabled, the server writes that file and updates this setting.",
   }),
   membershipVersion: built("version", {
     form: "zoo.cfg",
     kind: hexadecimalZxid,
     default: "0",
-    doc: "Version of the membership: the zxid of the reconfiguration that made it. The end of a dynamic file's name tells it too.",
+    doc: "Membership version: the zxid of the reconfiguration that created it. The suffix of a dynamic configuration file's name also sets it.",
   }),
   commitLogCount: built("commitLogCount", {
     form: "property",
     kind: integer({ atLeast: 500 }),
     default: "500",
-    doc: "Recent transactions kept in memory for learners. At least 500.",
+    doc: "Number of recent transactions kept in memory to sync followers and observers. The minimum is 500.",
   }),
   maxEpochJump: built("maxEpochJump", {
     form: "property",
@@ -86,66 +86,66 @@ export const ensembleSettings = {
     form: "property",
     kind: decimal(),
     default: "0.33",
-    doc: "A learner is sent logs up to this share of the tree's size, and otherwise a snapshot. Negative: always a snapshot.",
+    doc: "The leader syncs a follower or observer from the transaction log if the missing part is at most this fraction of the tree's size, and sends a snapshot otherwise. A negative value always sends a snapshot.",
   }),
   maxConcurrentSnapSyncs: built("leader.maxConcurrentSnapSyncs", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "10",
-    doc: "While so many learners are being sent a snapshot, observers are sent away, to come again.",
+    doc: "Maximum number of concurrent snapshot syncs. At the limit, observers are disconnected and retry later.",
   }),
   maxConcurrentDiffSyncs: built("leader.maxConcurrentDiffSyncs", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "100",
-    doc: "The same for learners that are sent only what they lack.",
+    doc: "Maximum number of concurrent incremental (DIFF) syncs. At the limit, observers are disconnected and retry later.",
   }),
   minNotificationIntervalMs: built("fastleader.minNotificationInterval", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "200",
-    doc: "First pause before a vote that nobody answered is sent again.",
+    doc: "Initial delay before an unanswered election notification is resent.",
   }),
   maxNotificationIntervalMs: built("fastleader.maxNotificationInterval", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "60000",
-    doc: "Longest such pause.",
+    doc: "Maximum delay before an unanswered election notification is resent.",
   }),
   observerMasterPort: optional("observerMasterPort", {
     form: "zoo.cfg",
     kind: integer({ max: 65_535 }),
-    doc: "Port on which followers serve observers in the leader's place; the same on all servers. Left out or 0: observers learn from the leader.",
+    doc: "Port on which followers serve observers, to offload the leader. Must be the same on all servers. If unset or 0, observers connect to the leader.",
   }),
   observerMasterSizeLimit: built("observerMaster.sizeLimit", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "33554432",
-    doc: "With observerMasterPort: recent transactions are kept in memory for observers up to this size, and in any case commitLogCount of them.",
+    doc: "With observerMasterPort, the total size of recent transactions kept in memory for observers. At least commitLogCount transactions are always kept.",
   }),
   observerReconnectDelayMs: built("observer.reconnectDelayMs", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "0",
-    doc: "Before an observer connects again it waits for up to so long, by chance, so that not all of them come at once.",
+    doc: "Maximum random delay before an observer reconnects, so that observers do not all reconnect at once.",
   }),
   observerElectionDelayMs: built("observer.election.DelayMs", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "200",
-    doc: "The same before it asks the voters who leads.",
+    doc: "Maximum random delay before an observer starts looking for the leader.",
   }),
   leaderServes: built("leaderServes", {
     form: "property",
     kind: yesNo({ unlessSaid: true }),
     default: "yes",
-    doc: "Whether the leader takes clients.",
+    doc: "Whether the leader accepts client connections.",
   }),
   readOnlyModeEnabled: built("readonlymode.enabled", {
     form: "unprefixed",
     kind: flag,
     default: "false",
-    doc: "A member that finds no leader serves clients that are content to read. Also allows the word `isro`.",
+    doc: "Lets a member without a quorum serve read-only clients. Also enables the four-letter word `isro`.",
   }),
   joinExistingCluster: built("joinExistingCluster", {
     form: "both",
@@ -157,13 +157,13 @@ export const ensembleSettings = {
     form: "both",
     kind: strictFlag,
     default: "true",
-    doc: "A member with damaged files moves them to dataDir/quarantine and copies the data from the leader. false: it refuses to start.",
+    doc: "A member with corrupt files moves them to dataDir/quarantine and copies the data from the leader. If false, it refuses to start.",
   }),
   repairMaxAttempts: built("repair.maxAttempts", {
     form: "both",
     kind: integer({ min: 1 }),
     default: "3",
-    doc: "Automatic repairs allowed within repair.attemptWindowMs. After that, a member with damaged files refuses to start.",
+    doc: "Maximum number of automatic repairs within repair.attemptWindowMs. Beyond it, a member with corrupt files refuses to start.",
   }),
   repairAttemptWindowMs: built("repair.attemptWindowMs", {
     form: "both",
@@ -175,18 +175,18 @@ export const ensembleSettings = {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "5000",
-    doc: "Time to connect to another server for an election.",
+    doc: "Timeout for opening an election connection to another server.",
   }),
   electionPortBindRetry: built("electionPortBindRetry", {
     form: "property",
     kind: integer({ min: 0 }),
     default: "3",
-    doc: "How often a member tries to listen on its election port, once a second, before it gives up. 0: for ever. While its own host name is unknown, it tries on in any case.",
+    doc: "Number of attempts, one per second, to bind the election port. 0 means unlimited. Attempts continue without limit while the server's host name does not resolve.",
   }),
   peerTcpKeepAlive: built("tcpKeepAlive", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "TCP keep-alive on election connections.",
+    doc: "Enables TCP keep-alive on election connections.",
   }),
 };

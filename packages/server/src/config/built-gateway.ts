@@ -1,4 +1,4 @@
-// Settings of the gateway, in a server's process or alone, which Apache ZooKeeper does not have.
+// Settings for the HTTP gateway, embedded in a server or standalone. Apache ZooKeeper has no equivalent.
 
 import { choice, host, integer, type Kind, list, namedPlaces, port, strictFlag } from "./kinds.ts";
 import { built, optional } from "./setting.ts";
@@ -6,7 +6,7 @@ import { built, optional } from "./setting.ts";
 const limit = integer({ min: 1 });
 const share = integer({ min: 0 });
 
-/** A list of which each word has this form. */
+/** A list whose items must all match `form`. */
 function listOf(form: RegExp, wanted: string): Kind<readonly string[]> {
   const parse = (text: string) => {
     const parsed = list.parse(text);
@@ -15,120 +15,120 @@ function listOf(form: RegExp, wanted: string): Kind<readonly string[]> {
   return { label: list.label, parse };
 }
 
-const sites = listOf(/^https?:\/\/[^\s/*]+$/, "sites without a path, as in https://console.example.com");
+const sites = listOf(/^https?:\/\/[^\s/*]+$/, "origins without a path, such as https://console.example.com");
 const networks = listOf(
   /^((25[0-5]|2[0-4]\d|1?\d?\d)(\.(?=\d)|(?=\/|$))){4}(\/(3[0-2]|[12]?\d))?$|^[\da-f]*:[\da-f:]+(\/\d{1,3})?$/i,
-  "IP addresses or networks, as in 127.0.0.1, 10.0.0.0/8",
+  "IP addresses or networks, such as 127.0.0.1, 10.0.0.0/8",
 );
 
 export const gatewaySettings = {
   gatewayPort: optional("gateway.port", {
     form: "property",
     kind: port,
-    doc: "Serves applications by HTTP on this port (docs/http.md). --http is short for it.",
+    doc: "Enables the HTTP gateway on this port (docs/http.md). The option --http sets it.",
   }),
   gatewayHost: built("gateway.address", {
     form: "property",
     kind: host,
     default: "127.0.0.1",
-    doc: "Address it listens on.",
+    doc: "Address that the gateway listens on.",
   }),
   gatewayHttps: built("gateway.https", {
     form: "property",
     kind: strictFlag,
     default: "false",
-    doc: "Speaks HTTPS, with ssl.keyStore, ssl.trustStore and ssl.clientAuth. In a server, a caller's certificate is its id of the scheme x509.",
+    doc: "Serves HTTPS, using ssl.keyStore, ssl.trustStore and ssl.clientAuth. In an embedded gateway, a caller's certificate becomes its x509 identity.",
   }),
   gatewayProxies: built("gateway.trustedProxies", {
     form: "property",
     kind: networks,
     default: "",
-    doc: "Addresses or networks of the proxies whose X-Forwarded-For and X-Forwarded-Proto are believed.",
+    doc: "Addresses or networks of the proxies whose X-Forwarded-For and X-Forwarded-Proto headers are trusted.",
   }),
   gatewayPassesAddresses: built("gateway.passAddresses", {
     form: "property",
     kind: strictFlag,
     default: "false",
-    doc: "In a server: ACLs of the scheme ip and the audit log see each caller's address. Otherwise callers other than 127.0.0.1 and ::1 appear as 0.0.0.0. If set, each address counts as an identity.",
+    doc: "In an embedded gateway, passes each caller's address to ip ACLs and the audit log. Each address then counts towards gateway.maxIdentities. If false, callers other than 127.0.0.1 and ::1 appear as 0.0.0.0.",
   }),
   gatewayConsole: built("gateway.console", {
     form: "property",
     kind: choice({ off: "off", read: "read", write: "write" } as const),
     default: "read",
-    doc: "The page for people, at /console/: off, read, or write, which lets it change nodes (docs/console.md).",
+    doc: "Mode of the web console at /console/: off, read (read-only), or write (can modify nodes). See docs/console.md.",
   }),
   gatewayEnsembles: built("gateway.ensembles", {
     form: "property",
     kind: namedPlaces,
     default: "",
-    doc: "Names for the console: of this ensemble, and of others with where their gateways are, as in production, staging=https://zk.staging.example.com.",
+    doc: "Ensembles listed in the console: the name of this ensemble, and NAME=URL for the gateway of each other one. Example: production, staging=https://zk.staging.example.com.",
   }),
   gatewayOrigins: built("gateway.allowedOrigins", {
     form: "property",
     kind: sites,
     default: "",
-    doc: "Sites whose pages may use it from a browser (CORS), as in https://console.example.com.",
+    doc: "Origins that may call the gateway from a browser (CORS). Example: https://console.example.com.",
   }),
   gatewayJsonp: built("gateway.jsonp", {
     form: "property",
     kind: strictFlag,
     default: "false",
-    doc: "Lets /znodes/v1 answer with JSONP. In a browser that ignores Cross-Origin-Resource-Policy, any site can then read nodes.",
+    doc: "Enables JSONP responses under /znodes/v1. In a browser that ignores Cross-Origin-Resource-Policy, any site can then read nodes.",
   }),
   gatewayMaxConnections: built("gateway.maxConnections", {
     form: "property",
     kind: limit,
     default: "10000",
-    doc: "Open HTTP connections. Beyond it, the client with the most connections loses one, an idle one first.",
+    doc: "Maximum number of open HTTP connections. At the limit, a connection of the client with the most connections is closed, preferably an idle one.",
   }),
   gatewayMaxConnectionsPerClient: optional("gateway.maxConnectionsPerClient", {
     form: "property",
     kind: share,
-    doc: "The same for one address; 0 for no limit. Left out: 1000 for other machines, and no limit for this one.",
+    doc: "Maximum number of open HTTP connections per client address. 0 means no limit. If unset: 1000 for remote clients, and no limit for local ones.",
   }),
   gatewayMaxRequestsPerSecond: optional("gateway.maxRequestsPerSecond", {
     form: "property",
     kind: share,
-    doc: "Of one address; more are answered with 429; 0 for no limit. Left out: 1000 for other machines, and no limit for this one.",
+    doc: "Maximum request rate per client address. Excess requests receive status 429. 0 means no limit. If unset: 1000 for remote clients, and no limit for local ones.",
   }),
   gatewayMaxBufferedBytes: built("gateway.maxBufferedBytes", {
     form: "property",
     kind: limit,
     default: "134217728",
-    doc: "Of all requests and answers over 16 KiB that are on their way; more are answered with 503.",
+    doc: "Maximum total size of in-flight requests and responses larger than 16 KiB. Excess requests receive status 503.",
   }),
   gatewayMaxJournalBytes: built("gateway.maxJournalBytes", {
     form: "property",
     kind: limit,
     default: "33554432",
-    doc: "Recent events kept for all readers together, and never more than an eighth of bufferMemoryLimit. A reader that needs older ones gets a gap event.",
+    doc: "Maximum total size of the recent events kept for event streams, capped at an eighth of bufferMemoryLimit. A reader that needs older events receives a gap event.",
   }),
   gatewayMaxWalks: built("gateway.maxWalks", {
     form: "property",
     kind: limit,
     default: "8",
-    doc: "Recursive listings, recursive deletes and lock reports that run at a time, at most half of them for one address; more wait.",
+    doc: "Maximum number of concurrent recursive listings, recursive deletes and lock reports. One client address may use half of them. Excess requests wait.",
   }),
   gatewayMaxStreams: built("gateway.maxStreams", {
     form: "property",
     kind: limit,
     default: "8000",
-    doc: "Readers of live events at a time. At the limit, the address with the most loses one, or is answered with 503.",
+    doc: "Maximum number of open event streams. At the limit, the address with the most streams loses one, or receives status 503.",
   }),
   gatewayMaxSessions: built("gateway.maxSessions", {
     form: "property",
     kind: limit,
     default: "1000",
-    doc: "Sessions that it holds for others at a time; more are answered with 503.",
+    doc: "Maximum number of sessions that the gateway holds for HTTP clients. Excess requests receive status 503.",
   }),
   gatewayMaxSessionsPerClient: optional("gateway.maxSessionsPerClient", {
     form: "property",
     kind: limit,
-    doc: "The same for one address. Left out: half of gateway.maxSessions, and at most 16 in a separate gateway, where maxClientCnxns counts them.",
+    doc: "Maximum number of such sessions per client address. If unset: half of gateway.maxSessions, and at most 16 in a standalone gateway, whose sessions count towards maxClientCnxns.",
   }),
   gatewayMaxIdentities: optional("gateway.maxIdentities", {
     form: "property",
     kind: limit,
-    doc: "Different users at a time; each has a session with the server. Left out: 1000 in a server, and 40 alone, where maxClientCnxns counts them.",
+    doc: "Maximum number of distinct concurrent users. Each uses one server session. If unset: 1000 in an embedded gateway, and 40 in a standalone gateway, whose sessions count towards maxClientCnxns.",
   }),
 };

@@ -1,4 +1,4 @@
-// Settings of what tells how a server is. Facts: reference/zookeeper-features.md 4.2, 4.3, 4.5.
+// Settings for monitoring: the pause monitor, metrics, OpenTelemetry and the admin server.
 
 import { decimal, flag, host, integer, type Kind, list, port, strictFlag, word } from "./kinds.ts";
 import { built, optional } from "./setting.ts";
@@ -10,29 +10,31 @@ export const pauseSettings = {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "Notices when the process stood still: the metric jvm_pause_time_ms, and lines in the log.",
+    doc: "Enables the pause monitor, which reports process pauses in the log and in the metric jvm_pause_time_ms.",
   }),
   pauseMonitorIntervalMs: built("jvm.pause.sleep.time.ms", {
     form: "zoo.cfg",
     kind: integer({ min: 1, unit: "ms" }),
     default: "500",
-    doc: "How often it looks.",
+    doc: "Interval at which the pause monitor checks for a pause.",
   }),
   pauseInfoMs: built("jvm.pause.info-threshold.ms", {
     form: "zoo.cfg",
     kind: milliseconds,
     default: "1000",
-    doc: "A longer pause is worth a line at level info.",
+    doc: "Pauses longer than this are logged at level info.",
   }),
   pauseWarnMs: built("jvm.pause.warn-threshold.ms", {
     form: "zoo.cfg",
     kind: milliseconds,
     default: "10000",
-    doc: "A longer pause is worth a warning.",
+    doc: "Pauses longer than this are logged as warnings.",
   }),
 };
 
-/** Which of Apache's classes is meant; it loads others by their name, which only Java can. */
+/**
+ * Maps the class names of Apache's metrics providers to the built-in equivalents. Other Java classes cannot be loaded.
+ */
 const metricsProvider: Kind<"default" | "none" | "prometheus"> = {
   label: "class name",
   parse(text) {
@@ -42,7 +44,7 @@ const metricsProvider: Kind<"default" | "none" | "prometheus"> = {
     if (name === "DefaultMetricsProvider") return { value: "default" };
     return {
       value: "default",
-      note: "is a class that only Java can load; metrics are told by mntr and the admin server",
+      note: "is a class that only Java can load; metrics are available from mntr and the admin server",
     };
   },
 };
@@ -52,57 +54,57 @@ export const metricsSettings = {
     form: "zoo.cfg",
     kind: metricsProvider,
     default: "org.apache.zookeeper.metrics.impl.DefaultMetricsProvider",
-    doc: "With org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider there is a page for Prometheus, /metrics.",
+    doc: "Metrics provider. org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider enables the Prometheus endpoint /metrics.",
   }),
   metricsHost: built("metricsProvider.httpHost", {
     form: "zoo.cfg",
     kind: host,
     default: "0.0.0.0",
-    doc: "Address of that page.",
+    doc: "Address that the Prometheus endpoint listens on.",
   }),
   metricsPort: built("metricsProvider.httpPort", {
     form: "zoo.cfg",
     kind: port,
     default: "7000",
-    doc: "Port of that page.",
+    doc: "Port of the Prometheus endpoint.",
   }),
   metricsOfProcess: built("metricsProvider.exportJvmInfo", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "true",
-    doc: "Adds what Node.js knows of its process: processor time, heap, garbage collection, delays of the event loop.",
+    doc: "Also exports Node.js process metrics: CPU time, heap, garbage collection and event-loop delay.",
   }),
 };
 
 const collectorUrl: Kind<string> = {
   label: "address",
   parse: (text) =>
-    /^https?:\/\/[^\s/]+/.test(text) ? { value: text } : { problem: "an address such as http://127.0.0.1:4318" },
+    /^https?:\/\/[^\s/]+/.test(text) ? { value: text } : { problem: "a URL such as http://127.0.0.1:4318" },
 };
 
 export const otlpSettings = {
   otlpEndpoint: optional("otlp.endpoint", {
     form: "property",
     kind: collectorUrl,
-    doc: "Sends metrics and traces to this OpenTelemetry collector, by OTLP over HTTP: http://127.0.0.1:4318. Vivarium's own.",
+    doc: "URL of an OpenTelemetry collector that receives metrics and traces by OTLP over HTTP. Example: http://127.0.0.1:4318. Vivarium only.",
   }),
   otlpIntervalMs: built("otlp.interval", {
     form: "property",
     kind: integer({ min: 100, unit: "ms" }),
     default: "60000",
-    doc: "How often metrics are sent. Vivarium's own.",
+    doc: "Interval at which metrics are exported to the collector. Vivarium only.",
   }),
   otlpTraces: built("otlp.traces", {
     form: "property",
     kind: strictFlag,
     default: "true",
-    doc: "A request that its client traces gets a span here too, as a child of the client's. Vivarium's own.",
+    doc: "Records a server span for each request that the client traces, as a child of the client's span. Vivarium only.",
   }),
   otlpSampleRate: built("otlp.sampleRate", {
     form: "property",
     kind: decimal({ min: 0, max: 1 }),
     default: "0",
-    doc: "Share of all other requests that get a span, in a trace of its own. Vivarium's own.",
+    doc: "Fraction of untraced requests for which the server starts a new trace. Vivarium only.",
   }),
 };
 
@@ -111,96 +113,96 @@ export const adminSettings = {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Runs the HTTP admin server: commands, /livez and /readyz for probes, /metrics. Apache's default is true before 3.10.",
+    doc: "Enables the HTTP admin server, which serves commands, the probes /livez and /readyz, and /metrics. Before version 3.10, Apache's default is true.",
   }),
   adminHost: built("admin.serverAddress", {
     form: "property",
     kind: host,
     default: "0.0.0.0",
-    doc: "Address it listens on.",
+    doc: "Address that the admin server listens on.",
   }),
   adminPort: built("admin.serverPort", {
     form: "property",
     kind: port,
     default: "8080",
-    doc: "Port it listens on. If it is in use, the log says so and clients are served without an admin server.",
+    doc: "Port of the admin server. If the port is in use, the server logs this and runs without an admin server.",
   }),
   adminCommandUrl: built("admin.commandURL", {
     form: "property",
     kind: word("path"),
     default: "/commands",
-    doc: "Path under which its commands are.",
+    doc: "URL path prefix of the admin commands.",
   }),
   adminIdleTimeoutMs: built("admin.idleTimeout", {
     form: "property",
     kind: milliseconds,
     default: "30000",
-    doc: "Idle time after which its connections close.",
+    doc: "Time after which an idle admin connection is closed.",
   }),
   adminMaxConnections: built("admin.maxConnections", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "256",
-    doc: "Open connections of the admin port, and of the metrics port. Beyond it, the client with the most connections loses one. Vivarium's own.",
+    doc: "Maximum number of open connections on the admin port, and separately on the metrics port. At the limit, a connection of the client with the most connections is closed. Vivarium only.",
   }),
   adminMaxConnectionsPerClient: built("admin.maxConnectionsPerClient", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "128",
-    doc: "The same for one IPv4 address or IPv6 /64 network. Beyond it, a new connection replaces an older one of that client. Vivarium's own.",
+    doc: "Maximum number of admin or metrics connections per IPv4 address or IPv6 /64 network. At the limit, a new connection replaces an older one from that client. Vivarium only.",
   }),
   httpAllowedHosts: built("http.allowedHosts", {
     form: "property",
     kind: list,
     default: "",
-    doc: "Further host names of the admin, metrics and gateway ports, separated by commas, such as zk.example.com or *.example.com. Unknown names are refused to prevent DNS rebinding; * accepts all. Vivarium's own.",
+    doc: "Additional host names that the admin, metrics and gateway ports accept, separated by commas, such as zk.example.com or *.example.com. Unknown names are refused to prevent DNS rebinding; * accepts all. Vivarium only.",
   }),
   adminForceHttps: built("admin.forceHttps", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "It speaks HTTPS only, with the files of ssl.quorum.",
+    doc: "Makes the admin server accept only HTTPS, using the ssl.quorum key store and trust store.",
   }),
   adminPortUnification: built("admin.portUnification", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "It speaks HTTPS and HTTP on one port.",
+    doc: "Makes the admin server accept both HTTPS and HTTP on its port.",
   }),
   adminNeedClientAuth: built("admin.needClientAuth", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Whoever comes by HTTPS has to show a certificate that ssl.quorum.trustStore.location vouches for.",
+    doc: "Requires HTTPS clients of the admin server to present a certificate that ssl.quorum.trustStore.location trusts.",
   }),
   adminSnapshotEnabled: built("admin.snapshot.enabled", {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Offers the command snapshot.",
+    doc: "Enables the admin command snapshot.",
   }),
   adminRestoreEnabled: built("admin.restore.enabled", {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Offers the command restore.",
+    doc: "Enables the admin command restore.",
   }),
   adminIntervalMs: built("admin.rateLimiterIntervalInMS", {
     form: "property",
     kind: milliseconds,
     default: "300000",
-    doc: "Pause between two restore commands. Between two snapshot commands it is a thousandth of that, as in Apache ZooKeeper.",
+    doc: "Minimum interval between two restore commands. The minimum interval between two snapshot commands is a thousandth of this, as in Apache ZooKeeper.",
   }),
   adminTrustsForwardedFor: built("IPAuthenticationProvider.usexforwardedfor", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Takes the last address of the header X-Forwarded-For for the client's, where a proxy stands before the admin server.",
+    doc: "Uses the last address in the X-Forwarded-For header as the client's address. Enable it only if the admin server is behind a proxy.",
   }),
   adminMaxLagMs: built("admin.maxLag", {
     form: "property",
     kind: milliseconds,
     default: "10000",
-    doc: "A server that has been behind its leader for longer is not ready, says /readyz. Vivarium's own.",
+    doc: "Time that a server may lag behind its leader before /readyz reports it as not ready. Vivarium only.",
   }),
 };

@@ -1,5 +1,5 @@
-// Settings of SASL, for clients and between servers. Field = name in ServerConfig. Facts: reference/zookeeper-features.md 4.4, 4.5;
-// ServerCnxnFactory.configureSaslLogin, SaslServerCallbackHandler, AuthenticationHelper, QuorumAuth.
+// Settings for SASL, for clients and between servers. See Apache's ServerCnxnFactory.configureSaslLogin,
+// SaslServerCallbackHandler, AuthenticationHelper and QuorumAuth.
 
 import { flag, lowerCaseFlag, strictFlag, text, word } from "./kinds.ts";
 import { nameRules } from "./principal.ts";
@@ -9,53 +9,53 @@ export const saslSettings = {
   jaasFile: optional("java.security.auth.login.config", {
     form: "unprefixed",
     kind: word("file"),
-    doc: "The JAAS file, with the users of SASL in its section Server. Left out: no SASL.",
+    doc: "Path of the JAAS file, whose Server section lists the SASL users. If unset, SASL is disabled.",
   }),
   saslServerSection: built("sasl.serverconfig", {
     form: "property",
     kind: word("name"),
     default: "Server",
-    doc: "The section of the JAAS file that is for clients.",
+    doc: "Name of the JAAS section that is used to authenticate clients.",
   }),
   saslRequired: built("sessionRequireClientSASLAuth", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Serves only clients that have authenticated by SASL; comes before enforce.auth.enabled.",
+    doc: "Serves only clients that have authenticated with SASL. Takes precedence over enforce.auth.enabled.",
   }),
   saslFailuresAllowed: built("allowSaslFailedClients", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Goes on serving, as a stranger, a client whose SASL login has failed.",
+    doc: "Keeps serving a client whose SASL authentication failed, without a SASL identity.",
   }),
   saslSuperPassword: optional("SASLAuthenticationProvider.superPassword", {
     form: "property",
     kind: text("password"),
-    doc: "The password of the SASL user super, instead of that in the JAAS file.",
+    doc: "Password of the SASL user super. Overrides the password in the JAAS file.",
   }),
   saslAnyUserId: optional("letAnySaslUserDoX", {
     form: "property",
     kind: text("id"),
-    doc: "An id which in ACLs of the scheme sasl stands for every user.",
+    doc: "An ID that matches every authenticated user when it is used in a sasl ACL.",
   }),
   saslNameRules: built("security.auth_to_local", {
     form: "property",
     kind: nameRules,
     default: "DEFAULT",
-    doc: "How Kerberos principals become short names: the rules of Hadoop and krb5.conf.",
+    doc: "Rules that map Kerberos principals to short names, in the auth_to_local syntax of Hadoop and krb5.conf.",
   }),
   saslRemovesHost: built("kerberos.removeHostFromPrincipal", {
     form: "property",
     kind: lowerCaseFlag,
     default: "false",
-    doc: "Leaves the host of a Kerberos principal out of its id.",
+    doc: "Omits the host of a Kerberos principal from its sasl ID.",
   }),
   saslRemovesRealm: built("kerberos.removeRealmFromPrincipal", {
     form: "property",
     kind: lowerCaseFlag,
     default: "false",
-    doc: "Leaves the realm of a Kerberos principal out of its id.",
+    doc: "Omits the realm of a Kerberos principal from its sasl ID.",
   }),
 };
 
@@ -64,36 +64,36 @@ export const quorumSaslSettings = {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "Servers can log in to one another by SASL. First step of three: true on every server, one after the other.",
+    doc: "Enables SASL authentication between servers. This is step 1 of 3 in a rolling migration.",
   }),
   quorumLearnerRequiresSasl: built("quorum.auth.learnerRequireSasl", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "This server logs in to those it connects to. Second step: when all others can take a login.",
+    doc: "Makes this server authenticate to the servers it connects to. Step 2: set it once all servers have quorum.auth.enableSasl.",
   }),
   quorumServerRequiresSasl: built("quorum.auth.serverRequireSasl", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "This server accepts only those that log in. Third step: when all others do.",
+    doc: "Makes this server reject servers that do not authenticate. Step 3: set it once all servers have quorum.auth.learnerRequireSasl.",
   }),
   quorumServerSection: built("quorum.auth.server.saslLoginContext", {
     form: "zoo.cfg",
     kind: word("name"),
     default: "QuorumServer",
-    doc: "The section of the JAAS file that says which servers may log in.",
+    doc: "Name of the JAAS section that is used to authenticate other servers.",
   }),
   quorumLearnerSection: built("quorum.auth.learner.saslLoginContext", {
     form: "zoo.cfg",
     kind: word("name"),
     default: "QuorumLearner",
-    doc: "The section of the JAAS file that says as whom this server logs in.",
+    doc: "Name of the JAAS section with the credentials that this server presents to other servers.",
   }),
   quorumServicePrincipal: built("quorum.auth.kerberos.servicePrincipal", {
     form: "zoo.cfg",
     kind: word("principal"),
     default: "zkquorum/localhost",
-    doc: "The Kerberos principal of the other servers; in zkquorum/_HOST the end stands for the host of each.",
+    doc: "Kerberos principal of the other servers. In zkquorum/_HOST, _HOST is replaced with each server's host name.",
   }),
 };

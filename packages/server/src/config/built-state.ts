@@ -1,5 +1,5 @@
-// Settings of the data directory, the transaction log, snapshots, the tree and who may do what. Field = name in ServerConfig.
-// Facts: reference/zookeeper-features.md 4.5, disk-format.md; FileTxnLog, FileTxnSnapLog, SyncRequestProcessor.
+// Settings for the data directory, transaction log, snapshots, data tree, audit log and access control. See Apache's
+// FileTxnLog, FileTxnSnapLog and SyncRequestProcessor.
 
 import { choice, flag, integer, list, strictFlag, text, word, yesNo } from "./kinds.ts";
 import { built, optional } from "./setting.ts";
@@ -10,96 +10,96 @@ export const storageSettings = {
   dataDir: optional("dataDir", {
     form: "zoo.cfg",
     kind: word("directory"),
-    doc: "The directory of snapshots, and of the transaction log unless dataLogDir is set. Without a zoo.cfg: ./data.",
+    doc: "Directory for snapshots, and for the transaction log unless dataLogDir is set. Without a zoo.cfg, the default is ./data.",
   }),
   dataLogDir: optional("dataLogDir", {
     form: "zoo.cfg",
     kind: word("directory"),
-    doc: "The directory of the transaction log; a disk of its own makes writes faster. Left out: the dataDir.",
+    doc: "Directory for the transaction log. A dedicated disk makes writes faster. If unset, dataDir is used.",
   }),
   datadirAutocreate: built("datadir.autocreate", {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Creates missing data directories. With false a missing one stops the server.",
+    doc: "Creates missing data directories. If false, the server refuses to start when one is missing.",
   }),
   dbAutocreate: built("db.autocreate", {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Takes an empty data directory for a new database. With false it needs a file named initialize in dataLogDir.",
+    doc: "Creates a new database when the data directory is empty. If false, this requires a file named initialize in dataLogDir.",
   }),
   preAllocBytes: built("preAllocSize", {
     form: "property",
     kind: integer({ min: -maxKib, max: maxKib, unit: "KiB", scale: 1024 }),
     default: "65536",
-    doc: "By how much a transaction log file grows at a time, ahead of what is written. 0 or less: not at all.",
+    doc: "Size of the blocks in which transaction log files are preallocated. 0 or less disables preallocation.",
   }),
   forceSync: built("forceSync", {
     form: "property",
     kind: yesNo({ unlessSaid: true }),
     default: "yes",
-    doc: "With no, writes are acknowledged before they are on disk: a power failure loses them.",
+    doc: "Syncs the transaction log to disk before a write is acknowledged. With no, a power failure can lose acknowledged writes.",
   }),
   watermarkIntervalMs: built("watermarkInterval", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "1000",
-    doc: "How soon after a write the watermark file records it as durable. After a crash, corruption of the transactions of this last interval cannot be told from an interrupted write. Vivarium's own.",
+    doc: "Maximum delay before the watermark file records a write as durable. After a crash, corruption within this last interval cannot be distinguished from an interrupted write. Vivarium only.",
   }),
   truncatedLogRetainCount: built("truncatedLogRetainCount", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "10",
-    doc: "How many log tails that recovery truncated are kept in the directory truncated-logs of dataLogDir. Vivarium's own.",
+    doc: "Number of log tails truncated during recovery that are kept in dataLogDir/truncated-logs. Vivarium only.",
   }),
   fsyncWarningThresholdMs: built("fsync.warningthresholdms", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "1000",
-    doc: "A log flush that takes longer than this is reported.",
+    doc: "A transaction log fsync that takes longer than this is logged as a warning.",
   }),
   flushDelayMs: built("flushDelay", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "0",
-    doc: "How long a write may wait for others to share its flush. 0: it waits for none.",
+    doc: "Time that a write may wait for other writes to share its fsync (group commit). 0 means no wait.",
   }),
   maxBatchSize: built("maxBatchSize", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "1000",
-    doc: "Writes after which a flush is due even though more are waiting.",
+    doc: "Maximum number of writes per transaction log flush.",
   }),
   snapCount: built("snapCount", {
     form: "property",
     kind: integer({ atLeast: 2 }),
     default: "100000",
-    doc: "Transactions after which a snapshot is due; the real number is drawn between half of it and all of it.",
+    doc: "Number of transactions between snapshots. The actual number is chosen at random between half of this value and this value.",
   }),
   snapSizeLimitBytes: built("snapSizeLimitInKb", {
     form: "property",
     kind: integer({ min: -maxKib, max: maxKib, unit: "KiB", scale: 1024 }),
     default: "4194304",
-    doc: "Bytes of log after which a snapshot is due, drawn like snapCount. 0 or less: no such limit.",
+    doc: "Amount of transaction log between snapshots, randomized like snapCount. 0 or less means no size limit.",
   }),
   txnLogSizeLimitBytes: built("txnLogSizeLimitInKb", {
     form: "property",
     kind: integer({ min: -maxKib, max: maxKib, unit: "KiB", scale: 1024 }),
     default: "-1",
-    doc: "Size at which a new transaction log file is begun, snapshot or not. 0 or less: no limit.",
+    doc: "Size at which a new transaction log file is started, regardless of snapshots. 0 or less means no limit.",
   }),
   snapshotCompression: built("snapshot.compression.method", {
     form: "property",
     kind: choice<"" | "gz" | "snappy">({ "": "", gz: "gz", snappy: "snappy" }),
     default: "",
-    doc: "How new snapshots are compressed. Existing ones are read by their file name, whatever this says.",
+    doc: "Compression of new snapshots. Existing snapshots are read according to their file extension.",
   }),
   snapshotTrustEmpty: built("snapshot.trust.empty", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Starts from transaction logs alone when no snapshot is there. For upgrades from 3.4 only; set it back after.",
+    doc: "Allows starting from transaction logs without a snapshot. Use it only to upgrade from 3.4, and disable it afterwards.",
   }),
   serializeLastProcessedZxid: built("serializeLastProcessedZxid.enabled", {
     form: "property",
@@ -111,13 +111,13 @@ export const storageSettings = {
     form: "zoo.cfg",
     kind: integer({ atLeast: 3 }),
     default: "3",
-    doc: "Snapshots that purging keeps, with the logs that belong to them. At least 3.",
+    doc: "Number of snapshots that autopurge keeps, together with their transaction logs. The minimum is 3.",
   }),
   autopurgePurgeIntervalHours: built("autopurge.purgeInterval", {
     form: "zoo.cfg",
     kind: integer({ unit: "hours" }),
     default: "0",
-    doc: "How often old snapshots and logs are deleted. 0 or less: never.",
+    doc: "Interval at which old snapshots and transaction logs are deleted. 0 or less disables autopurge.",
   }),
 };
 
@@ -126,49 +126,49 @@ export const treeSettings = {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Keeps a digest of the whole tree and writes it into log and snapshots, so that a wrong replica is noticed.",
+    doc: "Maintains a digest of the data tree and writes it to the log and snapshots, to detect replicas that diverge.",
   }),
   digestOnMismatch: built("digest.onMismatch", {
     form: "property",
     kind: choice<"compare" | "log">({ compare: "compare", log: "log" }),
     default: "compare",
-    doc: "With compare, a digest mismatch opens an alarm and the members compare recomputed digests; a member that a quorum contradicts stops serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded. Vivarium's own.",
+    doc: "Action on a digest mismatch. With compare, an alarm is raised and the members compare recomputed digests; a member that disagrees with a quorum stops serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded. Vivarium only.",
   }),
   digestCompareIntervalMs: built("digest.compareIntervalMs", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "10000",
-    doc: "The minimum pause between two digest comparisons of the same members. The pause is also at least ten times as long as the leader took to recompute its digest. Vivarium's own.",
+    doc: "Minimum interval between two digest comparisons of the same members. The interval is also at least ten times as long as the leader took to recompute its digest. Vivarium only.",
   }),
   digestCompareTimeoutMs: built("digest.compareTimeoutMs", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "120000",
-    doc: "How long the leader waits for the members to recompute their digests. Vivarium's own.",
+    doc: "Time that the leader waits for the members to recompute their digests. Vivarium only.",
   }),
   closeSessionTxnEnabled: built("closeSessionTxn.enabled", {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Lists the deleted ephemerals in the transaction that closes a session. Vivarium does so in any case.",
+    doc: "Lists the deleted ephemeral nodes in the transaction that closes a session. Vivarium always does this.",
   }),
   enforceQuota: built("enforceQuota", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Refuses writes beyond a hard quota, and reports those beyond a soft one.",
+    doc: "Rejects writes that exceed a hard quota, and logs writes that exceed a soft quota.",
   }),
   ephemeralNodesTotalByteLimit: built("ephemeralNodes.total.byte.limit", {
     form: "property",
     kind: integer({ min: -1, unit: "bytes" }),
     default: "62914560",
-    doc: "Bytes that the paths of one session's ephemerals may take together, 4 more for each; more are refused. Its end is one packet between servers, who take 64 MiB or twice jute.maxbuffer. -1: no limit.",
+    doc: "Maximum total size of the paths of one session's ephemeral nodes, counting 4 extra bytes per path. Further creates fail. Closing a session sends all its paths in one packet, and servers accept packets of up to 64 MiB or twice jute.maxbuffer. -1 means no limit.",
   }),
   extendedTypesEnabled: built("extendedTypesEnabled", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Allows TTL znodes.",
+    doc: "Enables TTL znodes.",
   }),
   emulate353TtlNodes: built("emulate353TTLNodes", {
     form: "property",
@@ -180,19 +180,19 @@ export const treeSettings = {
     form: "unprefixed",
     kind: integer({ min: 1, unit: "ms" }),
     default: "60000",
-    doc: "How often empty containers and expired TTL znodes are looked for.",
+    doc: "Interval at which the server checks for empty containers and expired TTL znodes.",
   }),
   containerMaxPerMinute: built("znode.container.maxPerMinute", {
     form: "unprefixed",
     kind: integer({ min: 1 }),
     default: "10000",
-    doc: "Containers and TTL znodes deleted per minute at most.",
+    doc: "Maximum number of containers and TTL znodes deleted per minute.",
   }),
   containerMaxNeverUsedIntervalMs: built("znode.container.maxNeverUsedIntervalMs", {
     form: "unprefixed",
     kind: integer({ min: 0, unit: "ms" }),
     default: "0",
-    doc: "A container that never had a child is deleted after this time. 0: never.",
+    doc: "Time after which a container that never had a child is deleted. 0 means never.",
   }),
 };
 
@@ -201,34 +201,34 @@ export const auditSettings = {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Writes down who changed what: each server what its own clients asked for.",
+    doc: "Enables the audit log. Each server records the writes of the clients connected to it.",
   }),
   auditFile: optional("audit.file", {
     form: "property",
     kind: word("file"),
-    doc: "Where to. Left out: the server's own log. Vivarium's own; Apache has it in logback.xml.",
+    doc: "Path of the audit log. If unset, audit events go to the server log. Vivarium only; Apache configures this in logback.xml.",
   }),
   auditFormat: built("audit.format", {
     form: "property",
     kind: choice<"apache" | "json">({ apache: "apache", json: "json" }),
     default: "apache",
-    doc: "The lines of that file: as Apache writes them, or JSON. Vivarium's own.",
+    doc: "Format of the audit file: Apache's text format, or one JSON object per line. Vivarium only.",
   }),
   auditMaxFileBytes: built("audit.maxFileSizeInKb", {
     form: "property",
     kind: integer({ min: 1, max: maxKib, unit: "KiB", scale: 1024 }),
     default: "10240",
-    doc: "Size at which that file is put aside, and a new one begun. Vivarium's own.",
+    doc: "Size at which the audit file is rotated. Vivarium only.",
   }),
   auditMaxFiles: built("audit.maxFiles", {
     form: "property",
     kind: integer({ min: 1, max: 1000 }),
     default: "10",
-    doc: "How many files are kept that were put aside. Vivarium's own.",
+    doc: "Number of rotated audit files to keep. Vivarium only.",
   }),
 };
 
-/** MessageDigest names of Java, and what Node.js calls them. */
+/** Maps Java's MessageDigest names to the names in Node.js. */
 const digestAlgorithms = {
   SHA1: "sha1",
   SHA: "sha1",
@@ -247,30 +247,30 @@ export const accessSettings = {
     form: "property",
     kind: list,
     default: "srvr",
-    doc: "Four-letter words the server answers, separated by commas, or * for all. srvr is always answered.",
+    doc: "Four-letter words that the server accepts, separated by commas, or * for all. srvr is always enabled.",
   }),
   skipAcl: built("skipACL", {
     form: "property",
     kind: yesNo({ unlessSaid: false }),
     default: "no",
-    doc: "With yes no ACL is checked: everybody may do everything.",
+    doc: "With yes, ACLs are not checked, and every client has full access.",
   }),
   digestAuthEnabled: built("DigestAuthenticationProvider.enabled", {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Offers the digest scheme (user and password).",
+    doc: "Enables the digest scheme (user name and password).",
   }),
   superDigest: optional("DigestAuthenticationProvider.superDigest", {
     form: "property",
     kind: text("super:base64"),
-    doc: "The digest of the superuser, to whom no ACL applies. Left out: there is none.",
+    doc: "Digest of the superuser, who bypasses all ACLs. If unset, there is no digest superuser.",
   }),
   digestAlgorithm: built("DigestAuthenticationProvider.digestAlg", {
     form: "property",
     kind: choice<(typeof digestAlgorithms)[keyof typeof digestAlgorithms]>(digestAlgorithms),
     default: "SHA1",
-    doc: "The hash behind digest ids. ACLs made with another one no longer match.",
+    doc: "Hash algorithm of digest IDs. After a change, ACLs created with the previous algorithm no longer match.",
   }),
   enforceAuthEnabled: built("enforce.auth.enabled", {
     form: "property",
@@ -282,45 +282,45 @@ export const accessSettings = {
     form: "property",
     kind: list,
     default: "",
-    doc: "The schemes that enforce.auth.enabled asks for, separated by commas.",
+    doc: "Schemes that enforce.auth.enabled accepts, separated by commas.",
   }),
   enforceAuthCommands: built("enforce.auth.commands", {
     form: "property",
     kind: strictFlag,
     default: "true",
-    doc: "Where authentication is required, it also applies to the four-letter words and admin commands cons, dump, wchc, wchp, crst, srst, orst and stmk. With false they answer anonymous callers, as in Apache ZooKeeper. Vivarium's own.",
+    doc: "If authentication is required, also requires it for the four-letter words and admin commands cons, dump, wchc, wchp, crst, srst, orst and stmk. If false, anonymous callers can use them, as in Apache ZooKeeper. Vivarium only.",
   }),
   ensembleNames: optional("ensembleAuthName", {
     form: "property",
     kind: list,
-    doc: "Names of this ensemble, separated by commas. A client that gives another one (scheme ensemble) is turned away.",
+    doc: "Names of this ensemble, separated by commas. A client that sends a different name with the ensemble scheme is disconnected.",
   }),
   sessionSecretFile: optional("session.secretFile", {
     form: "zoo.cfg",
     kind: word("file"),
-    doc: "A file with a secret of 32 characters or more, the same on every server, from which session passwords are derived. It takes precedence over a generated secret. Vivarium's own.",
+    doc: "File with a secret of at least 32 characters, from which session passwords are derived. Must be the same on all servers. Takes precedence over a generated secret. Vivarium only.",
   }),
   sessionGenerateSecret: optional("session.generateSecret", {
     form: "zoo.cfg",
     kind: strictFlag,
-    doc: "Generates a secret for session passwords when a new server or ensemble first starts. Existing data is not affected. Apache ZooKeeper cannot resume such sessions. Left out: true on a standalone server, false in an ensemble. Vivarium's own.",
+    doc: "Generates a secret for session passwords when a new server or ensemble first starts. Existing data is not affected. Apache ZooKeeper cannot resume such sessions. If unset: true on a standalone server, false in an ensemble. Vivarium only.",
   }),
   sessionPasswords: built("session.passwords", {
     form: "zoo.cfg",
     kind: choice<"secret" | "both" | "computed">({ secret: "secret", both: "both", computed: "computed" }),
     default: "secret",
-    doc: "Which session passwords are used if there is a secret. secret: only those derived from it. both: computed ones, as Apache's, are accepted too. computed: both are accepted, and computed ones are issued. Writing secret or both generates a secret if there is none.",
+    doc: "Session passwords to use if there is a secret. secret: issue and accept only passwords derived from the secret. both: also accept Apache's passwords, which are computed from the session ID. computed: accept both kinds, and issue Apache's. Setting secret or both explicitly generates a secret if there is none.",
   }),
   standaloneEnabled: built("standaloneEnabled", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "true",
-    doc: "A single server runs as a standalone server. With false it runs as an ensemble of one.",
+    doc: "Runs a single configured server in standalone mode. If false, it runs as an ensemble of one.",
   }),
   reconfigEnabled: built("reconfigEnabled", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "Allows changing the members of an ensemble. A standalone server refuses the request either way.",
+    doc: "Enables dynamic reconfiguration of the ensemble. A standalone server always rejects reconfiguration.",
   }),
 };

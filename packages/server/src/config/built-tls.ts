@@ -1,5 +1,5 @@
-// Settings of TLS: the ports that speak it, and twice the same set of keys, `ssl.` for clients and `ssl.quorum.` between
-// servers. Facts: reference/zookeeper-features.md 4.4, 4.5; X509Util, ClientX509Util, QuorumX509Util, NettyServerCnxnFactory.
+// Settings for TLS. The same set of keys exists twice: `ssl.` for clients, and `ssl.quorum.` between servers. See
+// Apache's X509Util, ClientX509Util, QuorumX509Util and NettyServerCnxnFactory.
 
 import { choice, flag, host, integer, list, pattern, port, strictFlag, text, word } from "./kinds.ts";
 import { built, optional, type ValuesOf } from "./setting.ts";
@@ -8,54 +8,54 @@ export const tlsPortSettings = {
   secureClientPort: optional("secureClientPort", {
     form: "zoo.cfg",
     kind: port,
-    doc: "The port on which clients speak TLS; may stand beside clientPort or in its place.",
+    doc: "Port for TLS client connections. It can be used with or instead of clientPort.",
   }),
   secureClientPortAddress: optional("secureClientPortAddress", {
     form: "zoo.cfg",
     kind: host,
-    doc: "The address to listen on for them. Left out, every address of the machine.",
+    doc: "Address to listen on for TLS client connections. If unset, the server listens on all addresses.",
   }),
   clientPortUnification: built("client.portUnification", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "The clientPort takes clients with TLS and without, while they are being moved from one to the other.",
+    doc: "Accepts both TLS and plaintext connections on clientPort, for migrating clients to TLS.",
   }),
   sslQuorum: built("sslQuorum", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "Servers speak TLS with each other.",
+    doc: "Uses TLS for connections between servers.",
   }),
   portUnification: built("portUnification", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "The ports for other servers take them with TLS and without, while the ensemble is being moved.",
+    doc: "Accepts both TLS and plaintext connections on the quorum and election ports, for migrating an ensemble to TLS.",
   }),
   clientCertReload: built("client.certReload", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Reads the files of ssl. again when they change. Connections stay; new ones see the new certificates.",
+    doc: "Reloads the client TLS files (ssl.*) when they change. Existing connections stay open, and new connections use the new certificates.",
   }),
   sslQuorumReloadCertFiles: built("sslQuorumReloadCertFiles", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "The same for the files of ssl.quorum.",
+    doc: "Reloads the quorum TLS files (ssl.quorum.*) when they change.",
   }),
   allowUnlistedServers: built("ssl.quorum.allowUnlistedServers", {
     form: "property",
     kind: strictFlag,
     default: "true",
-    doc: "Accepts a server whose ID is not in the membership, such as a joining one, if its certificate is for the address it connects from. Set it to false if clients have certificates from the same CA. Needs host name verification. Vivarium's own.",
+    doc: "Accepts a server whose ID is not in the membership, such as a joining one, if its certificate is for the address it connects from. Set it to false if clients have certificates from the same CA. Requires host name verification. Vivarium only.",
   }),
   maxHandshakes: built("netty.server.outstandingHandshake.limit", {
     form: "property",
     kind: integer({ min: -1 }),
     default: "-1",
-    doc: "Clients that may be in the middle of a TLS handshake at a time; beyond it those go that take longest. -1: 1000. 0: no limit. Of one address, no more than maxClientCnxns.",
+    doc: "Maximum number of concurrent client TLS handshakes. At the limit, the slowest are closed. -1 means 1000, and 0 means no limit. maxClientCnxns also limits the handshakes per address.",
   }),
   fipsMode: built("fips-mode", {
     form: "property",
@@ -65,48 +65,48 @@ export const tlsPortSettings = {
   }),
 };
 
-/** Which certificate is which user. The `ssl.x509` keys are those of the forks of Apache ZooKeeper that have them. */
+/** Settings that map a client certificate to an identity. The `ssl.x509` keys come from forks of Apache ZooKeeper. */
 export const certificateIdSettings = {
   sslAuthProvider: built("ssl.authProvider", {
     form: "property",
     kind: word("scheme"),
     default: "x509",
-    doc: "The scheme that makes ids of client certificates: x509, or that of an authProvider.X.",
+    doc: "Scheme that derives identities from client certificates: x509, or the scheme of an authProvider.X.",
   }),
   x509SuperUser: optional("X509AuthenticationProvider.superUser", {
     form: "property",
     kind: text("name"),
-    doc: "The x509 id to whom no ACL applies, for example CN=admin,O=Example.",
+    doc: "The x509 ID of the superuser, who bypasses all ACLs. Example: CN=admin,O=Example.",
   }),
   certIdType: built("ssl.x509.clientCertIdType", {
     form: "property",
     kind: choice<"subject" | "san">({ SDN: "subject", SAN: "san" }),
     default: "SDN",
-    doc: "What of a client certificate is its x509 id: the subject's name (SDN), or a subject alternative name (SAN).",
+    doc: "Source of a client's x509 ID: the certificate's subject distinguished name (SDN), or a subject alternative name (SAN).",
   }),
   certIdSanMatchType: built("ssl.x509.clientCertIdSanMatchType", {
     form: "property",
     kind: integer({ min: 0, max: 8 }),
     default: "6",
-    doc: "Which alternative names count: 1 mail address, 2 DNS name, 6 URI, 7 IP address.",
+    doc: "Type of subject alternative name to use: 1 (email address), 2 (DNS name), 6 (URI) or 7 (IP address).",
   }),
   certIdSanMatchRegex: built("ssl.x509.clientCertIdSanMatchRegex", {
     form: "property",
     kind: pattern,
     default: ".*",
-    doc: "The one that this matches is taken; there must be exactly one.",
+    doc: "Pattern that selects the subject alternative name. Exactly one name must match.",
   }),
   certIdSanExtractRegex: built("ssl.x509.clientCertIdSanExtractRegex", {
     form: "property",
     kind: pattern,
     default: ".*",
-    doc: "What this finds in it is the id.",
+    doc: "Pattern that extracts the ID from the selected subject alternative name.",
   }),
   certIdSanExtractGroup: built("ssl.x509.clientCertIdSanExtractMatcherGroupIndex", {
     form: "property",
     kind: integer({ min: 0 }),
     default: "0",
-    doc: "The group of that expression which is the id; 0: all that it finds.",
+    doc: "Capturing group of ssl.x509.clientCertIdSanExtractRegex that contains the ID. 0 means the entire match.",
   }),
 };
 
@@ -130,24 +130,24 @@ function storeSettings(prefix: string, store: "keyStore" | "trustStore", doc: st
     password: optional(row("password"), {
       form: "property",
       kind: text("password"),
-      doc: "Its password. Better in a file of its own: passwordPath.",
+      doc: "Password of the store. Prefer passwordPath, which keeps it out of zoo.cfg.",
     }),
     passwordPath: optional(row("passwordPath"), {
       form: "property",
       kind: word("file"),
-      doc: "A file that holds the password and nothing else. Counts more than the password here.",
+      doc: "File that contains only the store's password. Takes precedence over the password setting.",
     }),
     type: optional(row("type"), {
       form: "property",
       kind: storeType,
-      doc: "Its format, which the file's own bytes tell in any case: PEM, PKCS12 (.p12) or JKS. A BCFKS store has to be converted.",
+      doc: "Format of the store: PEM, PKCS12 (.p12) or JKS. The format is always detected from the file's contents. A BCFKS store must be converted.",
     }),
   };
 }
 
 function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients, reverseDns }: Defaults) {
-  const keyStore = storeSettings(prefix, "keyStore", `This server's key and certificate towards ${whose}.`);
-  const trustStore = storeSettings(prefix, "trustStore", `The certificates by which ${whose} are trusted.`);
+  const keyStore = storeSettings(prefix, "keyStore", `Key store with the private key and certificate that this server presents to ${whose}.`);
+  const trustStore = storeSettings(prefix, "trustStore", `Trust store with the CA certificates used to verify ${whose}.`);
   return {
     keyStore: keyStore.location,
     keyStorePassword: keyStore.password,
@@ -161,75 +161,76 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients
       form: "property",
       kind: word("protocol"),
       default: "TLSv1.3",
-      doc: "The newest version of TLS. TLSv1.3 accepts TLSv1.2 too.",
+      doc: "Highest TLS version. TLSv1.3 also accepts TLSv1.2.",
     }),
     enabledProtocols: optional(`${prefix}enabledProtocols`, {
       form: "property",
       kind: list,
-      doc: "The versions accepted, for example TLSv1.3 alone. Left out, what protocol says.",
+      doc: "Accepted TLS versions, separated by commas. If unset, the protocol setting decides.",
     }),
     cipherSuites: optional(`${prefix}ciphersuites`, {
       form: "property",
       kind: list,
-      doc: "The cipher suites accepted, by the names of Java or of OpenSSL, best first. Left out, those of TLS 1.3 and ECDHE with AES-GCM; no CBC suites.",
+      doc: "Accepted cipher suites in order of preference, by their Java or OpenSSL names. If unset: the TLS 1.3 suites and ECDHE with AES-GCM, without CBC suites.",
     }),
     contextSupplier: optional(`${prefix}context.supplier.class`, {
       form: "property",
       kind: word("class name"),
-      doc: "A Java class that makes the TLS context. Refused: name the key store and trust store instead.",
+      doc: "Java class that creates the TLS context. Not supported: configure a key store and trust store instead.",
     }),
     crl: built(`${prefix}crl`, {
       form: "property",
       kind: flag,
       default: "false",
-      doc: `Refuses certificates that a revocation list names. Needs ${prefix}crl.location.`,
+      doc: `Rejects certificates that are on a certificate revocation list (CRL). Requires ${prefix}crl.location.`,
     }),
     crlLocation: optional(`${prefix}crl.location`, {
       form: "property",
       kind: word("file"),
-      doc: "A PEM file with the revocation lists of all authorities. Node.js does not fetch them by itself. Vivarium's own.",
+      doc: "PEM file with the CRLs of all CAs. CRLs are not downloaded automatically. Vivarium only.",
     }),
     ocsp: built(`${prefix}ocsp`, {
       form: "property",
       kind: flag,
       default: "false",
-      doc: "Asks the authority by OCSP whether a certificate was revoked. Who cannot be asked about is refused.",
+      doc: "Checks certificates for revocation with OCSP. A certificate whose status cannot be determined is rejected.",
     }),
     ocspResponderUrl: optional(`${prefix}ocsp.responderUrl`, {
       form: "property",
       kind: word("address"),
-      doc: `Whom ${prefix}ocsp asks; left out, whom each certificate names. Vivarium's own.`,
+      doc: `URL of the responder for ${prefix}ocsp. If unset, the URL in each certificate is used. Vivarium only.`,
     }),
     clientAuth: built(`${prefix}clientAuth`, {
       form: "property",
       kind: choice<"need" | "want" | "none">({ need: "need", want: "want", none: "none" }),
       default: "need",
-      doc: "Whether the connecting side has to show a certificate, may, or is not asked.",
+      doc: "Whether the connecting side must present a certificate (need), may present one (want), or is not asked for one (none).",
     }),
     handshakeTimeoutMs: built(`${prefix}handshakeDetectionTimeoutMillis`, {
       form: "property",
-      // As long as Netty gives one, on which Apache's servers stand; a Java client on a busy machine needs it.
+      // Doubled to match the handshake timeout of Netty, which Apache's server uses. A Java client on a busy machine
+      // needs that long.
       kind: integer({ min: 0, max: 1_000_000_000, unit: "ms", scale: 2 }),
       default: "5000",
-      doc: "How long the other end may take to begin a handshake; all of it may take twice as long. 0: the default.",
+      doc: "Time allowed for the peer to start a TLS handshake. The complete handshake may take twice as long. 0 uses the default.",
     }),
     hostnameVerification: built(`${prefix}hostnameVerification`, {
       form: "property",
       kind: flag,
       default: "true",
-      doc: "A server that this one dials must have a certificate for that name or address. false also switches off clientHostnameVerification.",
+      doc: "Requires the certificate of a server that this server connects to to match its host name or address. If false, clientHostnameVerification is disabled too.",
     }),
     clientHostnameVerification: built(`${prefix}clientHostnameVerification`, {
       form: "property",
       kind: flag,
       default: hostCheckOfClients,
-      doc: "A client must have a certificate for the address it connects from, and a member for its host in the membership.",
+      doc: "Requires a client's certificate to match the address it connects from, and a member's certificate to match its host in the membership.",
     }),
     allowReverseDnsLookup: built(`${prefix}allowReverseDnsLookup`, {
       form: "property",
       kind: flag,
       default: reverseDns,
-      doc: "A DNS name of an address counts too, if a forward lookup of that name returns the address.",
+      doc: "In host name verification, also accepts a reverse DNS name of the address if a forward lookup of that name returns the address.",
     }),
   };
 }
@@ -246,5 +247,5 @@ export const peerTlsSettings = tlsSettings("ssl.quorum.", {
   reverseDns: "true",
 });
 
-/** How TLS is spoken on one kind of port; files are not read yet. */
+/** The TLS settings of the client ports or the quorum ports. The files that they name have not been read yet. */
 export type TlsSettings = ValuesOf<typeof clientTlsSettings>;

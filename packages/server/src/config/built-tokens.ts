@@ -1,4 +1,5 @@
-// Settings of the scheme token: JSON Web Tokens in auth packets. All are Vivarium's own. Facts: RFC 7519, RFC 7517, RFC 8725.
+// Settings for the `token` scheme: JSON Web Tokens in auth packets (RFC 7519, RFC 7517, RFC 8725). Apache ZooKeeper has
+// no equivalent.
 
 import { integer, list, strictFlag, word } from "./kinds.ts";
 import { built, optional, type ValuesOf } from "./setting.ts";
@@ -7,49 +8,49 @@ export const tokenSettings = {
   keys: optional("token.jwks", {
     form: "zoo.cfg",
     kind: word("file"),
-    doc: "The public keys of whoever issues tokens, as JWKS. Read again when it changes. Left out: no scheme token.",
+    doc: "JWKS file with the token issuer's public keys. It is reloaded when it changes. If unset, the token scheme is disabled.",
   }),
   issuer: optional("token.issuer", {
     form: "zoo.cfg",
     kind: word("issuer"),
-    doc: "The claim iss that a token must have, letter by letter.",
+    doc: "Required value of a token's iss claim. It must match exactly.",
   }),
   audience: built("token.audience", {
     form: "zoo.cfg",
     kind: list,
     default: "",
-    doc: "Names of this ensemble, of which the claim aud of a token must have one, separated by commas.",
+    doc: "Accepted audiences, separated by commas. A token's aud claim must contain one of them.",
   }),
   algorithms: built("token.algorithms", {
     form: "zoo.cfg",
     kind: list,
     default: "RS256,ES256,EdDSA",
-    doc: "How tokens may be signed, separated by commas: RS, PS or ES with 256, 384 or 512, and EdDSA.",
+    doc: "Accepted signature algorithms, separated by commas: RS, PS or ES followed by 256, 384 or 512, and EdDSA.",
   }),
   claims: built("token.claims", {
     form: "zoo.cfg",
     kind: list,
     default: "sub",
-    doc: "The claim that names the user, then others that are ids too, as token:groups=admins. realm_access.roles lies deeper.",
+    doc: "Claims that become identities, separated by commas. The first is the user name. The others give IDs such as token:groups=admins. Use dots for nested claims, as in realm_access.roles.",
   }),
   superUser: optional("token.superUser", {
     form: "zoo.cfg",
     kind: word("id"),
-    doc: "The id to whom no ACL applies, for example groups=admins.",
+    doc: "The token ID of the superuser, who bypasses all ACLs. Example: groups=admins.",
   }),
   clockToleranceSec: built("token.clockTolerance", {
     form: "zoo.cfg",
     kind: integer({ min: 0, max: 3600, unit: "s" }),
     default: "30",
-    doc: "How far the issuer's clock may be from this server's.",
+    doc: "Allowed clock skew between the token issuer and this server.",
   }),
   ignoreExpired: built("token.ignoreExpired", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "An expired token proves nothing, and does not end the session. For clients that send on each connection all tokens they ever had, as those of Java, C and Python do.",
+    doc: "Ignores an expired token instead of ending the session. The token grants no identity. Use it for clients that resend all their previous tokens on every connection, as the Java, C and Python clients do.",
   }),
 };
 
-/** Whose tokens count, and what they say. */
+/** The settings of the `token` scheme. */
 export type TokenSettings = ValuesOf<typeof tokenSettings>;

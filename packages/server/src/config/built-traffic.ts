@@ -1,9 +1,9 @@
-// Settings of what looks at single requests: their rates, the heaviest paths, bytes by namespace.
+// Settings for rate limits, path statistics and per-namespace metrics.
 
 import { decimal, flag, integer, strictFlag } from "./kinds.ts";
 import { built, optional } from "./setting.ts";
 
-/** Up to what a timer can wait for. */
+/** The maximum is just below the longest delay that a timer supports. */
 const minutes = (min: number) => integer({ min, max: 35_000, unit: "minutes", scale: 60_000 });
 
 export const trafficSettings = {
@@ -11,53 +11,53 @@ export const trafficSettings = {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "2000",
-    doc: "For how long a rateLimit.X makes a request wait, a quarter of its session's timeout at most; if that is not enough it is refused with THROTTLEDOP. Vivarium's own.",
+    doc: "Maximum time that a rateLimit.X rule delays a request, capped at a quarter of the session timeout. A request that would wait longer fails with THROTTLEDOP. Vivarium only.",
   }),
   countsNamespaces: optional("metrics.perNamespace", {
     form: "property",
     kind: strictFlag,
-    doc: "Counts read_per_namespace and write_per_namespace. Left out: where the admin server, the page for Prometheus or otlp.endpoint is on. Vivarium's own.",
+    doc: "Enables the metrics read_per_namespace and write_per_namespace. If unset, they are enabled when the admin server, the Prometheus endpoint or otlp.endpoint is. Vivarium only.",
   }),
   maxNamespaces: built("metrics.maxNamespaces", {
     form: "property",
     kind: integer({ min: 0 }),
     default: "100",
-    doc: "Namespaces that these tell apart; those that come later are counted together, as _others. Vivarium's own.",
+    doc: "Maximum number of namespaces with separate metrics. Further namespaces are counted together as _others. Vivarium only.",
   }),
   pathStatsEnabled: built("pathStats.enabled", {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Writes the busiest paths and clients since the last report into the log. `vivarium top` works without.",
+    doc: "Periodically logs the busiest paths and clients since the previous report. `vivarium top` does not need this.",
   }),
   pathStatsSampleRate: built("pathStats.sampleRate", {
     form: "property",
     kind: decimal({ min: 0, max: 1 }),
     default: "0.1",
-    doc: "Share of requests looked at for that; less where there are very many.",
+    doc: "Fraction of requests sampled for path statistics. The rate is reduced under heavy load.",
   }),
   pathStatsMaxDepth: built("pathStats.maxDepth", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "6",
-    doc: "Depth to which paths are told apart.",
+    doc: "Path depth at which path statistics are aggregated.",
   }),
   pathStatsRows: built("pathStats.topPathMax", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "20",
-    doc: "Paths and clients listed.",
+    doc: "Number of paths and clients in each report.",
   }),
   pathStatsFirstMs: built("pathStats.initialDelay", {
     form: "property",
     kind: minutes(0),
     default: "5",
-    doc: "Time to the first report.",
+    doc: "Delay before the first path statistics report.",
   }),
   pathStatsIntervalMs: built("pathStats.delay", {
     form: "property",
     kind: minutes(1),
     default: "5",
-    doc: "Time between reports.",
+    doc: "Interval between path statistics reports.",
   }),
 };

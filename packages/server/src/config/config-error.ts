@@ -1,21 +1,20 @@
-// What can be wrong with a configuration, and how it is said: where, which key, what is wrong, what to write instead.
 import { redactUrlsIn } from "@vivarium/core/base";
 
-/** One thing wrong, or worth knowing, about one setting. */
+/** An error or warning about one setting. */
 export interface ConfigProblem {
   /** The file, or undefined for the command line. */
   readonly file: string | undefined;
-  /** Line from 1, or undefined when it is not about one line. */
+  /** The 1-based line number, or undefined if the problem is not about a single line. */
   readonly line: number | undefined;
   /** The setting, or the option, as the operator wrote it. */
   readonly key: string;
-  /** What is wrong: a sentence without its full stop. */
+  /** The problem, as a sentence without a final period. */
   readonly message: string;
-  /** What to write or do instead: a sentence with its full stop, or empty. */
+  /** The fix, as a sentence with a final period, or empty. */
   readonly hint: string;
 }
 
-/** `zoo.cfg:7: tickTime: "abc" cannot be read. Write ...` */
+/** Formats a problem as `file:line: key: message. hint`. */
 export function formatProblem(problem: ConfigProblem): string {
   const place =
     problem.file === undefined ? "" : `${problem.file}${problem.line === undefined ? "" : `:${problem.line}`}: `;
@@ -24,14 +23,14 @@ export function formatProblem(problem: ConfigProblem): string {
 }
 
 /**
- * The configuration cannot be used. The message lists every problem found, one per line; the fields are those of the first.
- * The process should end with exit code 2.
+ * The configuration is invalid. The message lists every problem, one per line. The fields describe the first problem.
+ * The process should exit with code 2.
  */
 export class ConfigError extends Error {
   override readonly name = "ConfigError";
-  /** At least one. */
+  /** Never empty. */
   readonly problems: readonly ConfigProblem[];
-  /** What else the operator should know while correcting them. */
+  /** Warnings that were found along with the errors. */
   readonly warnings: readonly ConfigProblem[];
   readonly file: string | undefined;
   readonly line: number | undefined;

@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { parseMembership } from "@vivarium/core/protocol";
 import { dynamicFileText, withDynamicFile } from "./dynamic-file.ts";
 
-test("a dynamic file has sorted lines, and its version only while it is proposed", () => {
+test("a dynamic file has sorted lines, and contains its version only while it is a proposal", () => {
   const text = "server.2=b:1:2;3\nserver.10=c:1:2;3\nserver.1=a:1:2\ngroup.1=1:2:10\nversion=10000000a";
   const membership = parseMembership(text);
   assert.ok(!("problem" in membership));
   const lines = [
     "group.1=1:2:10",
-    // As text, an equals sign comes after the digits.
+    // Lines are sorted as text, and "=" sorts after the digits.
     "server.10=c:1:2:participant;0.0.0.0:3",
     "server.1=a:1:2:participant",
     "server.2=b:1:2:participant;0.0.0.0:3",
@@ -22,7 +22,7 @@ test("a dynamic file has sorted lines, and its version only while it is proposed
   );
 });
 
-test("the static file keeps what is not about the members, comments too", () => {
+test("the static file keeps its comments and all lines except the membership", () => {
   const text = [
     "# our ensemble",
     "tickTime=2000",

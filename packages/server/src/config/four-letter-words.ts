@@ -1,11 +1,13 @@
-// Which four-letter words a whitelist allows. Facts: FourLetterCommands; reference/zookeeper-features.md 4.1.
+// The four-letter word whitelist. See Apache's FourLetterCommands.
 
 /** Every four-letter word of Apache ZooKeeper 3.9. */
 export const fourLetterWords: readonly string[] = [
   ..."conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" "),
 ];
 
-/** The words to answer: `*` stands for all, `srvr` is always in, `isro` when the server has a read-only mode. */
+/**
+ * Returns the enabled four-letter words. `*` enables all, `srvr` is always enabled, and read-only mode enables `isro`.
+ */
 export function allowedWords(options: {
   readonly whitelist: readonly string[];
   readonly readOnlyMode: boolean;

@@ -6,10 +6,10 @@ import type { ServerConfig } from "./server-config.ts";
 
 interface ImageVariable {
   readonly name: string;
-  /** The values that ask for the protection. */
+  /** The values that request the protection. */
   readonly asks: RegExp;
   readonly isMetBy: (config: ServerConfig) => boolean;
-  /** What provides it here. */
+  /** The settings that provide the protection in Vivarium. */
   readonly settings: string;
 }
 

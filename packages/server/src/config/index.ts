@@ -1,4 +1,5 @@
-// Configuration: the table of settings, and the texts of zoo.cfg, dynamic file and myid to a ServerConfig or a list of problems.
+// Server configuration: the settings table, and the parser that turns zoo.cfg, the dynamic file and myid into a
+// ServerConfig.
 
 export type { TlsSettings } from "./built-tls.ts";
 export type { TokenSettings } from "./built-tokens.ts";

@@ -9,7 +9,7 @@ const plain = (text: string) =>
     modules: modules.map(({ options, ...module }) => ({ ...module, options: Object.fromEntries(options) })),
   }));
 
-test("a file as Apache's guides have it", () => {
+test("parses a file in the style of Apache's documentation", () => {
   const text = `/* users
    of this server */
 Server {
@@ -46,17 +46,17 @@ Client{com.sun.security.auth.module.Krb5LoginModule REQUIRED useKeyTab=true keyT
   assert.deepEqual(plain(" // nothing\n"), []);
 });
 
-test("what cannot be read is named by its line, with what to write, and no secret is told", () => {
+test("a syntax error gives the line and the fix, and reveals no secret", () => {
   const cases: [text: string, line: number, message: RegExp, hint: RegExp][] = [
-    ["Server", 1, /expected \{ behind Server/, /Write \{/],
+    ["Server", 1, /expected \{ after Server/, /Write \{/],
     ["Server {\n  M required a=secret\n}", 2, /expected an option of M, or the ;/, /name="value"/],
-    ["Server {\n  M required a=secret;\n}", 3, /expected ; behind the \} of Server/, /Write ; there/],
-    ["Server {\n  M a=secret;\n};", 2, /no flag behind M/, /required, requisite/],
-    ["Server {\n  M required a secret;\n};", 2, /expected = behind the name of an option/, /Write =/],
-    ["Server {\n  M required a=;\n};", 2, /expected a value behind =/, /name="value"/],
-    ['Server {\n  M required a="secret;\n};', 2, /quote or a comment that does not end/, /missing "/],
-    ["/* secret", 1, /quote or a comment that does not end/, /\*\//],
-    ["Server { };\n\nServer { };", 3, /a second section Server/, /Keep one/],
+    ["Server {\n  M required a=secret;\n}", 3, /expected ; after the \} of Server/, /Write ; there/],
+    ["Server {\n  M a=secret;\n};", 2, /missing control flag after M/, /required, requisite/],
+    ["Server {\n  M required a secret;\n};", 2, /expected = after the name of an option/, /Write =/],
+    ["Server {\n  M required a=;\n};", 2, /expected a value after =/, /name="value"/],
+    ['Server {\n  M required a="secret;\n};', 2, /unterminated quote or comment/, /missing "/],
+    ["/* secret", 1, /unterminated quote or comment/, /\*\//],
+    ["Server { };\n\nServer { };", 3, /duplicate section Server/, /Keep one/],
     ["};", 1, /the name of a section/, /Server \{/],
   ];
   for (const [text, line, message, hint] of cases) {

@@ -1,11 +1,12 @@
-// A JAAS file, in which Java programs find how to log in: sections by name, each with login modules and their options.
+// Parses a JAAS login configuration file: named sections, each with login modules and their options.
 //
 //   Server {
 //     org.apache.zookeeper.server.auth.DigestLoginModule required
 //     user_bob="secret";
 //   };
 //
-// Facts: sun.security.provider.ConfigFile. Options are secrets more often than not, so no message quotes what it found there.
+// The syntax is that of sun.security.provider.ConfigFile. Options are often secrets, so error messages never quote
+// them.
 
 export interface JaasModule {
   readonly className: string;
@@ -22,7 +23,7 @@ export interface JaasSection {
 export class JaasSyntaxError extends Error {
   override readonly name = "JaasSyntaxError";
   readonly line: number;
-  /** What to write instead. */
+  /** How to fix the error. */
   readonly hint: string;
 
   constructor(line: number, message: string, hint: string) {
@@ -50,7 +51,7 @@ function tokensOf(text: string): Token[] {
     TOKEN.lastIndex = at;
     const match = TOKEN.exec(text);
     if (match === null) {
-      throw new JaasSyntaxError(line, "a quote or a comment that does not end", 'Write the missing " or */.');
+      throw new JaasSyntaxError(line, "unterminated quote or comment", 'Add the missing " or */.');
     }
     const [whole, quoted, word, sign] = match;
     at += whole.length;
@@ -87,13 +88,13 @@ class JaasParser {
     while (this.#next.kind !== "end") {
       const { text: name, line } = this.#take("word", "the name of a section", "Write Server { ... };");
       if (sections.some((one) => one.name === name)) {
-        throw new JaasSyntaxError(line, `a second section ${name}`, "Keep one of the two.");
+        throw new JaasSyntaxError(line, `duplicate section ${name}`, "Keep one of the two.");
       }
-      this.#sign("{", `behind ${name}`);
+      this.#sign("{", `after ${name}`);
       const modules: JaasModule[] = [];
       while (!this.#is("}")) modules.push(this.#module(name));
       this.#sign("}", `at the end of ${name}`);
-      this.#sign(";", `behind the } of ${name}`);
+      this.#sign(";", `after the } of ${name}`);
       sections.push({ name, modules, line });
     }
     return sections;
@@ -102,23 +103,23 @@ class JaasParser {
   #module(section: string): JaasModule {
     const example = "Write org.apache.zookeeper.server.auth.DigestLoginModule required, for example.";
     const { text: className, line } = this.#take("word", `a login module in ${section}, or }`, example);
-    const flag = this.#take("word", `required behind ${className}`, `Write ${className} required.`);
+    const flag = this.#take("word", `required after ${className}`, `Write ${className} required.`);
     if (!FLAGS.includes(flag.text.toLowerCase())) {
-      throw new JaasSyntaxError(flag.line, `no flag behind ${className}`, `Write one of: ${FLAGS.join(", ")}.`);
+      throw new JaasSyntaxError(flag.line, `missing control flag after ${className}`, `Write one of: ${FLAGS.join(", ")}.`);
     }
     const options = new Map<string, string>();
     while (!this.#is(";")) {
-      const hint = 'Write name="value", and ; behind the last one.';
+      const hint = 'Write name="value", and ; after the last option.';
       const kind = this.#next.kind === "quoted" ? "quoted" : "word";
-      const name = this.#take(kind, `an option of ${className}, or the ; behind its last one`, hint);
-      // That word may be the rest of a password without its quotes.
-      this.#sign("=", "behind the name of an option");
+      const name = this.#take(kind, `an option of ${className}, or the ; after its last option`, hint);
+      // The option name is not quoted in the error, because it may be part of an unquoted password.
+      this.#sign("=", "after the name of an option");
       const value = this.#next;
-      if (value.kind !== "word" && value.kind !== "quoted") this.#fail("a value behind =", hint);
+      if (value.kind !== "word" && value.kind !== "quoted") this.#fail("a value after =", hint);
       this.#at++;
       options.set(name.text, value.text);
     }
-    this.#sign(";", `behind the options of ${className}`);
+    this.#sign(";", `after the options of ${className}`);
     return { className, options, line };
   }
 
@@ -142,7 +143,7 @@ class JaasParser {
     this.#at++;
   }
 
-  /** What is missing is missing behind what was read last. */
+  /** Reports the error at the line of the last consumed token. */
   #fail(what: string, hint: string): never {
     const { line } = this.#tokens[Math.max(0, this.#at - 1)] as Token;
     throw new JaasSyntaxError(line, `expected ${what}`, hint);

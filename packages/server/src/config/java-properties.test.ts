@@ -33,7 +33,7 @@ test("zoo.cfg and system properties have Apache's precedence", () => {
   assert.deepEqual([...read("superUser=new", "zookeeper.superUser=old").config.saslSuperUsers], ["new"]);
 });
 
-test("properties that are not for the server cause no warning, and fill in the JAAS file", () => {
+test("properties that are not for the server cause no warning, and are substituted in the JAAS file", () => {
   const jaas = 'Server { DigestLoginModule required user_bob="$\u007bmy.secret}"; };';
   const { config, warnings } = read("", "my.secret=s zookeeper.log.dir=/l javax.net.ssl.trustStore=ca.jks", jaas);
   assert.deepEqual(warnings, []);
@@ -73,7 +73,7 @@ test("a security setting that would be dropped or read differently is refused un
   read("fips-mode=true", "", "Server { Krb5LoginModule required; };");
 });
 
-test("the Kerberos properties of the Java client are not taken for server lines", () => {
+test("the Kerberos properties of the Java client are not mistaken for server lines", () => {
   assert.deepEqual(read("", "zookeeper.server.principal=zk/host zookeeper.server.realm=EXAMPLE.COM").warnings, []);
 });
 

@@ -44,10 +44,11 @@ const RELAXING: readonly (readonly [name: RegExp, value: RegExp])[] = [
 ];
 
 /**
- * Merges zoo.cfg with the system properties, in rising precedence.
+ * Merges zoo.cfg with the system properties, in order of increasing precedence.
  *
  * Apache copies each key of zoo.cfg over the property `zookeeper.<key>`, so the file wins. It ignores keys in the file
- * that already have the prefix, and unprefixed properties such as `jute.maxbuffer`. Those apply here, but rank last.
+ * that already have the prefix, and unprefixed properties such as `jute.maxbuffer`. Those apply here, with the lowest
+ * precedence.
  */
 export function mergeSystemProperties(input: {
   readonly inFile: readonly NamedValue[];

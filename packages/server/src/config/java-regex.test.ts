@@ -37,7 +37,7 @@ test("patterns and replacements give the results of Java's replaceAll", () => {
   }
 });
 
-test("what Java rejects, or what has no exact translation, is refused", () => {
+test("a pattern that Java rejects, or that has no exact translation, is refused", () => {
   const invalid = ["(", ")", "[a", "[b-a]", "a{2,1}", "a{", "*a", "\\", "\\y", "[^]", "(?<a>x)(?<a>y)", "\\x{110000}"];
   const inexact = [
     "a++",
@@ -60,7 +60,7 @@ test("what Java rejects, or what has no exact translation, is refused", () => {
   }
 });
 
-test("the patterns for certificate names are Java's too", () => {
+test("the patterns for certificate names use Java's syntax", () => {
   const config = defaultConfig([
     { name: "ssl.x509.clientCertIdSanMatchRegex", value: "\\A\\Qspiffe://a.b/\\E" },
     { name: "ssl.x509.clientCertIdSanExtractRegex", value: "/(\\p{Alnum}+)\\z" },

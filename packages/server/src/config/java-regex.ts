@@ -13,7 +13,7 @@ export class JavaRegexError extends Error {
 export interface JavaRegex {
   /** Searches a text, as `Matcher.find` does. */
   readonly find: RegExp;
-  /** Matches only a whole text, as `Matcher.matches` does. */
+  /** Matches only the entire text, as `Matcher.matches` does. */
   readonly whole: RegExp;
   readonly groupCount: number;
   readonly groupNumbers: ReadonlyMap<string, number>;
@@ -75,7 +75,7 @@ const CONTROL_ESCAPES: ReadonlyMap<string, number> = new Map(
   Object.entries({ t: 9, n: 10, r: 13, f: 12, a: 7, e: 27 }),
 );
 
-/** The contents of `\d` and its relatives. The upper-case letter is the complement. */
+/** The contents of `\d` and the other shorthand classes. The upper-case letter is the complement. */
 const SHORTHANDS: ReadonlyMap<string, string> = new Map(
   Object.entries({
     d: "0-9",
@@ -106,7 +106,7 @@ const PROPERTIES: ReadonlyMap<string, string> = new Map([
   ...["L", "Ll", "Lu", "M", "N", "Nd", "P", "S", "Z"].map((name) => [name, `\\p{${name}}`] as const),
 ]);
 
-/** What `(?i)` does to these depends on the Java release. */
+/** The effect of `(?i)` on these properties depends on the Java release. */
 const CASED_PROPERTIES = ["Lower", "Upper", "Ll", "Lu"];
 
 /** A translated part of a pattern. */
@@ -199,7 +199,7 @@ class Parser {
     if (this.#take(/^\(/)) return this.#group();
     if (this.#take(/^\[/)) return { source: this.#characterClass(), canBeEmpty: false };
     if (this.#take(/^\./)) return { source: this.#flags.dotMatchesAll ? ANY : `[^${LINE_ENDS}]`, canBeEmpty: false };
-    if (/^[?*+{]/.test(this.#rest)) throw new JavaRegexError(`${this.#rest[0]} is no valid quantifier at its position`);
+    if (/^[?*+{]/.test(this.#rest)) throw new JavaRegexError(`${this.#rest[0]} is not a valid quantifier at this position`);
     const item = this.#item();
     return { source: typeof item === "string" ? item : `[${this.#range(item, item)}]`, canBeEmpty: false };
   }
@@ -248,7 +248,7 @@ class Parser {
     let union = "";
     // A ] in the first position is a literal.
     for (let isFirst = true; isFirst || !this.#take(/^\]/); isFirst = false) {
-      // Java 9 changed how far a negation reaches.
+      // Java 9 changed the scope of a negation.
       if (isNegated && /^(?:\[|&&)/.test(this.#rest)) unsupported("a negated class with a nested class or &&");
       if (this.#take(/^&&/)) {
         if (union === "" || !this.#take(/^\[/)) unsupported("an && that is not of the form [a-z&&[^b]]");
@@ -308,7 +308,7 @@ class Parser {
     if (!/[a-zA-Z0-9]/.test(escaped)) return escaped.codePointAt(0) ?? 0;
     const shorthand = SHORTHANDS.get(escaped.toLowerCase());
     if (shorthand !== undefined) return `[${/[A-Z]/.test(escaped) ? "^" : ""}${shorthand}]`;
-    // Backreferences are among the rest: one to an unset group fails in Java, and matches in JavaScript.
+    // This also rejects backreferences: a reference to an unset group fails in Java, but matches in JavaScript.
     return CONTROL_ESCAPES.get(escaped) ?? unsupported(`\\${escaped}`);
   }
 }

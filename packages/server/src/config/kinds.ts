@@ -1,16 +1,16 @@
-// The kinds of value a setting can hold: how its text is read, and what to tell an operator who wrote something else.
+// The value types of settings. Each `Kind` parses a setting's text, and describes the expected format for error
+// messages.
 //
-// Flow: properties.ts finds `name=text`; the table (settings.ts) names the kind; the kind makes a typed value of the text.
-// Apache reads many values with lenient helpers that fall back to the default in silence. Here a bad number is an error;
-// only booleans stay lenient where Apache is, because files in the field rely on it, and then the reader gets a note.
+// Apache parses many values leniently and silently falls back to the default. Here an invalid number is an error.
+// Booleans stay lenient where Apache is, because existing files rely on that, but they produce a warning.
 
 import { compileJavaRegex, JavaRegexError } from "./java-regex.ts";
 
-/** A value, perhaps with a sentence the operator should see, or what to write instead. */
+/** A parsed value with an optional warning, or a description of the expected format. */
 export type Parsed<T> = { readonly value: T; readonly note?: string } | { readonly problem: string };
 
 export interface Kind<T> {
-  /** How the reference page names it, for example `integer, ms`. */
+  /** The name of the type in the reference page, for example `integer, ms`. */
   readonly label: string;
   parse(text: string): Parsed<T>;
 }
@@ -20,19 +20,22 @@ export const javaIntMax = 2_147_483_647;
 export interface IntegerOptions {
   readonly min?: number;
   readonly max?: number;
-  /** As written in the file: `ms`, `KiB`, `ticks`. */
+  /** The unit of the value in the file: `ms`, `KiB`, `ticks`. */
   readonly unit?: string;
-  /** The value is multiplied by this: 1024 turns KiB into bytes. Only positive values are; 0 and -1 mean "off". */
+  /**
+   * A multiplier, for example 1024 to convert KiB to bytes. It applies only to positive values, because 0 and -1 mean
+   * "off".
+   */
   readonly scale?: number;
-  /** Smaller values are raised to this with a note, as Apache does for a few settings. */
+  /** Smaller values are raised to this with a warning, as Apache does for a few settings. */
   readonly atLeast?: number;
 }
 
-/** A whole number, decimal or `0x` hexadecimal (Apache's Integer.getInteger takes both). */
+/** An integer in decimal or `0x` hexadecimal notation. Apache's Integer.getInteger accepts both. */
 export function integer(options: IntegerOptions = {}): Kind<number> {
   const { min = -javaIntMax - 1, max = javaIntMax, unit, scale = 1, atLeast } = options;
   const unitText = unit === undefined ? "" : `, in ${unit}`;
-  const wanted = `a whole number from ${atLeast ?? min} to ${max}${unitText}`;
+  const wanted = `an integer from ${atLeast ?? min} to ${max}${unitText}`;
   return {
     label: unit === undefined ? "integer" : `integer, ${unit}`,
     parse(text) {
@@ -46,7 +49,7 @@ export function integer(options: IntegerOptions = {}): Kind<number> {
   };
 }
 
-// A leading zero means octal to one half of Apache's readers and nothing to the other half: refuse to guess.
+// A leading zero is rejected as ambiguous: Apache reads it as octal for some settings and as decimal for others.
 function readInteger(text: string): number | undefined {
   const match = /^([+-]?)(0|[1-9][0-9]*|0[xX][0-9a-fA-F]+)$/.exec(text);
   if (match === null) return undefined;
@@ -55,7 +58,7 @@ function readInteger(text: string): number | undefined {
   return match[1] === "-" ? 0 - value : value;
 }
 
-/** A zxid as Apache writes it into files and their names: hexadecimal, without 0x. */
+/** A zxid as Apache writes it in files and file names: hexadecimal, without 0x. */
 export const hexadecimalZxid: Kind<number> = {
   label: "hexadecimal",
   parse(text) {
@@ -79,18 +82,18 @@ export function decimal(options: { readonly min?: number; readonly max?: number 
   };
 }
 
-/** Bytes, or a share of what there is, `80%`, which reads as a number up to 1. 0 means "off". */
+/** A number of bytes, or a percentage such as `80%`, which parses to a fraction of at most 1. 0 means "off". */
 export const bytesOrShare: Kind<number> = {
-  label: "bytes, or a share such as 80%",
+  label: "bytes, or a percentage such as 80%",
   parse(text) {
     const [, digits, percent] = /^([0-9]{1,15})(%?)$/.exec(text) ?? [];
     const value = percent === "%" ? Number(digits) / 100 : Number(digits);
     const isGood = percent === "%" ? value <= 1 : value === 0 || value > 1;
-    return isGood ? { value } : { problem: "a number of bytes, or a share of the memory there is, for example 80%" };
+    return isGood ? { value } : { problem: "a number of bytes or a percentage, for example 80%" };
   },
 };
 
-/** zoo.cfg's own booleans: anything but `true` or `false` stops Apache, and us. */
+/** A boolean key of zoo.cfg. Anything except `true` or `false` is an error, as in Apache. */
 export const strictFlag: Kind<boolean> = {
   label: "true or false",
   parse(text) {
@@ -99,13 +102,13 @@ export const strictFlag: Kind<boolean> = {
   },
 };
 
-/** Booleans of `zookeeper.` properties: everything but `true` reads as false, in Apache and here. */
+/** A boolean `zookeeper.` property. Anything except `true` is false, as in Apache. */
 export const flag: Kind<boolean> = {
   label: "true or false",
   parse(text) {
     const word = text.toLowerCase();
     if (word === "true" || word === "false") return { value: word === "true" };
-    return { value: false, note: "reads as false, as in Apache ZooKeeper; write true or false" };
+    return { value: false, note: "is treated as false, as in Apache ZooKeeper; write true or false" };
   },
 };
 
@@ -114,11 +117,11 @@ export const lowerCaseFlag: Kind<boolean> = {
   label: "true or false",
   parse(text) {
     if (text === "true" || text === "false") return { value: text === "true" };
-    return { value: false, note: "reads as false, as in Apache ZooKeeper; write true or false in lower case" };
+    return { value: false, note: "is treated as false, as in Apache ZooKeeper; write true or false in lower case" };
   },
 };
 
-/** Two settings answer to `yes` and `no`: only the word that differs from the default counts. */
+/** A `yes` or `no` setting. Any other text is treated as the default, as in Apache. */
 export function yesNo(options: { readonly unlessSaid: boolean }): Kind<boolean> {
   const { unlessSaid } = options;
   return {
@@ -126,7 +129,7 @@ export function yesNo(options: { readonly unlessSaid: boolean }): Kind<boolean> 
     parse(text) {
       if (text === "yes" || text === "no") return { value: text === "yes" };
       const read = unlessSaid ? "yes" : "no";
-      return { value: unlessSaid, note: `reads as ${read}, as in Apache ZooKeeper; write yes or no` };
+      return { value: unlessSaid, note: `is treated as ${read}, as in Apache ZooKeeper; write yes or no` };
     },
   };
 }
@@ -135,12 +138,12 @@ export function text(label = "text"): Kind<string> {
   return { label, parse: (value) => ({ value }) };
 }
 
-/** Text that must not be empty: a path, a host name. */
+/** Non-empty text, such as a path or a host name. */
 export function word(label: string): Kind<string> {
   return { label, parse: (value) => (value === "" ? { problem: `a ${label}` } : { value }) };
 }
 
-/** Runs a parser that compiles Java regular expressions, and turns their refusal into a problem. */
+/** Runs a parser that compiles Java regular expressions, and converts a JavaRegexError to a problem. */
 export function withJavaRegex<T>(parse: () => Parsed<T>): Parsed<T> {
   try {
     return parse();
@@ -156,7 +159,7 @@ export const pattern: Kind<RegExp> = {
   parse: (text) => withJavaRegex(() => ({ value: compileJavaRegex(text).find })),
 };
 
-/** Where to listen. An IPv6 address may stand in brackets, as in a server line; its value has none. */
+/** A listen address. An IPv6 address may be in brackets, as in a server line; the brackets are removed. */
 export const host: Kind<string> = {
   label: "host name or address",
   parse(text) {
@@ -168,7 +171,7 @@ export const host: Kind<string> = {
   },
 };
 
-/** One of a few words, compared without regard to case; the map gives the value each stands for. */
+/** One of the keys of `options`, compared case-insensitively. It parses to the value of that key. */
 export function choice<T>(options: Readonly<Record<string, T>>): Kind<T> {
   const words = Object.keys(options).map((name) => (name === "" ? "(empty)" : name));
   const values = new Map(Object.entries(options).map(([name, value]) => [name.toLowerCase(), value]));
@@ -181,19 +184,19 @@ export function choice<T>(options: Readonly<Record<string, T>>): Kind<T> {
   };
 }
 
-/** How many backups are kept: the newest so many, or as many as it takes to restore each moment of the last `ms`. */
+/** Backup retention: the latest `count` backups, or those needed to restore any point in time within the last `ms`. */
 export type Kept = { readonly count: number } | { readonly ms: number };
 
 export const kept: Kind<Kept> = {
   label: "7, or 14d",
   parse(text) {
     const [, number, unit] = /^([1-9]\d{0,5})(d?)$/.exec(text) ?? [];
-    if (number === undefined) return { problem: "a number of backups, 7, or of days, 14d" };
+    if (number === undefined) return { problem: "a number of backups (7) or of days (14d)" };
     return { value: unit === "d" ? { ms: Number(number) * 24 * 60 * 60 * 1000 } : { count: Number(number) } };
   },
 };
 
-/** Words separated by commas; blanks around them and empty words are dropped. */
+/** A comma-separated list. Items are trimmed, and empty items are dropped. */
 export const list: Kind<readonly string[]> = {
   label: "list",
   parse(value) {
@@ -202,7 +205,7 @@ export const list: Kind<readonly string[]> = {
   },
 };
 
-/** A place for people to go to; `url` is null for the one where they are. */
+/** An ensemble that the console links to. `url` is null for the current ensemble. */
 export interface NamedPlace {
   readonly name: string;
   readonly url: string | null;
@@ -211,7 +214,7 @@ export interface NamedPlace {
 export const namedPlaces: Kind<readonly NamedPlace[]> = {
   label: "NAME, NAME=URL",
   parse(text) {
-    const wanted = "names, separated by commas: production for this one, staging=https://host:9998 for others";
+    const wanted = "comma-separated names: production for this ensemble, staging=https://host:9998 for another";
     const words = text.split(",").filter((word) => word.trim() !== "");
     const places = words.map((word) => {
       const [, name = "", url = null] = /^\s*([^=]*?)\s*(?:=\s*(https?:\/\/[^\s/]+.*?)\/?\s*)?$/.exec(word) ?? [];

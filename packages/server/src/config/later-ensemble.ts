@@ -1,5 +1,5 @@
-// Settings of the ensemble that have no effect yet.
-// Facts: reference/zookeeper-features.md 4.5; QuorumPeerConfig, Learner, Leader, FastLeaderElection, QuorumCnxManager.
+// Apache settings that Vivarium validates but does not implement. See Apache's QuorumPeerConfig, Learner, Leader,
+// FastLeaderElection and QuorumCnxManager.
 
 import { flag, integer, text } from "./kinds.ts";
 import type { Setting } from "./setting.ts";
@@ -8,22 +8,22 @@ import { later } from "./setting.ts";
 const ms = integer({ unit: "ms" });
 
 export const laterEnsembleSettings: Setting[] = [
-  ...later("fine tuning of elections and syncs", "property", [
-    ["quorumCnxnTimeoutMs", ms, "-1", "Read timeout of election connections; -1: syncLimit."],
-    ["leaderConnectDelayDuringRetryMs", ms, "100", "Pause before a learner tries its leader again."],
-    ["leader.maxTimeToWaitForEpoch", ms, "-1", "Longest wait of a leader for its quorum; -1: initLimit."],
-    ["forceSnapshotSync", flag, "false", "Always sends a snapshot, for tests."],
+  ...later("election and sync tuning", "property", [
+    ["quorumCnxnTimeoutMs", ms, "-1", "Read timeout of election connections. -1 uses syncLimit."],
+    ["leaderConnectDelayDuringRetryMs", ms, "100", "Delay before a follower or observer retries its connection to the leader."],
+    ["leader.maxTimeToWaitForEpoch", ms, "-1", "Maximum time that a new leader waits for a quorum. -1 uses initLimit."],
+    ["forceSnapshotSync", flag, "false", "Always syncs with a snapshot. Intended for tests."],
   ]),
   ...later("early ACL checks", "property", [
-    ["enableEagerACLCheck", flag, "false", "A learner checks ACLs before it forwards a write."],
+    ["enableEagerACLCheck", flag, "false", "Makes a follower or observer check ACLs before it forwards a write."],
   ]),
   ...later("the message tracker", "property", [
-    ["messageTracker.Enabled", flag, "false", "Remembers the last messages with each peer for its log."],
-    ["messageTracker.BufferSize", integer({ min: 1 }), "10", "How many of them."],
+    ["messageTracker.Enabled", flag, "false", "Records the latest messages exchanged with each peer, for logging."],
+    ["messageTracker.BufferSize", integer({ min: 1 }), "10", "Number of messages that the message tracker records."],
   ]),
-  ...later("Apache's own tests", "unprefixed", [
-    ["zookeeper.test.allowDiscontinuousProposals", flag, "false", "For Apache's own tests."],
+  ...later("Apache's test hooks", "unprefixed", [
+    ["zookeeper.test.allowDiscontinuousProposals", flag, "false", "Used only by Apache's tests."],
     ["controllerPort", text("port"), undefined, "Port of Apache's test controller.", { form: "property" }],
-    ["zookeeper.testingonly.initialZxid", text("zxid"), undefined, "For Apache's own tests."],
+    ["zookeeper.testingonly.initialZxid", text("zxid"), undefined, "Used only by Apache's tests."],
   ]),
 ];

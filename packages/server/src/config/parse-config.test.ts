@@ -21,7 +21,7 @@ function refusal(text: string, overrides: readonly Override[] = []): ConfigError
   throw new assert.AssertionError({ message: `accepted: ${text}` });
 }
 
-test("without a file a server listens on this machine only and keeps its data in ./data", () => {
+test("without a file, a server listens on loopback and keeps its data in ./data", () => {
   const config = defaultConfig();
   assert.equal(config.clientPortAddress, "127.0.0.1");
   assert.equal(config.clientPort, 2181);
@@ -51,7 +51,7 @@ autopurge.purgeInterval=1
   assert.equal(config.autopurgePurgeIntervalHours, 1);
 });
 
-test("a setting's text becomes its field", () => {
+test("each setting is parsed into its field", () => {
   const cases: readonly [string, Partial<ServerConfig>][] = [
     ["clientPortAddress=10.0.0.1", { clientPortAddress: "10.0.0.1" }],
     ["dataLogDir=/log", { dataLogDir: "/log" }],
@@ -106,7 +106,7 @@ test("a setting's text becomes its field", () => {
   }
 });
 
-test("settings that only a plug-in knows reach it; without one they are warned of", () => {
+test("unknown settings are passed to a plug-in, and cause a warning if there is none", () => {
   const lines = "my.issuer=https://example.com\nmy.audience=orders";
   const { config, warnings } = read(`authProvider.1=@me/auth\n${lines}`);
   assert.equal(config.given.get("my.issuer"), "https://example.com");
@@ -118,13 +118,13 @@ test("settings that only a plug-in knows reach it; without one they are warned o
   );
 });
 
-test("the star stands for every four-letter word", () => {
+test("* enables every four-letter word", () => {
   const { config, warnings } = read("4lw.commands.whitelist=*");
   assert.equal(config.fourLetterWords.size, 18);
   assert.deepEqual(warnings, []);
 });
 
-test("the command line comes before the file, the file before the default", () => {
+test("the command line overrides the file, and the file overrides the default", () => {
   const overrides = [
     { name: "clientPort", value: "0", option: "--port" },
     { name: "zookeeper.snapCount", value: "7" },
@@ -141,7 +141,7 @@ test("the command line comes before the file, the file before the default", () =
 const ensemble = "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\n";
 const limits = "initLimit=10\nsyncLimit=5\n";
 
-test("a member of an ensemble knows itself by its myid file, and the others by the membership", () => {
+test("an ensemble member reads its ID from myid, and its peers from the membership", () => {
   const text = `dataDir=/zk\nclientPort=2181\n${limits}`;
   const myid = (content: string | undefined) => ({ file: "/zk/myid", text: content });
   const read = (id: string | undefined, more = ensemble) =>
@@ -150,7 +150,7 @@ test("a member of an ensemble knows itself by its myid file, and the others by t
   assert.deepEqual([id, isDistributed, membership.members.map((m) => m.id)], [2, true, [1, 2, 3]]);
   assert.throws(() => read("7"), /\/zk\/myid: myid: 7, but no server\.7 is configured/);
   for (const content of [undefined, "", " 2", "two"]) {
-    assert.throws(() => read(content), /\/zk\/myid: myid: missing, or not a whole number/);
+    assert.throws(() => read(content), /\/zk\/myid: myid: missing, or not an integer/);
   }
   const dynamic = { file: "/zk/zoo.cfg.dynamic", text: ensemble.replace("2\n", "2:participant;9.9.9.9:2199\n") };
   const without = text.replace("clientPort=2181\n", "");
@@ -170,16 +170,16 @@ test("a member of an ensemble knows itself by its myid file, and the others by t
   const strange = { ...dynamic, text: `${dynamic.text}tickTime=5\n` };
   assert.throws(
     () => parseConfig({ ...named, dynamic: strange, myid: myid("1") }),
-    /dynamic:4: tickTime: does not belong/,
+    /dynamic:4: tickTime: is not allowed/,
   );
-  // Which of the two counts nobody could say.
+  // Server lines in both files would be ambiguous.
   assert.throws(
     () => parseConfig({ ...named, text: `${named.text}\nserver.1=z:2888:3888\n`, dynamic, myid: myid("1") }),
-    /zoo\.cfg:\d+: server\.1: stands beside dynamicConfigFile\. Move it to that file\./,
+    /zoo\.cfg:\d+: server\.1: cannot be combined with dynamicConfigFile\. Move it to that file\./,
   );
 });
 
-test("a membership that was proposed last is heeded if it is later, and members may change", () => {
+test("a proposed membership is used if it is newer and reconfiguration is enabled", () => {
   const text = `dataDir=/zk\nclientPort=2181\n${limits}dynamicConfigFile=/zk/zoo.cfg.dynamic.100000000\n`;
   const read = (more: string, next: string) =>
     parseConfig({
@@ -194,7 +194,7 @@ test("a membership that was proposed last is heeded if it is later, and members 
   assert.deepEqual([config.nextMembership?.version, config.nextMembership?.members.length], [0x100000005, 4]);
   assert.match(
     warnings.map(formatProblem).join(),
-    /dynamic\.next: version: a later membership .* zoo\.cfg\.dynamic\.100000005/,
+    /dynamic\.next: version: a newer membership .* zoo\.cfg\.dynamic\.100000005/,
   );
   for (const [more, next] of [
     ["", later],
@@ -206,7 +206,7 @@ test("a membership that was proposed last is heeded if it is later, and members 
   assert.throws(() => read("reconfigEnabled=true", "server.1=a:1"), /dynamic\.next: version: "server\.1=a:1": /);
 });
 
-test("who is no member finds its own line where it wrote it, and takes no other", () => {
+test("a non-member reads its server line from zoo.cfg.unlisted, and ignores lines for other IDs", () => {
   const read = (own: string) =>
     parseConfig({
       file: "/zk/zoo.cfg",
@@ -220,7 +220,7 @@ test("who is no member finds its own line where it wrote it, and takes no other"
   assert.throws(() => read("server.5=d:2888:3888;2184"), /myid: 4, but no server\.4 is configured/);
 });
 
-test("a dynamic file of which only the own line is left does not make a server go on alone", () => {
+test("a dynamic file truncated to this server's line does not start a single-server ensemble", () => {
   const read = ({ version = "100000000", before = ensemble, more = "standaloneEnabled=false" }) =>
     parseConfig({
       file: "/zk/zoo.cfg",
@@ -229,18 +229,18 @@ test("a dynamic file of which only the own line is left does not make a server g
       myid: { file: "/zk/myid", text: "1" },
       backup: { file: "/zk/zoo.cfg.bak", text: before },
     }).config.membership.members.length;
-  assert.throws(() => read({}), /zoo\.cfg:\d+: dynamicConfigFile: .* a part must be missing/);
-  assert.throws(() => read({ more: "" }), /a part must be missing/);
-  assert.throws(() => read({ version: "100000007", more: "" }), /a part must be missing/);
+  assert.throws(() => read({}), /zoo\.cfg:\d+: dynamicConfigFile: .* appears to be truncated/);
+  assert.throws(() => read({ more: "" }), /appears to be truncated/);
+  assert.throws(() => read({ version: "100000007", more: "" }), /appears to be truncated/);
   assert.equal(read({ before: "server.1=a:2888:3888" }), 1);
   assert.equal(read({ version: "100000007" }), 1);
 });
 
-test("a value that cannot be used names file, line, key and what to write", () => {
+test("the error for an invalid value gives the file, line, key and expected format", () => {
   const cases: readonly [string, RegExp][] = [
     [
       "tickTime=abc",
-      /^zoo\.cfg:3: tickTime: "abc" cannot be used\. Write a whole number from 1 .*, in ms, for example tickTime=3000\.$/,
+      /^zoo\.cfg:3: tickTime: "abc" cannot be used\. Write an integer from 1 .*, in ms, for example tickTime=3000\.$/,
     ],
     ["tickTime=0", /tickTime: "0" .* from 1 to/],
     ["tickTime=", /tickTime: "" /],
@@ -255,7 +255,7 @@ test("a value that cannot be used names file, line, key and what to write", () =
     ["dataLogDir=", /dataLogDir: "" .* Write a directory/],
     [
       "minSessionTimeout=70000",
-      /minSessionTimeout: the shortest session timeout, 70000 ms, is above the longest, 60000 ms/,
+      /minSessionTimeout: the minimum session timeout, 70000 ms, exceeds the maximum, 60000 ms/,
     ],
     ["server.x=h:1:2", /server\.x: "x" is not a number/],
     ["server.1=h:1", /server\.1: "h:1": .* not host:quorumPort:electionPort/],
@@ -265,12 +265,12 @@ test("a value that cannot be used names file, line, key and what to write", () =
     ["enforce.auth.enabled=true", /enforce\.auth\.schemes names no scheme/],
     [
       "enforce.auth.enabled=true\nenforce.auth.schemes=sasl",
-      /^zoo\.cfg:4: .*nobody could log in by SASL.* Write java\.security\.auth\.login\.config=/,
+      /^zoo\.cfg:4: .*SASL is required, but no JAAS.* Write java\.security\.auth\.login\.config=/,
     ],
-    ["sessionRequireClientSASLAuth=true", /nobody could log in by SASL/],
+    ["sessionRequireClientSASLAuth=true", /SASL is required, but no JAAS/],
     ["standaloneEnabled=false", /standaloneEnabled: false, and no server is listed/],
     [`${ensemble}syncLimit=5`, /initLimit: required in an ensemble\. Write initLimit=10/],
-    [`${ensemble}syncLimit=0\ninitLimit=5`, /syncLimit: 0 ticks are no time at all/],
+    [`${ensemble}syncLimit=0\ninitLimit=5`, /syncLimit: must be at least 1 tick, but is 0/],
     [`${ensemble}${limits}group.1=1:2`, /server 3 is in no group/],
     [`${ensemble}${limits}group.1=1:2:3\ngroup.2=3`, /server 3 is in 2 groups/],
     ["server.1=a:1:2\nserver.2=b:1:2:observer", /an observer needs an ensemble/],
@@ -284,7 +284,7 @@ test("a value that cannot be used names file, line, key and what to write", () =
   }
 });
 
-test("of a server line that cannot be read nothing else is said", () => {
+test("an invalid server line causes no follow-up errors", () => {
   const myid = { file: "/zk/myid", text: "1" };
   for (const lines of [
     "server.1=h:1\nserver.2=b:1:2\nserver.3=c:1:2",
@@ -300,7 +300,7 @@ test("of a server line that cannot be read nothing else is said", () => {
   }
 });
 
-test("an address to listen on may be an IPv6 literal, in brackets or without", () => {
+test("a listen address may be an IPv6 literal, with or without brackets", () => {
   for (const [text, wanted] of [
     ["[::1]", "::1"],
     ["::1", "::1"],
@@ -316,7 +316,7 @@ test("an address to listen on may be an IPv6 literal, in brackets or without", (
   }
 });
 
-test("what is missing is asked for", () => {
+test("missing required settings are reported", () => {
   const { problems } = refusal("clientPortAddress=127.0.0.1");
   assert.deepEqual(problems.map(formatProblem), [
     "zoo.cfg: dataDir: not set. Write dataDir=/var/lib/zookeeper.",
@@ -341,16 +341,16 @@ test("all problems are reported together, in the order of the file, then the com
   assert.equal(error.line, 1);
 });
 
-test("what an operator should know is a warning, not an error", () => {
+test("questionable settings cause a warning, not an error", () => {
   const cases: readonly [string, RegExp][] = [
     ["snpCount=5", /^zoo\.cfg:3: snpCount: not a known setting; it has no effect\. Did you mean snapCount\?$/],
     ["completely.different=5", /not a known setting; it has no effect\.$/],
     ["connectionMaxTokens=5", /name from Apache's guides.* Write connection_throttle_tokens instead/],
-    ["maxCnxns=1\nmaxCnxns=2", /^zoo\.cfg:4: maxCnxns: set a second time; line 3 no longer counts/],
+    ["maxCnxns=1\nmaxCnxns=2", /^zoo\.cfg:4: maxCnxns: set a second time; line 3 is ignored/],
     ["snapCount=1", /"1": too small; 2 is used/],
     ["autopurge.snapRetainCount=2", /"2": too small; 3 is used/],
-    ["digest.enabled=yes", /"yes": reads as false/],
-    ["forceSync=false", /"false": reads as yes/],
+    ["digest.enabled=yes", /"yes": is treated as false/],
+    ["forceSync=false", /"false": is treated as yes/],
     ["forceSync=no", /a power failure can lose them/],
     ["failureDetector.leader=phi", /set failureDetector.learners too/],
     ["skipACL=yes", /no ACL is checked/],
@@ -372,7 +372,7 @@ test("what an operator should know is a warning, not an error", () => {
   }
 });
 
-test("a setting that asks for a feature not built yet says so, alone and in an ensemble", () => {
+test("a setting for an unimplemented feature causes a warning, standalone and in an ensemble", () => {
   const myid = { file: "/zk/myid", text: "1" };
   for (const setting of laterSettings) {
     const value = ["true", "false", "7", "0.5", "/some/file", "PEM"].find((text) => {
@@ -386,13 +386,13 @@ test("a setting that asks for a feature not built yet says so, alone and in an e
         ...(mode === "" ? {} : { myid }),
       });
       const line = text.split("\n").length - 1;
-      const wanted = `zoo.cfg:${line}: ${setting.name}: belongs to ${setting.feature}, which this version does not have yet`;
+      const wanted = `zoo.cfg:${line}: ${setting.name}: belongs to ${setting.feature}, which this version does not implement`;
       assert.ok(problems.map(formatProblem).join("\n").includes(wanted), wanted);
     }
   }
 });
 
-/** Also of a configuration that is refused. */
+/** Returns the warnings, even if the configuration has errors. */
 function warningsOf(options: Parameters<typeof parseConfig>[0]): readonly ConfigProblem[] {
   try {
     return parseConfig(options).warnings;
@@ -402,7 +402,7 @@ function warningsOf(options: Parameters<typeof parseConfig>[0]): readonly Config
   }
 }
 
-test("settings that ask for nothing, or for what is there anyway, are passed over in silence", () => {
+test("settings that request no change in behaviour cause no warning", () => {
   const lines = `initLimit=0
 syncLimit=-1
 peerType=participant
@@ -421,13 +421,13 @@ authProvider.1=org.apache.zookeeper.server.auth.DigestAuthenticationProvider`;
   assert.deepEqual(config.authProviders, []);
 });
 
-test("a single server line may carry the client port, and clientPort comes before it", () => {
+test("a single server line may specify the client port, and clientPort overrides it", () => {
   const alone = parseConfig({ file: "zoo.cfg", text: "dataDir=/zk\nserver.1=h:2888:3888;127.0.0.1:2199" });
   assert.equal(alone.config.clientPort, 2199);
   assert.equal(alone.config.clientPortAddress, "127.0.0.1");
   const both = read("server.1=h:2888:3888;2199");
   assert.equal(both.config.clientPort, 2181);
-  assert.match(both.warnings.map(formatProblem).join("\n"), /its client port 2199 is not clientPort, 2181/);
+  assert.match(both.warnings.map(formatProblem).join("\n"), /its client port 2199 differs from clientPort, 2181/);
   const equal = read("server.1=h:2888:3888;127.0.0.1:2181");
-  assert.equal(equal.config.clientPortAddress, "127.0.0.1", "not every address, when the line names one");
+  assert.equal(equal.config.clientPortAddress, "127.0.0.1", "the address in the server line is used");
 });

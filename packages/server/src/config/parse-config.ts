@@ -1,8 +1,10 @@
-// From the text of zoo.cfg and the words of the command line to a ServerConfig.
+// Parses zoo.cfg and command-line overrides into a ServerConfig. It does no I/O and reads no environment variables.
 //
-// Flow: properties.ts → given values with their places → the table (settings.ts) reads each → settle-config.ts joins them.
-// Pure: no files, no environment. Precedence: command line, then file (its last line for a key), then system property, then default.
-// Invariant: all problems are collected and reported together; nothing is used of a configuration that has one.
+// properties.ts splits the file into entries, the settings table (settings.ts) parses each value, and resolve-config.ts
+// applies the rules that involve several settings.
+//
+// Precedence, highest first: command line, file (the last line for a key), system property, default.
+// Invariant: all problems are collected and reported together, and a configuration with an error is never used.
 
 import { readWholeNumber } from "@vivarium/core/protocol";
 import { ConfigError, type ConfigProblem } from "./config-error.ts";
@@ -19,7 +21,7 @@ export interface Override {
   /** With or without `zookeeper.`. */
   readonly name: string;
   readonly value: string;
-  /** What the operator typed, for messages: `--port`. Left out: `--set <name>`. */
+  /** The option that the operator typed, for messages: `--port`. Default: `--set <name>`. */
   readonly option?: string;
 }
 
@@ -34,35 +36,35 @@ export interface SystemProperty {
 export interface ParseConfigOptions {
   /** Name of the file, for messages. */
   readonly file?: string | undefined;
-  /** Its text; left out, the server runs on the defaults of a first try: 127.0.0.1:2181 and ./data. */
+  /** The file's contents. If omitted, the server uses the development defaults 127.0.0.1:2181 and ./data. */
   readonly text?: string | undefined;
   readonly overrides?: readonly Override[];
-  /** What Apache's JVM would have been given, in rising precedence. */
+  /** Java system properties, in order of increasing precedence. */
   readonly systemProperties?: readonly SystemProperty[];
   /** The file that dynamicConfigFile names. */
   readonly dynamic?: { readonly file: string; readonly text: string } | undefined;
-  /** The file beside a zoo.cfg with a dynamicConfigFile: what a reconfiguration has proposed last. */
+  /** zoo.cfg.dynamic.next: the membership most recently proposed by a reconfiguration. */
   readonly next?: { readonly file: string; readonly text: string } | undefined;
-  /** The file beside it that has the server lines with which this server was started first. */
+  /** zoo.cfg.bak: the configuration, with its server lines, from before the server first rewrote zoo.cfg. */
   readonly backup?: { readonly file: string; readonly text: string } | undefined;
-  /** The file beside it that has this server's own line, when the membership has not. */
+  /** zoo.cfg.unlisted: this server's line, if the membership does not contain it. */
   readonly unlisted?: { readonly file: string; readonly text: string } | undefined;
   /** The JAAS file that java.security.auth.login.config names. */
   readonly jaas?: { readonly file: string; readonly text: string } | undefined;
-  /** The file dataDir/myid; its text is undefined when there is none. */
+  /** The file dataDir/myid. Its text is undefined if the file does not exist. */
   readonly myid?: { readonly file: string; readonly text: string | undefined } | undefined;
 }
 
 export interface ParsedConfig {
   readonly config: ServerConfig;
-  /** What the operator should know at start: misspelt keys, settings without effect, adjusted values. */
+  /** Warnings to show at startup: misspelled keys, settings without effect, adjusted values. */
   readonly warnings: readonly ConfigProblem[];
 }
 
 /**
- * Reads a configuration.
+ * Parses and validates a configuration.
  *
- * @throws ConfigError with every problem found, when there is one that stops the server.
+ * @throws ConfigError listing all errors, if there are any
  */
 export function parseConfig(options: ParseConfigOptions): ParsedConfig {
   const { file, text, overrides = [], dynamic, next, backup, unlisted, jaas, myid } = options;
@@ -72,7 +74,7 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
 
   if (dynamic !== undefined) {
     for (const { value } of inFile.filter(isOfMembership)) {
-      errors.push({ ...place(value), message: "stands beside dynamicConfigFile", hint: "Move it to that file." });
+      errors.push({ ...place(value), message: "cannot be combined with dynamicConfigFile", hint: "Move it to that file." });
     }
     inFile.push(...dynamicValues({ ...dynamic, entries: readEntries(dynamic.file, dynamic.text), warnings, errors }));
     inFile.push(...versionInName(dynamic.file));
@@ -93,7 +95,8 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
     else strangers.push({ name, value, found });
   }
 
-  // A plug-in may have settings of its own, which nobody else knows; what looks misspelt is said all the same.
+  // A plug-in may define its own settings, so unknown keys are passed on. A key that resembles a known one still causes
+  // a warning.
   const hasPlugIn = [...patterned.values()].some(isPlugIn);
   for (const { name, value, found } of strangers) {
     if (jaas?.text.includes(`\${${name}}`)) continue;
@@ -129,17 +132,17 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
   return { config, warnings };
 }
 
-/** What a server without a zoo.cfg runs on: 127.0.0.1:2181, data under ./data, and the default of every other setting. */
+/** Returns the configuration of a server without a zoo.cfg: 127.0.0.1:2181, data in ./data, and all other defaults. */
 export function defaultConfig(overrides: readonly Override[] = []): ServerConfig {
   return parseConfig({ overrides }).config;
 }
 
-// The command line's problems have no line and come last, after what concerns the file as a whole.
+// Problems without a line number, such as those on the command line, sort last.
 function byLine(left: ConfigProblem, right: ConfigProblem): number {
   return (left.line ?? Number.MAX_SAFE_INTEGER) - (right.line ?? Number.MAX_SAFE_INTEGER);
 }
 
-/** Without a zoo.cfg these three have a value too. */
+/** Additional defaults that apply only without a zoo.cfg. */
 const tryOutDefaults: Readonly<Record<string, string>> = {
   clientPort: "2181",
   clientPortAddress: "127.0.0.1",
@@ -174,7 +177,7 @@ function fileValues(input: {
   return entries.map(({ key, value, line }) => {
     const earlier = lines.get(key);
     if (earlier !== undefined) {
-      const message = `set a second time; line ${earlier} no longer counts`;
+      const message = `set a second time; line ${earlier} is ignored`;
       warnings.push({ file, line, key, message, hint: "Keep one of the two lines." });
     }
     lines.set(key, line);
@@ -184,18 +187,20 @@ function fileValues(input: {
 
 const isOfMembership = ({ name }: NamedValue): boolean => /^(server|group|weight)\./.test(name);
 
-/** A dynamic file holds the membership and nothing else. */
+/** A dynamic file may contain only the membership. */
 function dynamicValues(input: Parameters<typeof fileValues>[0] & { readonly errors: ConfigProblem[] }): NamedValue[] {
   return fileValues(input).filter((named) => {
     const { name, value } = named;
     if (isOfMembership(named) || name === "version") return true;
-    const message = "does not belong into a dynamic configuration file";
-    input.errors.push({ ...place(value), message, hint: "Only server.N, group.N, weight.N and version lines do." });
+    const message = "is not allowed in a dynamic configuration file";
+    input.errors.push({ ...place(value), message, hint: "Only server.N, group.N, weight.N and version lines are allowed." });
     return false;
   });
 }
 
-/** Servers that reconfigure write zoo.cfg.dynamic.100000003; such a name counts more than a line. */
+/**
+ * A reconfiguration writes files such as zoo.cfg.dynamic.100000003. The version in the name overrides a version line.
+ */
 function versionInName(file: string): NamedValue[] {
   const value = /\.([0-9a-fA-F]{1,16})$/.exec(file)?.[1];
   return value === undefined ? [] : [{ name: "version", value: { key: "version", value, file, line: undefined } }];
@@ -220,7 +225,7 @@ function describeStranger(found: Exclude<ReturnType<typeof findSetting>, { as: "
 }
 
 interface Checks {
-  /** Defaults that come before those of the table. */
+  /** Defaults that override those in the settings table. */
   readonly defaults: Readonly<Record<string, string>>;
   readonly given: ReadonlyMap<string, Given>;
   readonly errors: ConfigProblem[];
@@ -229,7 +234,7 @@ interface Checks {
 
 function readBuilt(checks: Checks): BuiltValues {
   const groups = Object.entries(builtGroups).map(([field, group]) => [field, readGroup(group, checks)]);
-  // Each field was read by its own row, which is where its type comes from.
+  // The cast is safe: each field was parsed by the setting from which its type is derived.
   return { ...readGroup(builtSettings, checks), ...Object.fromEntries(groups) } as BuiltValues;
 }
 
@@ -250,7 +255,9 @@ function readDefault(setting: Setting, { defaults }: Checks): unknown {
   return parsed.value;
 }
 
-/** Reads a value; with an error in it, records that and goes on with the default so that other problems are found too. */
+/**
+ * Parses a value. If it is invalid, records the error and returns the default, so that other problems are found too.
+ */
 function readGiven(setting: Setting, value: Given, checks: Checks): unknown {
   const parsed = setting.kind.parse(value.value);
   if ("problem" in parsed) {
@@ -269,18 +276,20 @@ function readGiven(setting: Setting, value: Given, checks: Checks): unknown {
   return parsed.value;
 }
 
-/** Settings without a field: their values are checked, and those that ask for something not built yet are named. */
+/**
+ * Validates the settings that have no ServerConfig field, and warns about those that request an unimplemented feature.
+ */
 function checkOthers(checks: Checks): void {
   for (const [name, value] of checks.given) {
     const found = findSetting(name);
-    if (found.as !== "setting" || found.setting.status === "built") continue;
+    if (found.as !== "setting" || found.setting.status === "supported") continue;
     const { setting } = found;
     const parsed = readGiven(setting, value, checks);
     if (setting.form === "environment") {
       const message = "a variable of Apache's start scripts, not a setting; it has no effect";
       checks.warnings.push({ ...place(value), message, hint: setting.doc });
     } else if (setting.feature !== undefined && asksForMore(setting, parsed)) {
-      const message = `belongs to ${setting.feature}, which this version does not have yet; it has no effect`;
+      const message = `belongs to ${setting.feature}, which this version does not implement; it has no effect`;
       checks.warnings.push({ ...place(value), message, hint: "" });
     }
   }

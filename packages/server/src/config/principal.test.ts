@@ -8,7 +8,7 @@ function rules(text: string) {
   return parsed.value;
 }
 
-test("principals, and what is none", () => {
+test("parses valid principals and rejects invalid ones", () => {
   const cases: [string, ReturnType<typeof readPrincipal>][] = [
     ["bob", { service: "bob", host: undefined, realm: undefined }],
     ["a/b", { service: "a/b", host: undefined, realm: undefined }],
@@ -20,8 +20,8 @@ test("principals, and what is none", () => {
   for (const [name, expected] of cases) assert.deepEqual(readPrincipal(name), expected, name);
 });
 
-// The answers are KerberosName's, which Apache's server asks.
-test("rules make short names of principals; the first that fits counts, and without one the name stays", () => {
+// The expected values come from Apache's KerberosName.
+test("the first matching rule maps a principal to a short name; without a match the name is unchanged", () => {
   const cases: [rule: string, name: string, id: string][] = [
     ["DEFAULT", "bob", "bob"],
     ["DEFAULT", "bob@HERE", "bob"],
@@ -48,7 +48,7 @@ test("rules make short names of principals; the first that fits counts, and with
   }
 });
 
-test("host and realm stay in the id unless they are to be removed", () => {
+test("the ID keeps the host and realm unless their removal is configured", () => {
   const id = (name: string, keeps: [keepsHost: boolean, keepsRealm: boolean]) =>
     saslId(name, { rules: rules("DEFAULT"), defaultRealm: "HERE", keepsHost: keeps[0], keepsRealm: keeps[1] });
   assert.equal(id("zk/h@HERE", [true, true]), "zk/h@HERE");
@@ -57,8 +57,8 @@ test("host and realm stay in the id unless they are to be removed", () => {
   assert.equal(id("bob@HERE", [true, true]), "bob@HERE");
 });
 
-test("what is no rule is refused", () => {
-  for (const text of ["RULE", "RULE:[x:$1]", "RULE:[1:$1](", "RULE:[1:$1]s/(//", "DEFAULT nonsense"]) {
+test("a malformed rule is refused", () => {
+  for (const text of ["RULE", "RULE:[x:$1]", "RULE:[1:$1](", "RULE:[1:$1]s/(//", "DEFAULT invalid"]) {
     assert.ok("problem" in nameRules.parse(text), text);
   }
 });

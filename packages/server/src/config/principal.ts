@@ -1,5 +1,6 @@
-// Kerberos principals, `service/host@REALM`, and the short names that `security.auth_to_local` makes of them. Facts:
-// KerberosName, which has the rules from Hadoop. Names without a realm, as those of DIGEST-MD5, are short already.
+// Parses Kerberos principals (`service/host@REALM`) and maps them to short names with `security.auth_to_local`. The
+// rules are those of Apache's KerberosName, which come from Hadoop. Names without a realm, such as DIGEST-MD5 users,
+// are not mapped.
 
 import { compileJavaRegex, compileJavaReplacement } from "./java-regex.ts";
 import { type Kind, type Parsed, withJavaRegex } from "./kinds.ts";
@@ -10,14 +11,14 @@ export interface Principal {
   readonly realm: string | undefined;
 }
 
-/** Undefined: it is none, and cannot stand in an ACL of the scheme sasl. */
+/** Returns undefined if the name is not a valid principal, and so is not valid in a `sasl` ACL. */
 export function readPrincipal(name: string): Principal | undefined {
   const [, service, host, realm] = /^([^/@]*)(?:\/([^/@]*))?@([^/@]*)$/.exec(name) ?? [];
   if (service !== undefined) return { service, host, realm };
   return name.includes("@") ? undefined : { service: name, host: undefined, realm: undefined };
 }
 
-/** DEFAULT: the first part of a name of this machine's own realm. Others: see `applyRule`. */
+/** DEFAULT maps a principal in the default realm to its first component. For other rules, see `applyRule`. */
 type Rule = "DEFAULT" | MappingRule;
 
 /** `RULE:[parts:format](only)s/pattern/replacement/g` */
@@ -39,7 +40,7 @@ function readRules(text: string): Parsed<NameRules> {
     RULE.lastIndex = at;
     const match = RULE.exec(text);
     if (match === null) {
-      return { problem: "rules as of auth_to_local, for example RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*// DEFAULT" };
+      return { problem: "auth_to_local rules, for example RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*// DEFAULT" };
     }
     const [, isDefault, count, format = "", only, from, replacement = "", global] = match;
     if (isDefault !== undefined) {
@@ -77,13 +78,13 @@ function applyRule(rule: Rule, { service, host, realm = "" }: Principal, default
 
 export interface Naming {
   readonly rules: NameRules;
-  /** Of krb5.conf; "" when there is none. */
+  /** The default realm in krb5.conf, or "" if there is none. */
   readonly defaultRealm: string;
   readonly keepsHost: boolean;
   readonly keepsRealm: boolean;
 }
 
-/** The id in ACLs of whoever has proven this name. One that no rule shortens stays as it is. */
+/** Returns the ACL ID for an authenticated name. A name that matches no rule is returned unchanged. */
 export function saslId(name: string, { rules, defaultRealm, keepsHost, keepsRealm }: Naming): string {
   const principal = readPrincipal(name);
   if (principal?.realm === undefined) return name;

@@ -81,7 +81,7 @@ test("entries, separators, comments and escapes are read as java.util.Properties
   for (const [text, entries] of cases) assert.deepEqual(read(text), entries, JSON.stringify(text));
 });
 
-test("a broken \\u names its line", () => {
+test("the error for a malformed \\u escape gives its line", () => {
   for (const text of ["x=1\na=\\u12", "x=1\na=\\uzzzz", "x=1\na\\u=1"]) {
     assert.throws(
       () => parseProperties(text),
@@ -91,7 +91,7 @@ test("a broken \\u names its line", () => {
   }
 });
 
-test("whatever is escaped comes back, on its line", () => {
+test("escaped keys and values round-trip, with their line numbers", () => {
   const escapeAll = (text: string): string =>
     text.replace(/[\\=: \t\f\r\n#!]/g, (one) => (one in named ? named[one] : `\\${one}`) ?? "");
   const named: Record<string, string> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\f": "\\f" };
@@ -99,14 +99,14 @@ test("whatever is escaped comes back, on its line", () => {
     fc.property(fc.array(fc.tuple(fc.string({ minLength: 1 }), fc.string()), { maxLength: 8 }), (pairs) => {
       const text = pairs.map(([key, value]) => `${escapeAll(key)}=${escapeAll(value)}`).join("\n");
       const wanted = pairs.map(([key, value], index) => [key.trim(), value.trim(), index + 1]);
-      // A key that begins with a byte order mark is the mark of the file.
+      // A byte order mark at the start of the first key would be read as the file's.
       fc.pre(!text.startsWith("\uFEFF"));
       assert.deepEqual(read(text), wanted);
     }),
   );
 });
 
-test("any text is read or refused, never anything else", () => {
+test("any text either parses or throws PropertiesSyntaxError", () => {
   fc.assert(
     fc.property(
       fc.string({ unit: fc.constantFrom("a", "\\", "u", "=", " ", "\n", "#", "0"), maxLength: 40 }),

@@ -12,11 +12,11 @@
 export interface PropertyEntry {
   readonly key: string;
   readonly value: string;
-  /** Line its key stands on, from 1. */
+  /** The 1-based number of the line on which the key starts. */
   readonly line: number;
 }
 
-/** A `\u` that four hexadecimal digits do not follow; Java refuses the whole file. */
+/** A `\u` is not followed by four hexadecimal digits. Java rejects the entire file in that case. */
 export class PropertiesSyntaxError extends Error {
   readonly line: number;
 
@@ -27,7 +27,7 @@ export class PropertiesSyntaxError extends Error {
   }
 }
 
-/** Reads entries in file order; a key that occurs twice is listed twice. Keys and values come trimmed, as Apache does. */
+/** Returns the entries in file order, including duplicate keys. Keys and values are trimmed, as in Apache. */
 export function parseProperties(text: string): PropertyEntry[] {
   const entries: PropertyEntry[] = [];
   for (const { content, line } of logicalLines(text)) {
@@ -37,7 +37,7 @@ export function parseProperties(text: string): PropertyEntry[] {
   return entries;
 }
 
-/** The text without the entries of such keys. Comments and all other entries stay as they are. */
+/** Removes the entries whose keys match `isUnwanted`. Comments and other entries are preserved. */
 export function withoutEntries(text: string, isUnwanted: (key: string) => boolean): string {
   const kept: string[] = [];
   let entry = "";
@@ -65,7 +65,7 @@ function* logicalLines(text: string): Generator<LogicalLine> {
     if (content === "" || content.startsWith("#") || content.startsWith("!")) continue;
     while (endsWithContinuation(content)) {
       content = content.slice(0, -1);
-      // A backslash alone continues nothing: what follows is a line like any other, and may be a comment.
+      // A lone backslash does not continue the line: the next line is parsed normally, and may be a comment.
       if (content === "") break;
       if (index + 1 === natural.length) break;
       index++;

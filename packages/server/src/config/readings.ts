@@ -1,9 +1,9 @@
-// What was given and what the table made of it: handed from parse-config.ts to the rules between settings (settle-*.ts).
+// The intermediate result that parse-config.ts passes to the cross-setting rules in resolve-config.ts.
 
 import type { ConfigProblem } from "./config-error.ts";
 import type { BuiltValues, PatternName } from "./settings.ts";
 
-/** A value and where it stands. */
+/** The raw text of a setting, and its location. */
 export interface Given {
   /** As the operator wrote it: `--port`, `--set zookeeper.snapCount`, `snapCount`. */
   readonly key: string;
@@ -18,33 +18,33 @@ export interface NamedValue {
   readonly value: Given;
 }
 
-/** What the table made of the given values; input of settleConfig. */
+/** The raw and parsed settings. The input of `resolveConfig`. */
 export interface Readings {
   readonly file: string | undefined;
   readonly values: BuiltValues;
-  /** By the plain name of the setting. */
+  /** The explicitly set values, by setting name without the `zookeeper.` prefix. */
   readonly given: ReadonlyMap<string, Given>;
-  /** Every name as it was written, known or not: a JAAS file may use it. */
+  /** Every value by its name as written, including unknown names, for substitution in the JAAS file. */
   readonly properties: ReadonlyMap<string, string>;
   readonly patterned: readonly { readonly name: PatternName; readonly part: string; readonly given: Given }[];
-  /** From the myid file: undefined when there is none or it holds no number. */
+  /** The ID in the myid file. Undefined if the file is missing or does not contain a number. */
   readonly id: number | undefined;
-  /** That file's name, for messages. */
+  /** The path of the myid file, for messages. */
   readonly idFile: string | undefined;
-  /** The file of the membership that was proposed last. */
+  /** The file with the most recently proposed membership. */
   readonly next: { readonly file: string; readonly text: string } | undefined;
-  /** The zoo.cfg of before the servers wrote theirs. */
+  /** The copy of zoo.cfg from before the server first rewrote it. */
   readonly backup: { readonly file: string; readonly text: string } | undefined;
-  /** This server's own line, when the membership has none. */
+  /** The file with this server's line, if the membership does not contain it. */
   readonly unlisted: { readonly file: string; readonly text: string } | undefined;
   /** The file that java.security.auth.login.config names. */
   readonly jaas: { readonly file: string; readonly text: string } | undefined;
-  /** Both grow while the configuration is settled. */
+  /** Validation appends to `errors` and `warnings`. */
   readonly errors: ConfigProblem[];
   readonly warnings: ConfigProblem[];
 }
 
-/** Where a value stands, for a ConfigProblem. */
+/** Returns the location of a value, for a ConfigProblem. */
 export function place(value: Given): Pick<ConfigProblem, "file" | "line" | "key"> {
   return { file: value.file, line: value.line, key: value.key };
 }

@@ -1,31 +1,31 @@
-// The table of settings as pages: docs/configuration.md, and what `vivarium server --help-settings` prints.
+// Renders the settings table as docs/configuration.md and as the output of `vivarium server --help-settings`.
 
 import type { Setting } from "./setting.ts";
 import { builtByArea, laterSettings, settingPatterns, unneededSettings } from "./settings.ts";
 
-/** docs/configuration.md. */
+/** Returns the contents of docs/configuration.md. */
 export function configurationPage(): string {
   return `${[
     introduction,
     ...Object.entries(builtByArea).map(([area, group]) => section(`## ${area}`, Object.values<Setting>(group))),
     patternSection(),
-    "## Not built yet\n\nThese are read and checked. A setting that asks for one of these features is named at start, and has no effect.",
+    "## Not implemented\n\nThese settings are validated but have no effect. A value that requests one of these features causes a warning at startup.",
     ...byFeature().map(([feature, settings]) => section(`### ${capital(feature)}`, settings)),
     section(
-      "## Accepted without effect\n\nThere is nothing in Vivarium that these could change. A file that has them works.",
+      "## Accepted without effect\n\nThese settings do not apply to Vivarium. They are accepted so that existing files keep working.",
       unneededSettings.filter(({ form }) => form !== "environment"),
     ),
     section(
-      "## Environment variables of Apache's scripts\n\nVivarium reads none of them; what to use instead:",
+      "## Environment variables of Apache's scripts\n\nHow Vivarium treats each variable:",
       unneededSettings.filter(({ form }) => form === "environment"),
     ),
   ].join("\n\n")}\n`;
 }
 
-/** The working settings, for a terminal. */
+/** Returns the supported settings, formatted for a terminal. */
 export function settingsHelp(): string {
   const lines = [
-    "Settings of zoo.cfg, and of --set name=value. The whole list: https://unpkg.com/vivarium/docs/configuration.md",
+    "Settings for zoo.cfg and --set name=value. Full reference: https://unpkg.com/vivarium/docs/configuration.md",
   ];
   for (const [area, group] of Object.entries(builtByArea)) {
     lines.push("", `${area}:`);
@@ -33,10 +33,10 @@ export function settingsHelp(): string {
       lines.push(`  ${setting.name}  (${setting.kind.label}; ${defaultText(setting)})`, `      ${setting.doc}`);
     }
   }
-  lines.push("", "Families of keys:");
+  lines.push("", "Key patterns:");
   for (const { name, doc } of settingPatterns) lines.push(`  ${name}`, `      ${doc.replaceAll("`", "")}`);
   const features = byFeature().map(([feature]) => feature);
-  lines.push("", `Read and checked, but not built yet: the settings of ${features.join(", ")}.`);
+  lines.push("", `Validated but not implemented: the settings for ${features.join(", ")}.`);
   return lines.join("\n");
 }
 
@@ -44,34 +44,34 @@ const introduction = `<!-- Generated from packages/server/src/config by \`npm ru
 
 # Configuration
 
-\`vivarium server zoo.cfg\` reads a configuration file of Apache ZooKeeper as it is. Without a file the server listens on
-127.0.0.1:2181 and keeps its data in \`./data\`.
+\`vivarium server zoo.cfg\` reads an Apache ZooKeeper configuration file unchanged. Without a file, the server listens on
+127.0.0.1:2181 and stores its data in \`./data\`.
 
-What counts, in this order: \`--set name=value\` (and \`--port\`, \`--host\`, \`--data-dir\`), then the file, then the default.
+Command-line options (\`--set name=value\`, \`--port\`, \`--host\`, \`--data-dir\`) override the file, and the file overrides the defaults.
 
-The file has Java's Properties syntax: \`name=value\`, \`#\` and \`!\` begin comments, a backslash at the end of a line continues
-it, \`\\uXXXX\` is a character. If a name stands twice, the last one counts and the server says so.
+The file uses the Java Properties syntax: one \`name=value\` per line, \`#\` and \`!\` start a comment, a trailing backslash
+continues a line, and \`\\uXXXX\` is a Unicode escape. If a name occurs twice, the last value is used and the server logs a warning.
 
-All problems are reported together. A value that cannot be read stops the server (exit code 2) with the file, the line, the
-name and what to write. A name nobody knows is a warning, with the nearest name there is.
+All problems are reported together. An invalid value stops the server with exit code 2, and the error gives the file, line,
+name and expected format. An unknown name causes a warning that suggests the closest known name.
 
-## What differs from Apache ZooKeeper
+## Differences from Apache ZooKeeper
 
-- Apache turns a name it does not know into the property \`zookeeper.<name>\` and says nothing, so a misspelt one is lost.
-- In the file, Apache ignores the settings marked *unprefixed* below (\`jute.maxbuffer\`, \`znode.container.*\` and others), which it reads from
-  the Java command line only. Here they work in the file too. A file that worked with Apache may hold a value
-  that never had an effect: look at it before moving.
-- \`zookeeper.<name>\` in the file means \`<name>\`; Apache ignores it there.
-- A Java property on Apache's command line loses against the file; \`--set\` wins.
-- Numbers that cannot be read are errors for every setting; for many of them Apache uses the default in silence. Hexadecimal
-  (\`0xfffff\`) is accepted everywhere, a leading zero nowhere: Apache reads \`010\` as 10 in some places and 8 in others.
-- Apache reads the file as Latin-1. Vivarium reads UTF-8, and Latin-1 when it is not UTF-8.
-- A missing \`clientPort\` is an error: Apache starts a server nobody can reach.
+- Apache silently turns an unknown name into the property \`zookeeper.<name>\`, so a misspelled name goes unnoticed.
+- Apache reads the settings marked *unprefixed* below (\`jute.maxbuffer\`, \`znode.container.*\` and others) only from the Java
+  command line. Vivarium also reads them from the file. Before you migrate, check your file for such values, which had no
+  effect in Apache.
+- \`zookeeper.<name>\` in the file means \`<name>\`. Apache ignores such a line.
+- In Apache, the file overrides a Java property on the command line. In Vivarium, \`--set\` overrides the file.
+- An invalid number is always an error, whereas Apache silently uses the default for many settings. Hexadecimal (\`0xfffff\`)
+  is always accepted. A leading zero is rejected, because Apache reads \`010\` as 10 for some settings and as 8 for others.
+- Apache reads the file as Latin-1. Vivarium reads it as UTF-8, and falls back to Latin-1 if it is not valid UTF-8.
+- A missing \`clientPort\` is an error. Apache starts a server without a client port.
 - \`authProvider.X\` names an npm module, not a Java class.
 
-In the column *Where*: *file* is a name of zoo.cfg only; *property* is \`zookeeper.<name>\` on Apache's command line and
-\`<name>\` in the file; *both* is either; *unprefixed* is a Java property without \`zookeeper.\`. \`--set\` takes all of them, with or
-without \`zookeeper.\`.`;
+The column *Where* shows where Apache reads a setting. *file*: only in zoo.cfg. *property*: as \`zookeeper.<name>\` on the Java
+command line, or as \`<name>\` in the file. *both*: a zoo.cfg key that is also a Java property. *unprefixed*: a Java property
+without the \`zookeeper.\` prefix. \`--set\` accepts all of them, with or without the prefix.`;
 
 const whereWords = {
   "zoo.cfg": "file",
@@ -98,7 +98,7 @@ function section(heading: string, settings: readonly Setting[]): string {
 
 function patternSection(): string {
   const rows = settingPatterns.map(({ name, doc }) => `| \`${name}\` | ${cell(doc)} |`);
-  return `## Families of names\n\n| Name | Meaning |\n|--|--|\n${rows.join("\n")}`;
+  return `## Key patterns\n\n| Name | Meaning |\n|--|--|\n${rows.join("\n")}`;
 }
 
 function byFeature(): [string, Setting[]][] {

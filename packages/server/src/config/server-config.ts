@@ -1,54 +1,55 @@
-// The typed configuration a server starts from: one field per working setting, defaults and dependent values filled in.
 
 import type { Member, VersionedMembership } from "@vivarium/core/protocol";
 import type { BuiltValues } from "./settings.ts";
 import type { RateRule } from "./settle-rates.ts";
 import type { QuorumLogin, SaslLogin } from "./settle-sasl.ts";
 
-/** Settings whose final type says more than what their own text reads as. */
+/** Settings whose type in ServerConfig differs from the type of their parsed text. */
 type Settled = "saslSuperPassword" | "dataDir" | "dataLogDir" | "fourLetterWords" | "countsNamespaces";
 
 /**
- * Everything a server needs to know. Sizes are bytes and times milliseconds unless the name says otherwise;
- * the meaning of each field is its sentence in the table of settings (docs/configuration.md).
+ * A server's validated configuration, with one field per supported setting and all defaults resolved. Sizes are in
+ * bytes and times in milliseconds unless the name says otherwise. docs/configuration.md describes each setting.
  */
 export interface ServerConfig extends Omit<BuiltValues, Settled> {
   /** The configuration file, as given; undefined when there was none. */
   readonly file: string | undefined;
   readonly dataDir: string;
   readonly dataLogDir: string;
-  /** The four-letter words to answer; always with `srvr`. */
+  /** The enabled four-letter words. Always includes `srvr`. */
   readonly fourLetterWords: ReadonlySet<string>;
   readonly rateRules: readonly RateRule[];
-  /** Whether it tells how it is by HTTP: the admin server, the page for Prometheus or OpenTelemetry is on. */
+  /** Whether the admin server, the Prometheus endpoint or OpenTelemetry export is enabled. */
   readonly isMonitored: boolean;
   readonly countsNamespaces: boolean;
-  /** Whether client certificates are ids, of the scheme x509. */
+  /** Whether client certificates become `x509` identities. */
   readonly x509AuthEnabled: boolean;
-  /** npm modules with further authentication schemes, in the order of their keys. */
+  /** The npm modules that provide additional authentication schemes, in the order of their keys. */
   readonly authProviders: readonly { readonly key: string; readonly module: string }[];
-  /** How clients log in by SASL; undefined: they cannot. */
+  /** The SASL configuration for clients. Undefined if it is disabled. */
   readonly clientLogin: SaslLogin | undefined;
-  /** How servers log in to one another; undefined: they do not. */
+  /** The SASL configuration between servers. Undefined if it is disabled. */
   readonly quorumLogin: QuorumLogin | undefined;
-  /** Whether ACLs may name the scheme sasl. */
+  /** Whether ACLs may use the `sasl` scheme. */
   readonly hasSaslScheme: boolean;
-  /** Whether clients may say which ensemble they look for. */
+  /** Whether the `ensemble` scheme is enabled, with which a client names the ensemble it expects. */
   readonly hasEnsembleScheme: boolean;
-  /** Whether Apache's sample of a provider is named, for those who have begun with it. */
+  /** Whether Apache's example provider, KeyAuthenticationProvider, is configured. */
   readonly hasKeyScheme: boolean;
-  /** SASL ids to whom no ACL applies. */
+  /** The SASL IDs that bypass all ACLs. */
   readonly saslSuperUsers: ReadonlySet<string>;
-  /** server.N, group.N and weight.N, and the version that a dynamic file has. */
+  /** The server.N, group.N and weight.N lines, and the version of the dynamic file. */
   readonly membership: VersionedMembership;
-  /** A later one that a reconfiguration has proposed and perhaps committed; only with reconfigEnabled. */
+  /** A newer membership that a reconfiguration has proposed and may have committed. Set only with reconfigEnabled. */
   readonly nextMembership: VersionedMembership | undefined;
-  /** This server's line as long as no membership lists it: it waits to be added, or was removed. */
+  /**
+   * This server's line if the membership does not list it, because the server is waiting to be added or was removed.
+   */
   readonly joiner: Member | undefined;
-  /** This server's number among them, from the file dataDir/myid; undefined when there is none. */
+  /** This server's ID from dataDir/myid, or undefined if it has none. */
   readonly id: number | undefined;
-  /** Whether this server is a member of an ensemble; otherwise it runs alone. */
+  /** True for an ensemble member, false for a standalone server. */
   readonly isDistributed: boolean;
-  /** Every setting given in the file or on the command line, by its plain name, as written. */
+  /** The raw text of every setting in the file or on the command line, by name without the `zookeeper.` prefix. */
   readonly given: ReadonlyMap<string, string>;
 }

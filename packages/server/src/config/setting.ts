@@ -1,7 +1,7 @@
-// One row of the table of settings, and the three small functions that make rows.
+// A row of the settings table, and the functions that create rows.
 //
-// Invariant: a row's default is written as an operator would write it and is read by the row's own kind, so the page that
-// documents it and the value the server gets cannot disagree.
+// Invariant: a default is written as an operator would write it, and is parsed like any other value. The documented
+// default and the effective default therefore cannot differ.
 
 import type { Kind } from "./kinds.ts";
 
@@ -15,8 +15,12 @@ import type { Kind } from "./kinds.ts";
  */
 export type Form = "zoo.cfg" | "both" | "property" | "unprefixed" | "environment";
 
-/** `built`: works. `later`: its feature is not built yet. `unneeded`: accepted, and there is nothing here it could change. */
-export type Status = "built" | "later" | "unneeded";
+/**
+ * - `supported`: the setting takes effect.
+ * - `unimplemented`: Vivarium does not implement its feature.
+ * - `ignored`: it is accepted for compatibility, but does not apply to Vivarium.
+ */
+export type Status = "supported" | "unimplemented" | "ignored";
 
 export interface Setting<T = unknown> {
   readonly name: string;
@@ -26,11 +30,11 @@ export interface Setting<T = unknown> {
   readonly default: string | undefined;
   readonly doc: string;
   readonly status: Status;
-  /** For `later`: what it waits for; reads after "belongs to". */
+  /** For `unimplemented`: the name of the feature, to follow "belongs to" in a warning. */
   readonly feature?: string;
-  /** For `later`: the value that asks for nothing new and so needs no warning; the default if left out. */
+  /** For `unimplemented`: the value that leaves the feature off and so causes no warning. Defaults to `default`. */
   readonly off?: string;
-  /** Other spellings that Apache reads too. */
+  /** Alternative names that Apache also accepts. */
   readonly also?: readonly string[];
 }
 
@@ -41,17 +45,17 @@ interface Row<T> {
   readonly also?: readonly string[];
 }
 
-/** A working setting with a default. */
+/** Defines a supported setting with a default. */
 export function built<T>(name: string, row: Row<T> & { readonly default: string }): Setting<T> {
-  return { name, status: "built", ...row };
+  return { name, status: "supported", ...row };
 }
 
-/** A working setting that may be left out. */
+/** Defines a supported setting without a default. */
 export function optional<T>(name: string, row: Row<T>): Setting<T | undefined> {
-  return { name, status: "built", default: undefined, ...row };
+  return { name, status: "supported", default: undefined, ...row };
 }
 
-/** Short forms for the long lists of rows that are not built: `[name, kind, default, doc, extras]`. */
+/** The compact form of an unimplemented or ignored setting: `[name, kind, default, doc, extras]`. */
 export type PendingRow = readonly [
   name: string,
   kind: Kind<unknown>,
@@ -62,13 +66,13 @@ export type PendingRow = readonly [
 
 export function later(feature: string, form: Form, rows: readonly PendingRow[]): Setting[] {
   return rows.map(([name, kind, defaultText, doc, extras]) => {
-    return { name, form, kind, default: defaultText, doc, status: "later", feature, ...extras };
+    return { name, form, kind, default: defaultText, doc, status: "unimplemented", feature, ...extras };
   });
 }
 
 export function unneeded(form: Form, rows: readonly PendingRow[]): Setting[] {
   return rows.map(([name, kind, defaultText, doc, extras]) => {
-    return { name, form, kind, default: defaultText, doc, status: "unneeded", ...extras };
+    return { name, form, kind, default: defaultText, doc, status: "ignored", ...extras };
   });
 }
 

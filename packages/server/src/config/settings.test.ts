@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { configurationPage, settingsHelp } from "./reference-page.ts";
 import { allSettings, findSetting, unneededSettings } from "./settings.ts";
 
-// Apache ZooKeeper 3.9.5's settings and defaults, written down from its sources and not from our table. `-` is no default.
+// Apache ZooKeeper 3.9.5's settings and defaults, taken from its source code independently of our table. `-` means no
+// default.
 const zooCfgKeys = `
 dataDir - | dataLogDir - | clientPort - | clientPortAddress - | secureClientPort - | secureClientPortAddress -
 clientPortListenBacklog -1 | observerMasterPort - | tickTime 3000 | maxClientCnxns 60 | minSessionTimeout -1
@@ -103,10 +104,10 @@ function rows(table: string): [name: string, defaultText: string | undefined][] 
   });
 }
 
-/** As in Apache ZooKeeper 3.10: nobody should be found listening who was not asked to. */
+/** As in Apache ZooKeeper 3.10, the admin port is not opened unless it is enabled. */
 const ourDefaults: Readonly<Record<string, string>> = { "admin.enableServer": "false" };
 
-test("every setting of Apache ZooKeeper is in the table, with its default and where it may stand", () => {
+test("every setting of Apache ZooKeeper is in the table, with its default and form", () => {
   const places = { "zoo.cfg": zooCfgKeys, property: properties, unprefixed };
   for (const [place, table] of Object.entries(places)) {
     for (const [name, wanted] of rows(table)) {
@@ -208,7 +209,7 @@ const ours = [
   ),
 ];
 
-test("the table holds nothing else, and nothing twice", () => {
+test("the table has no other settings and no duplicates", () => {
   const known = new Set([...rows(zooCfgKeys), ...rows(properties), ...rows(unprefixed)].map(([name]) => name));
   for (const name of [...environment.split(/\s+/), ...ours]) known.add(name);
   const names = allSettings.map(({ name }) => name);
@@ -219,7 +220,7 @@ test("the table holds nothing else, and nothing twice", () => {
   );
 });
 
-test("every default is read by its own kind, without a remark", () => {
+test("every default parses without a warning", () => {
   for (const setting of allSettings) {
     for (const text of [setting.default, setting.off]) {
       if (text === undefined) continue;
@@ -229,14 +230,14 @@ test("every default is read by its own kind, without a remark", () => {
   }
 });
 
-test("every setting says in whole sentences what it is", () => {
+test("every setting is described in complete sentences", () => {
   for (const { name, doc, status, feature } of allSettings) {
     assert.match(doc, /^[A-Z].*\.$/s, name);
-    assert.equal(status === "later", feature !== undefined, name);
+    assert.equal(status === "unimplemented", feature !== undefined, name);
   }
 });
 
-test("a name is found with and without zookeeper., and by its other spellings", () => {
+test("a setting is found with and without the zookeeper. prefix, and by its aliases", () => {
   for (const name of ["snapCount", "zookeeper.snapCount", "zookeeper.jute.maxbuffer", "observer.syncEnabled"]) {
     assert.equal(findSetting(name).as, "setting", name);
   }
@@ -262,9 +263,9 @@ test("docs/configuration.md is current (else run: node scripts/configuration-pag
   assert.equal(page, configurationPage());
 });
 
-test("the help for a terminal names every working setting", () => {
+test("--help-settings lists every supported setting", () => {
   const help = settingsHelp();
   for (const { name, doc, status } of allSettings) {
-    if (status === "built") assert.ok(help.includes(`  ${name}  (`) && help.includes(doc), name);
+    if (status === "supported") assert.ok(help.includes(`  ${name}  (`) && help.includes(doc), name);
   }
 });

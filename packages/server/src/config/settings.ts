@@ -1,7 +1,7 @@
-// The table of all settings. Everything said about a setting comes from here: how it is parsed, the field of ServerConfig it
-// becomes, `vivarium server --help-settings`, docs/configuration.md, and the nearest name offered for a misspelt one.
+// The table of all settings. It is the single source for parsing, the fields of ServerConfig, `vivarium server
+// --help-settings`, docs/configuration.md, and the suggestions for misspelled keys.
 //
-// The rows live by area in built-*.ts (working), later-*.ts (their feature is not built yet) and unneeded.ts (accepted, no effect).
+// The rows are defined by area in the *-settings.ts files.
 
 import { nearestName, redactUrl, redactUrlsIn } from "@vivarium/core/base";
 import { archiveSettings } from "./built-archive.ts";
@@ -19,33 +19,33 @@ import { laterEnsembleSettings } from "./later-ensemble.ts";
 import type { Setting, ValuesOf } from "./setting.ts";
 import { unneededSettings } from "./unneeded.ts";
 
-/** Working settings by the area they are documented under. */
+/** The supported settings, by documentation section. */
 export const builtByArea = {
   "Client connections": listenerSettings,
   "Time and sessions": timeSettings,
   "Data, log and snapshots": storageSettings,
   "Continuous archiving": archiveSettings,
-  "Requests and their limits": requestSettings,
-  "Rates, and who asks most": trafficSettings,
-  "Connection throttle": connectionThrottleSettings,
-  "The tree": treeSettings,
-  "The ensemble": ensembleSettings,
+  "Request limits": requestSettings,
+  "Rate limits and traffic statistics": trafficSettings,
+  "Connection throttling": connectionThrottleSettings,
+  "Data tree": treeSettings,
+  "Ensemble": ensembleSettings,
   "Failure detectors": detectorSettings,
-  "Access and start-up": accessSettings,
+  "Access control and startup": accessSettings,
   "Audit log": auditSettings,
   "Bearer tokens": tokenSettings,
   "SASL for clients": saslSettings,
   "SASL between servers": quorumSaslSettings,
-  "Ports with TLS": tlsPortSettings,
+  "TLS ports": tlsPortSettings,
   "TLS for clients": clientTlsSettings,
-  "Who a client with a certificate is": certificateIdSettings,
+  "Client certificate identities": certificateIdSettings,
   "TLS between servers": peerTlsSettings,
-  "The admin server": adminSettings,
-  "HTTP for applications": gatewaySettings,
+  "Admin server": adminSettings,
+  "HTTP gateway": gatewaySettings,
   Metrics: { ...metricsSettings, ...otlpSettings, ...pauseSettings },
 } as const;
 
-/** Working settings by their field in ServerConfig. */
+/** The supported settings, by ServerConfig field. */
 export const builtSettings = {
   ...listenerSettings,
   ...timeSettings,
@@ -70,12 +70,12 @@ export const builtSettings = {
   ...certificateIdSettings,
 } as const;
 
-/** Working settings that ServerConfig has as groups, each in one field. */
+/** The supported settings that ServerConfig nests in one field per group. */
 export const builtGroups = { clientTls: clientTlsSettings, peerTls: peerTlsSettings, tokens: tokenSettings } as const;
 
 type GroupValues = { readonly [Field in keyof typeof builtGroups]: ValuesOf<(typeof builtGroups)[Field]> };
 
-/** What each working setting reads as, before defaults that depend on other settings are filled in. */
+/** The parsed value of each supported setting, before defaults that depend on other settings are resolved. */
 export type BuiltValues = ValuesOf<typeof builtSettings> & GroupValues;
 
 export const laterSettings: readonly Setting[] = laterEnsembleSettings;
@@ -88,44 +88,44 @@ export const allSettings: readonly Setting[] = [
   ...unneededSettings,
 ];
 
-/** Families of keys whose last part the operator chooses. */
+/** Key patterns, whose last part the operator chooses. */
 export const settingPatterns = [
   {
     name: "server.N",
     pattern: /^server\.(.*)$/,
-    doc: "A server of the ensemble: `host:quorumPort:electionPort[:participant|observer][;[clientHost:]clientPort]`. A single line is ignored while standaloneEnabled is true.",
+    doc: "A member of the ensemble: `host:quorumPort:electionPort[:participant|observer][;[clientHost:]clientPort]`. A single server line is ignored if standaloneEnabled is true.",
   },
-  { name: "group.N", pattern: /^group\.(.*)$/, doc: "Servers of a group, `1:2:3`." },
+  { name: "group.N", pattern: /^group\.(.*)$/, doc: "The server IDs in a group of a hierarchical quorum, such as `1:2:3`." },
   {
     name: "weight.N",
     pattern: /^weight\.(.*)$/,
-    doc: "Votes of a server in its group, 1 if left out.",
+    doc: "The voting weight of a server within its group. The default is 1.",
   },
   {
     name: "authProvider.X",
     pattern: /^authProvider\.(.+)$/,
-    doc: "A further authentication scheme: the name of an npm module (Apache: a Java class). X only orders them.",
+    doc: "An npm module that provides an additional authentication scheme (in Apache ZooKeeper, a Java class). X only determines the order.",
   },
   {
     name: "superUser.X",
     pattern: /^superUser(?:\.(.+))?$/,
-    doc: "A SASL user to whom no ACL applies. X only tells several apart, and may be left out.",
+    doc: "A SASL user that bypasses all ACLs. X is optional, and only distinguishes several entries.",
   },
   {
     name: "rateLimit.X",
     pattern: /^rateLimit\.([\w.-]+)$/,
-    doc: "So many requests a second at this server: `500`, `500 writes below /app`, `500 reads for digest:bob`, `500 for *`. X names the rule in metrics and in the log. Vivarium's own.",
+    doc: "A limit on requests per second at this server, such as `500`, `500 writes below /app`, `500 reads for digest:bob` or `500 for *`. X names the rule in metrics and in the log. Vivarium only.",
   },
   {
     name: "metricsProvider.X",
     pattern: /^metricsProvider\.(.+)$/,
-    doc: "Settings of a metrics provider of your own, which only Java can load. No effect.",
+    doc: "Settings for a custom Java metrics provider. They have no effect.",
   },
 ] as const;
 
 export type PatternName = (typeof settingPatterns)[number]["name"];
 
-/** Names of Apache's guides that do nothing as keys there. The working key stands beside each. */
+/** Names that appear in Apache's documentation but are not valid keys, each with the key to use instead. */
 const guideLabels: ReadonlyMap<string, string> = new Map([
   ["connectionMaxTokens", "connection_throttle_tokens"],
   ["connectionTokenFillTime", "connection_throttle_fill_time"],
@@ -154,14 +154,14 @@ const byName: ReadonlyMap<string, Setting> = new Map(
 
 const knownNames: readonly string[] = [...byName.keys(), ...settingPatterns.map(({ name }) => name)];
 
-/** What a key stands for. */
+/** The result of looking up a key. */
 export type Found =
   | { readonly as: "setting"; readonly setting: Setting }
   | { readonly as: "pattern"; readonly name: PatternName; readonly part: string }
   | { readonly as: "label"; readonly instead: string }
   | { readonly as: "unknown"; readonly nearest: string | undefined };
 
-/** Finds the row a key names, with or without the `zookeeper.` in front. */
+/** Looks up a key, with or without the `zookeeper.` prefix. */
 export function findSetting(key: string): Found {
   const bare = key.startsWith("zookeeper.") ? key.slice("zookeeper.".length) : key;
   const setting = byName.get(key) ?? byName.get(bare);
@@ -175,7 +175,9 @@ export function findSetting(key: string): Found {
   return { as: "unknown", nearest: nearestName(bare, knownNames) };
 }
 
-/** Whether the whole value of a setting must be hidden. A setting that only a plug-in knows may hold anything. */
+/**
+ * Whether a setting's entire value must be redacted. An unknown setting may belong to a plug-in and contain a secret.
+ */
 function isSecret(name: string): boolean {
   return /password$|superDigest$/i.test(name) || findSetting(name).as === "unknown";
 }

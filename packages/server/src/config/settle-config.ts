@@ -1,5 +1,5 @@
-// The rules between settings: defaults that depend on other settings, values that exclude each other, and what a
-// standalone server cannot honour. Facts: QuorumPeerConfig.parseProperties; reference/disk-format.md section 6.
+// Rules that involve several settings: dependent defaults, conflicting values, and settings that a standalone server
+// cannot honour. See Apache's QuorumPeerConfig.parseProperties.
 
 import { nearestName } from "@vivarium/core/base";
 import type { Member, VersionedMembership } from "@vivarium/core/protocol";
@@ -19,7 +19,7 @@ import { readJaasFile, settleClientLogin, settleQuorumLogin } from "./settle-sas
 import { checkTls } from "./settle-tls.ts";
 import { checkTokens } from "./settle-tokens.ts";
 
-/** Fills in what depends on other settings, and adds to `errors` and `warnings` what does not fit together. */
+/** Resolves dependent defaults, and appends any conflicts to `errors` and `warnings`. */
 export function settleConfig(readings: Readings): ServerConfig {
   const { file, values, given } = readings;
   const membership = readMembership(readings);
@@ -68,10 +68,10 @@ export function settleConfig(readings: Readings): ServerConfig {
   };
 }
 
-/** Stands for server lines that cannot be read, in a configuration that is refused for them. */
+/** A placeholder for invalid server lines. The configuration is rejected in that case. */
 const NOBODY: VersionedMembership = { members: [], groups: new Map(), weights: new Map(), version: 0 };
 
-/** Some settings write -1 for "derive it". */
+/** Returns `derived` if the value is -1. */
 function orElse(value: number, derived: number): number {
   return value === -1 ? derived : value;
 }
@@ -98,14 +98,14 @@ function settleSessionTimeouts({
   const maxSessionTimeoutMs = orElse(values.maxSessionTimeoutMs, values.tickTimeMs * 20);
   const culprit = given.get("minSessionTimeout") ?? given.get("maxSessionTimeout") ?? given.get("tickTime");
   if (minSessionTimeoutMs > maxSessionTimeoutMs && culprit !== undefined) {
-    const message = `the shortest session timeout, ${minSessionTimeoutMs} ms, is above the longest, ${maxSessionTimeoutMs} ms`;
-    const hint = "Lower minSessionTimeout or raise maxSessionTimeout (left out, they are 2 and 20 times tickTime).";
+    const message = `the minimum session timeout, ${minSessionTimeoutMs} ms, exceeds the maximum, ${maxSessionTimeoutMs} ms`;
+    const hint = "Lower minSessionTimeout or raise maxSessionTimeout (the defaults are 2 and 20 times tickTime).";
     errors.push({ ...place(culprit), message, hint });
   }
   return { minSessionTimeoutMs, maxSessionTimeoutMs };
 }
 
-// This server's line may carry the client's address instead of clientPort and clientPortAddress, or beside them.
+// This server's line may specify the client address instead of, or in addition to, clientPort and clientPortAddress.
 function settleClientAddress(
   membership: VersionedMembership | undefined,
   joiner: Member | undefined,
@@ -117,7 +117,7 @@ function settleClientAddress(
   const own = members.length === 1 ? members[0]?.id : readings.id;
   const fromLine = (joiner ?? members.find(({ id }) => id === own))?.client;
   if (fromLine === undefined) {
-    // A line that cannot be read may have had it.
+    // If a server line is invalid, the port may be in that line, so it is not reported as missing.
     const isMissing = membership !== undefined && clientPort === undefined && values.secureClientPort === undefined;
     if (isMissing && !given.has("clientPort")) missing(readings, { key: "clientPort", example: "clientPort=2181" });
     return { clientPort, clientPortAddress };
@@ -127,7 +127,7 @@ function settleClientAddress(
   }
   const line = patterned.find(({ name, part }) => name === "server.N" && Number(part) === own);
   if (line !== undefined) {
-    const message = `its client port ${fromLine.port} is not clientPort, ${clientPort}; clientPort counts`;
+    const message = `its client port ${fromLine.port} differs from clientPort, ${clientPort}; clientPort is used`;
     warnings.push({ ...place(line.given), message, hint: "Write the same port in both places." });
   }
   return { clientPort, clientPortAddress };
@@ -138,7 +138,7 @@ function settleFourLetterWords({ values, given, warnings }: Readings): Pick<Serv
   for (const word of values.fourLetterWords) {
     if (line === undefined || word === "*" || fourLetterWords.includes(word)) continue;
     const nearest = nearestName(word, fourLetterWords);
-    const hint = nearest === undefined ? `The words are ${fourLetterWords.join(", ")}.` : `Did you mean ${nearest}?`;
+    const hint = nearest === undefined ? `The four-letter words are ${fourLetterWords.join(", ")}.` : `Did you mean ${nearest}?`;
     warnings.push({ ...place(line), message: `"${word}" is not a four-letter word`, hint });
   }
   return {
@@ -151,12 +151,12 @@ const apacheProviders = "org.apache.zookeeper.server.auth.";
 
 const isSuperUser = ({ name }: Readings["patterned"][number]): boolean => name === "superUser.X";
 
-/** Whether the file names one of Apache's own providers, which are built in here. */
+/** Whether the configuration names the class of one of Apache's providers, which are built into Vivarium. */
 function namesProvider({ patterned }: Readings, scheme: string): boolean {
   return patterned.some(({ given }) => given.value === `${apacheProviders}${scheme}AuthenticationProvider`);
 }
 
-/** Apache's servers know the scheme where clients speak TLS, or where its class is named. */
+/** As in Apache, the x509 scheme is enabled if clients can use TLS or its provider class is configured. */
 function hasX509(readings: Readings): boolean {
   const { secureClientPort, clientPortUnification, gatewayHttps } = readings.values;
   return secureClientPort !== undefined || gatewayHttps || clientPortUnification || namesProvider(readings, "X509");
@@ -166,7 +166,7 @@ const builtIn = ["Digest", "IP", "SASL", "X509", "Ensemble", "Key"].map(
   (scheme) => `${apacheProviders}${scheme}AuthenticationProvider`,
 );
 
-/** Whether this names a module of somebody else's. */
+/** Whether this entry names a third-party provider module. */
 export function isPlugIn({ name, given: { value } }: Readings["patterned"][number]): boolean {
   return name === "authProvider.X" && !builtIn.includes(value) && !javaClass.test(value);
 }
@@ -180,7 +180,7 @@ function readAuthProviders({ patterned, errors, warnings }: Readings): ServerCon
         "Remove the metricsProvider lines, and scrape /metrics on the admin port with admin.forceHttps=true.";
       errors.push({ ...place(given), message, hint });
     } else if (name === "metricsProvider.X") {
-      const message = "belongs to metrics providers of your own, which only Java can load; it has no effect";
+      const message = "belongs to custom metrics providers, which only Java can load; it has no effect";
       warnings.push({ ...place(given), message, hint: "" });
     }
     if (name !== "authProvider.X") continue;
@@ -189,7 +189,7 @@ function readAuthProviders({ patterned, errors, warnings }: Readings): ServerCon
     if (value === "" || javaClass.test(value)) {
       const message = `"${value}" is not the name of an npm module; this scheme is not available`;
       const hint = value.startsWith(apacheProviders)
-        ? "Apache's own digest, ip, sasl and x509 schemes are built in."
+        ? "Apache's digest, ip, sasl and x509 schemes are built in."
         : "Write the name of a module that provides the scheme, or remove the line.";
       // On Apache the class may replace a built-in scheme with a stricter one.
       (value === "" ? warnings : errors).push({ ...place(given), message, hint });
@@ -201,15 +201,15 @@ function readAuthProviders({ patterned, errors, warnings }: Readings): ServerCon
 }
 
 const NAME_A_JAAS_FILE =
-  "Write java.security.auth.login.config=/etc/zookeeper/jaas.conf, and there a section Server with users.";
+  "Write java.security.auth.login.config=/etc/zookeeper/jaas.conf, and list the users in that file's Server section.";
 
-// A server that was told to ask for authentication must not start without asking.
+// A server that is configured to require authentication must not start unless it can enforce that.
 function checkAccess(readings: Readings, hasSasl: boolean): void {
   const { values, given, patterned, errors } = readings;
   const sasl = given.get("sessionRequireClientSASLAuth");
   if (values.saslRequired && sasl !== undefined) {
     if (hasSasl || errors.length > 0) return;
-    const message = "nobody could log in by SASL, because no JAAS file says who may";
+    const message = "SASL is required, but no JAAS file defines any users";
     errors.push({ ...place(sasl), message, hint: NAME_A_JAAS_FILE });
     return;
   }
@@ -222,7 +222,7 @@ function checkAccess(readings: Readings, hasSasl: boolean): void {
     return;
   }
   if (hasSasl) return;
-  // A plug-in brings a scheme of its own, whose name is known only when it is loaded.
+  // A plug-in adds a scheme whose name is not known until the plug-in is loaded.
   if (patterned.some(isPlugIn)) return;
   const available = [
     ...(values.digestAuthEnabled ? ["digest"] : []),
@@ -234,7 +234,7 @@ function checkAccess(readings: Readings, hasSasl: boolean): void {
   for (const scheme of values.enforceAuthSchemes) {
     if (available.includes(scheme)) continue;
     if (scheme === "sasl") {
-      const message = "nobody could log in by SASL, because no JAAS file says who may";
+      const message = "SASL is required, but no JAAS file defines any users";
       errors.push({ ...place(schemes), message, hint: NAME_A_JAAS_FILE });
       continue;
     }
@@ -252,16 +252,16 @@ function warnOfRisks({ values, given, warnings }: Readings): void {
     say("forceSync", "writes are acknowledged before they are on disk; a power failure can lose them");
   if (values.leaderDetector !== undefined && values.learnerDetector === undefined) {
     const risk =
-      "the clients of a leader that is cut off believe in their locks when its successor has given them away";
+      "during a network partition, clients of the old leader may still assume that they hold locks that the new leader has reassigned";
     say("failureDetector.leader", `set failureDetector.learners too: otherwise ${risk}`);
   }
   if (values.enforceAuthEnabled && values.enforceAuthSchemes.some((scheme) => ["digest", "ip"].includes(scheme))) {
-    say("enforce.auth.schemes", "keeps nobody out: everybody has an address, and can make up a digest");
+    say("enforce.auth.schemes", "does not restrict access: every client has an ip identity and can choose any digest identity");
   }
-  if (values.skipAcl) say("skipACL", "no ACL is checked; everybody who can connect may do everything");
+  if (values.skipAcl) say("skipACL", "no ACL is checked; every client that can connect has full access");
   if (!values.closeSessionTxnEnabled) {
     say("closeSessionTxn.enabled", "has no effect; the transaction that closes a session always lists its ephemerals");
   }
   if (values.snapshotTrustEmpty)
-    say("snapshot.trust.empty", "a lost snapshot goes unnoticed; set it back after the upgrade");
+    say("snapshot.trust.empty", "a missing snapshot is not detected; set it back to false after the upgrade");
 }

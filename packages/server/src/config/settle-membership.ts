@@ -1,5 +1,4 @@
-// The membership lines of a configuration, and what they need beside them.
-// Facts: reference/disk-format.md section 6; QuorumPeerConfig.parseDynamicConfig.
+// Parses and validates the membership in a configuration. See Apache's QuorumPeerConfig.parseDynamicConfig.
 
 import {
   type Member,
@@ -15,8 +14,8 @@ import type { ConfigProblem } from "./config-error.ts";
 import { type Given, place, type Readings } from "./readings.ts";
 
 /**
- * Parses server.N, group.N and weight.N lines, with an error for each that makes no sense. Undefined if there is one: what
- * the others lack without it is not worth telling.
+ * Parses the server.N, group.N and weight.N lines, and records an error for each invalid one. Returns undefined if any
+ * is invalid, to avoid misleading follow-up errors.
  */
 export function readMembership({ patterned, values, errors }: Readings): VersionedMembership | undefined {
   const errorsBefore = errors.length;
@@ -47,7 +46,7 @@ export function readMembership({ patterned, values, errors }: Readings): Version
       else groups.set(id, ids);
     } else {
       const weight = readWholeNumber(value.value);
-      if (weight === undefined) bad(value, `"${value.value}" cannot be used`, "Write a whole number from 0 up.");
+      if (weight === undefined) bad(value, `"${value.value}" cannot be used`, "Write a non-negative integer.");
       else weights.set(id, weight);
     }
   }
@@ -57,8 +56,8 @@ export function readMembership({ patterned, values, errors }: Readings): Version
 }
 
 /**
- * What a reconfiguration has proposed last. If it is later than the membership of dynamicConfigFile, this server went down
- * before it knew the outcome, and heeds both. @see QuorumPeerConfig.parse
+ * Reads the most recently proposed membership. If it is newer than that in dynamicConfigFile, this server stopped
+ * before it learned the outcome, and must respect both. @see QuorumPeerConfig.parse
  */
 export function readNextMembership({ next, values, errors, warnings }: Readings): VersionedMembership | undefined {
   if (next === undefined || !values.reconfigEnabled) return undefined;
@@ -66,38 +65,39 @@ export function readNextMembership({ next, values, errors, warnings }: Readings)
   const membership = parseMembership(next.text);
   if ("problem" in membership) {
     const hint =
-      "Correct it as the other servers have it; deleted, this server may decide by members that do not count any more.";
+      "Correct it to match the other servers. If you delete it, this server may form a quorum from an outdated membership.";
     errors.push({ ...where, message: membership.problem, hint });
     return undefined;
   }
   if (membership.version <= values.membershipVersion) return undefined;
   const version = membership.version.toString(16);
   const message =
-    "a later membership than that of dynamicConfigFile; until it is known to be committed, quorums of both are needed";
-  const hint = `When all servers go by it, move its lines but the last to zoo.cfg.dynamic.${version} and name that in zoo.cfg.`;
+    "a newer membership than that in dynamicConfigFile; until it is known to be committed, a quorum of both is required";
+  const hint = `Once all servers use it, move all its lines except the last to zoo.cfg.dynamic.${version} and set dynamicConfigFile to that file.`;
   warnings.push({ ...where, message, hint });
   return membership;
 }
 
 /**
- * A server that waits to be added, or was removed, writes down who the members are as all others do, and its own line apart. It
- * must be able to start again: it may be the only one that knows that its removal is in force, and the others wait for its word.
+ * Reads the line of a server that is waiting to be added or was removed. Such a server stores the membership like any
+ * other, and its own line in a separate file. It must be able to restart: it may be the only server that knows that its
+ * removal was committed, and the others need to learn that from it.
  */
 export function readJoiner({ members }: VersionedMembership, { id, unlisted, warnings }: Readings): Member | undefined {
   if (unlisted === undefined || members.some((member) => member.id === id)) return undefined;
   const apart = parseMembership(unlisted.text);
   const own = "problem" in apart ? undefined : apart.members.find((member) => member.id === id);
   if (own === undefined) return undefined;
-  const message = "this server is no member, and runs without a vote";
-  const hint = "Take it in with `vivarium member add`, or stop it if it was removed for good.";
+  const message = "this server is not a member, and runs without a vote";
+  const hint = "Add it with `vivarium member add`, or stop it if it was removed permanently.";
   warnings.push({ file: unlisted.file, line: undefined, key: `server.${id}`, message, hint });
   return own;
 }
 
 /**
- * A dynamic file of which nothing but this server's own line is left would have it go on alone, beside the others. The first
- * one was made of the lines in zoo.cfg.bak; and no change leaves one server alone unless standaloneEnabled=false. What it may
- * leave then is in the data (`ensemble/configured-membership.ts`).
+ * Detects a dynamic file that was truncated to this server's line, which would cause a split brain. The first dynamic
+ * file must agree with the lines in zoo.cfg.bak, and a reconfiguration cannot leave a single voter unless
+ * standaloneEnabled=false. In that case `ensemble/configured-membership.ts` checks the file against the data.
  */
 function isCutShort({ members, version }: VersionedMembership, { id, backup, values }: Readings): boolean {
   if (version === 0 || !isAlone(members, id)) return false;
@@ -106,25 +106,25 @@ function isCutShort({ members, version }: VersionedMembership, { id, backup, val
   return !("problem" in before) && before.members.some((member) => member.id === id) && !isAlone(before.members, id);
 }
 
-/** What is wrong with such a file, and what to do. */
+/** The message and hint for a truncated dynamic file. */
 export const CUT_SHORT = {
-  message: "the file has no voter but this server, which had others beside it: a part must be missing",
-  hint: "Restore it from another server. If this one is to go on alone, write its server line into zoo.cfg in its place.",
+  message: "the file lists this server as the only voter, but the ensemble had others: it appears to be truncated",
+  hint: "Restore it from another server. To run this server alone, replace dynamicConfigFile in zoo.cfg with its server line.",
 };
 
-/** Whether nobody else votes. */
+/** Whether server `id` is the only voter. */
 export function isAlone(members: readonly Member[], id: number | undefined): boolean {
   const voters = members.filter(({ role }) => role === Role.participant);
   return voters.length === 1 && voters[0]?.id === id;
 }
 
-/** Whether a server with this configuration is a member of an ensemble, or runs alone. */
+/** Whether this configuration describes an ensemble member rather than a standalone server. */
 export function isDistributed({ members }: VersionedMembership, standaloneEnabled: boolean): boolean {
   const participants = members.filter(({ role }) => role === Role.participant);
   return participants.length > 1 || (!standaloneEnabled && participants.length > 0);
 }
 
-/** What is missing from the configuration of an ensemble, and what a server that runs alone will not heed. */
+/** Reports settings that an ensemble needs but lacks, and membership lines that a standalone server cannot honour. */
 export function checkMembership(membership: VersionedMembership, readings: Readings): void {
   const { members } = membership;
   const { given, patterned, values, errors, warnings } = readings;
@@ -137,19 +137,19 @@ export function checkMembership(membership: VersionedMembership, readings: Readi
   const participants = members.filter(({ role }) => role === Role.participant);
   const dynamic = given.get("dynamicConfigFile");
   if (dynamic !== undefined && members.length === 0) {
-    const hint = "Restore it from the newest zoo.cfg.dynamic.* beside it, or from another server.";
+    const hint = "Restore it from the newest zoo.cfg.dynamic.* in the same directory, or from another server.";
     refuse(dynamic, "dynamicConfigFile", `${dynamic.value} lists no server`, hint);
   } else if (dynamic !== undefined && isCutShort(membership, readings)) {
     refuse(dynamic, "dynamicConfigFile", CUT_SHORT.message, CUT_SHORT.hint);
   } else if (isDistributed(membership, values.standaloneEnabled)) {
     if (values.reconfigEnabled && readings.file === undefined) {
-      const hint = "Write the settings into a zoo.cfg, and start with that.";
-      refuse(given.get("reconfigEnabled"), "reconfigEnabled", "changes are written beside a configuration file", hint);
+      const hint = "Put the settings in a zoo.cfg, and start the server with that file.";
+      refuse(given.get("reconfigEnabled"), "reconfigEnabled", "requires a configuration file, next to which membership changes are stored", hint);
     }
     for (const key of ["initLimit", "syncLimit"] as const) {
       const value = values[key] ?? 0;
       if (value >= 1) continue;
-      const message = given.has(key) ? `${value} ticks are no time at all` : "required in an ensemble";
+      const message = given.has(key) ? `must be at least 1 tick, but is ${value}` : "required in an ensemble";
       refuse(given.get(key), key, message, `Write ${key}=${key === "initLimit" ? 10 : 5}.`);
     }
     if (membership.groups.size > 0) checkGroups(membership, (message, hint) => refuse(line, "group", message, hint));
@@ -164,14 +164,14 @@ export function checkMembership(membership: VersionedMembership, readings: Readi
   }
 }
 
-/** The number of this server, which must be one of the members. */
+/** Returns this server's ID, and records an error unless it belongs to a member. */
 export function checkOwnId(members: readonly Member[], readings: Readings): number | undefined {
   const { id, idFile, errors, file } = readings;
   const listed = members.map((member) => `server.${member.id}`).join(", ");
   const problem = { file: idFile ?? file, line: undefined, key: "myid" };
   if (id === undefined) {
-    const message = "missing, or not a whole number: it tells which of the servers this is";
-    errors.push({ ...problem, message, hint: `Write the number alone on its first line; the servers are ${listed}.` });
+    const message = "missing, or not an integer: the file must contain this server's ID";
+    errors.push({ ...problem, message, hint: `Write only the ID on its first line. The servers are ${listed}.` });
   } else if (!members.some((member) => member.id === id)) {
     const hint = `Correct it, or add a server.${id} line on every server. The servers are ${listed}.`;
     errors.push({ ...problem, message: `${id}, but no server.${id} is configured`, hint });
@@ -179,14 +179,14 @@ export function checkOwnId(members: readonly Member[], readings: Readings): numb
   return id;
 }
 
-/** With groups, every participant votes in exactly one. */
+/** If groups are configured, every participant must be in exactly one. */
 function checkGroups({ members, groups }: VersionedMembership, refuse: (message: string, hint: string) => void): void {
   for (const { id, role } of members) {
     const inGroups = [...groups.values()].filter((ids) => ids.includes(id)).length;
     if (role === Role.participant && inGroups === 0) {
       refuse(`server ${id} is in no group`, "Add it to one group.N line.");
     } else if (inGroups > 1) {
-      refuse(`server ${id} is in ${inGroups} groups`, "Leave it in one.");
+      refuse(`server ${id} is in ${inGroups} groups`, "Keep it in only one group.");
     }
   }
 }

@@ -1,16 +1,19 @@
-// The lines rateLimit.X, each a short sentence.
+// Parses the rateLimit.X rules.
 
 import { pathProblem } from "@vivarium/core/protocol";
 import { place, type Readings } from "./readings.ts";
 
-/** A line `rateLimit.NAME=500 writes below /app for sasl:*`. */
+/** A rule such as `rateLimit.NAME=500 writes below /app for sasl:*`. */
 export interface RateRule {
   readonly name: string;
   readonly perSecond: number;
   readonly of: "requests" | "reads" | "writes";
   /** The root of the subtree. */
   readonly below: string;
-  /** `scheme:name`; `scheme:*` or `*` where each has that rate for himself; undefined where all share it. */
+  /**
+   * The identity that the rule applies to, as `scheme:name`. With `scheme:*` or `*`, each identity has a separate
+   * limit. If undefined, all clients share the limit.
+   */
   readonly who: string | undefined;
 }
 
@@ -23,7 +26,7 @@ export function readRateRules({ patterned, errors }: Readings): RateRule[] {
     if (rate !== undefined && pathProblem(below) === undefined)
       return [{ name: part, perSecond: Number(rate), of: of as RateRule["of"], below, who }];
     const hint =
-      "Write how many a second, and then, as far as needed, of what, where and for whom: 500 writes below /app for digest:bob.";
+      "Write RATE [requests|reads|writes] [below PATH] [for IDENTITY], for example 500 writes below /app for digest:bob.";
     errors.push({ ...place(given), message: `"${given.value}" cannot be used`, hint });
     return [];
   });

@@ -20,7 +20,7 @@ function refusal(jaas: string, lines = ""): string {
   throw new assert.AssertionError({ message: `accepted: ${jaas}` });
 }
 
-test("the section Server says who may log in", () => {
+test("the Server section defines the users", () => {
   const config = read(`Server { ${digest} user_bob="b" user_super="s"; };`);
   assert.deepEqual(config.clientLogin, {
     users: new Map([
@@ -39,10 +39,10 @@ test("another section can be named, and the super password can come from the set
   assert.deepEqual([...(config.clientLogin?.users ?? [])], [["super", "better"]]);
   assert.deepEqual([...config.saslSuperUsers], ["bob"]);
   const without = read(`Server { ${digest} user_x="x"; };`, "SASLAuthenticationProvider.superPassword=better");
-  assert.deepEqual([...(without.clientLogin?.users ?? [])], [["x", "x"]], "it makes no user");
+  assert.deepEqual([...(without.clientLogin?.users ?? [])], [["x", "x"]], "superPassword does not create the user");
 });
 
-test("a Kerberos login has its keytab", () => {
+test("a Kerberos login module provides the principal and keytab", () => {
   const module = "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true";
   const config = read(`Server { ${module} keyTab="/k" principal="zookeeper/h@R"; };`);
   const kerberos = { principal: "zookeeper/h@R", keyTab: "/k", ticketCache: undefined };
@@ -56,17 +56,17 @@ test("without a section for clients there is no SASL, unless the file names Apac
   assert.deepEqual([named.hasSaslScheme, named.authProviders], [true, []]);
 });
 
-test("between servers: one section says who may log in, the other as whom this one does", () => {
+test("between servers, one section lists the accepted users and the other holds this server's credentials", () => {
   const jaas = `QuorumServer { ${digest} user_zk="z"; }; QuorumLearner { ${digest} username="zk" password="z"; };`;
-  assert.equal(read(jaas).quorumLogin, undefined, "unless it is turned on");
+  assert.equal(read(jaas).quorumLogin, undefined, "quorum SASL is off by default");
   const { quorumLogin } = read(jaas, "quorum.auth.enableSasl=true");
   assert.deepEqual([...(quorumLogin?.accepts.users ?? [])], [["zk", "z"]]);
   assert.deepEqual(quorumLogin?.dials.own, { user: "zk", password: "z" });
 });
 
-test("a JAAS file that nobody could log in by stops the server, with file, line and what to write", () => {
+test("an unusable JAAS file is an error that gives the file, line and fix", () => {
   const cases: [jaas: string, lines: string, wanted: RegExp][] = [
-    ["Server {\n x", "", /^\/jaas\.conf:2: JAAS: expected required behind x\. Write x required\.$/],
+    ["Server {\n x", "", /^\/jaas\.conf:2: JAAS: expected required after x\. Write x required\.$/],
     [`\nServer { ${digest}; };`, "", /^\/jaas\.conf:2: JAAS: section Server has no users.* Write user_bob="secret"/],
     [
       `Server {\n com.example.Mine required a=secret; };`,
@@ -74,7 +74,7 @@ test("a JAAS file that nobody could log in by stops the server, with file, line 
       /^\/jaas\.conf:2: JAAS: the login module com\.example\.Mine/,
     ],
     ["", "sasl.serverconfig=Zk", /^zoo\.cfg:4: sasl\.serverconfig: the JAAS file has no section Zk/],
-    ["", "sessionRequireClientSASLAuth=true", /^zoo\.cfg:4: .*nobody could log in by SASL/],
+    ["", "sessionRequireClientSASLAuth=true", /^zoo\.cfg:4: .*SASL is required, but no JAAS/],
     ["", "quorum.auth.learnerRequireSasl=true", /SASL between servers is off\. Write quorum\.auth\.enableSasl=true/],
     ["", "quorum.auth.enableSasl=true\nquorum.auth.serverRequireSasl=true", /:5: .*Write quorum\.auth\.learnerReq/],
     [`QuorumServer { ${digest} user_zk="z"; };`, "quorum.auth.enableSasl=true", /no section QuorumLearner with a user/],
@@ -88,7 +88,7 @@ test("a JAAS file that nobody could log in by stops the server, with file, line 
 
 const property = (name: string) => `\${${name}}`;
 
-test("files mean what they mean to Java: properties, escapes, quoted names, Kafka's module", () => {
+test("properties, escapes, quoted names and Kafka's module are read as in Java", () => {
   for (const [module, user, password] of [
     [`${digest} user_a="x${property("pw")}${property("/")}"`, "a", "xsecret/"],
     [`${digest} user_a="\\101\\a\\477"`, "a", "A\x07'7"],
@@ -99,7 +99,7 @@ test("files mean what they mean to Java: properties, escapes, quoted names, Kafk
   }
 });
 
-test("neither a placeholder nor half a hash passes for a password", () => {
+test("an unresolved placeholder or a truncated hash is not accepted as a password", () => {
   assert.match(refusal(`Server { ${digest} user_a="${property("pw")}"; };`), /user_a names a property that is not set/);
-  assert.match(refusal(`Server { ${digest} user_a="SCRAM-SHA-256$4096:abc"; };`), /the hash of user_a is damaged/);
+  assert.match(refusal(`Server { ${digest} user_a="SCRAM-SHA-256$4096:abc"; };`), /the hash of user_a is malformed/);
 });

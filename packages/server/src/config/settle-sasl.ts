@@ -1,21 +1,22 @@
-// What a section of the JAAS file means: who may log in here, and as whom this server logs in elsewhere.
+// Derives the SASL configuration from the JAAS file: the users that this server accepts, and the credentials that it
+// presents to other servers.
 
 import { type JaasModule, type JaasSection, JaasSyntaxError, parseJaas } from "./jaas-file.ts";
 import { place, type Readings } from "./readings.ts";
 
-/** What a section of the JAAS file says. */
+/** The contents of one JAAS section. */
 export interface SaslLogin {
-  /** Passwords, or verifiers of SCRAM-SHA-256, by user: `user_bob="secret"`. */
+  /** Passwords or SCRAM-SHA-256 verifiers by user name, from `user_bob="secret"`. */
   readonly users: ReadonlyMap<string, string>;
-  /** As whom to log in elsewhere: `username="bob" password="secret"`. */
+  /** The credentials to present to other servers, from `username="bob" password="secret"`. */
   readonly own: { readonly user: string; readonly password: string } | undefined;
-  /** Of a Krb5LoginModule. */
+  /** The options of a Krb5LoginModule. */
   readonly kerberos: KerberosLogin | undefined;
 }
 
 export interface KerberosLogin {
   readonly principal: string | undefined;
-  /** Undefined: that of the system, or the tickets that kinit has got. */
+  /** If undefined, the system keytab or the tickets from kinit are used. */
   readonly keyTab: string | undefined;
   readonly ticketCache: string | undefined;
 }
@@ -23,7 +24,7 @@ export interface KerberosLogin {
 /** The setting that names the JAAS file. */
 const JAAS_FILE = "java.security.auth.login.config";
 
-/** The sections of the JAAS file; none where there is no file, or where it cannot be read and that is an error already. */
+/** Returns the sections of the JAAS file. Returns none if there is no file, or after recording a syntax error. */
 export function readJaasFile({ jaas, errors }: Readings): readonly JaasSection[] {
   if (jaas === undefined) return [];
   try {
@@ -36,15 +37,18 @@ export function readJaasFile({ jaas, errors }: Readings): readonly JaasSection[]
   }
 }
 
-/** Kafka's PlainLoginModule stands in many files: Apache's server only takes its users. */
+/** Many files use Kafka's PlainLoginModule. Apache's server reads only the users from it. */
 const isDigest = (className: string): boolean => /(^|\.)(Digest|Plain)LoginModule$/.test(className);
 const isKerberos = (className: string): boolean => /(^|\.)Krb5LoginModule$/.test(className);
 
-/** As Java finds them; it leaves doubled braces alone. */
+/** A `${name}` placeholder. As in Java, doubled braces are not expanded. */
 const PROPERTY = /\$\{(?!\{)([^}]*)\}/g;
 const DAMAGED_VERIFIER = /^SCRAM-SHA-256\$(?!\d{1,7}:[A-Za-z0-9+/=]+\$[A-Za-z0-9+/=]{44}:[A-Za-z0-9+/=]{44}$)/;
 
-/** With their properties filled in. Neither a placeholder nor half a hash may pass for a password. */
+/**
+ * Returns a module's options with placeholders expanded. An unresolved placeholder or a truncated hash is an error, so
+ * that it cannot become a password.
+ */
 function optionsOf({ options, line }: JaasModule, { jaas, properties, errors }: Readings): Map<string, string> {
   const refuse = (message: string, hint: string) => errors.push({ file: jaas?.file, line, key: "JAAS", message, hint });
   const filled = new Map<string, string>();
@@ -55,13 +59,13 @@ function optionsOf({ options, line }: JaasModule, { jaas, properties, errors }: 
         refuse(`${key} names a property that is not set`, "Write the value itself, or name=value in zoo.cfg.");
       return found ?? "";
     });
-    if (DAMAGED_VERIFIER.test(value)) refuse(`the hash of ${key} is damaged`, "Make it anew: vivarium hash-password.");
+    if (DAMAGED_VERIFIER.test(value)) refuse(`the hash of ${key} is malformed`, "Generate it again with vivarium hash-password.");
     filled.set(key, value);
   }
   return filled;
 }
 
-/** Undefined: there is no such section. */
+/** Returns undefined if the section does not exist. */
 export function readLogin(sections: readonly JaasSection[], name: string, readings: Readings): SaslLogin | undefined {
   const section = sections.find((one) => one.name === name);
   if (section === undefined) return undefined;
@@ -75,7 +79,7 @@ export function readLogin(sections: readonly JaasSection[], name: string, readin
       const [principal, keyTab, ticketCache] = ["principal", "keyTab", "ticketCache"].map((key) => options.get(key));
       kerberos = { principal, keyTab, ticketCache };
     } else if (!isDigest(className)) {
-      const message = `the login module ${className} of section ${name} is not known here`;
+      const message = `the login module ${className} of section ${name} is not supported`;
       const hint =
         "Write org.apache.zookeeper.server.auth.DigestLoginModule, or com.sun.security.auth.module.Krb5LoginModule.";
       readings.errors.push({ file: readings.jaas?.file, line, key: "JAAS", message, hint });
@@ -103,7 +107,7 @@ function checkFipsMode({ users, own, kerberos }: SaslLogin, section: string, { g
   errors.push({ ...place(fipsMode), message, hint });
 }
 
-/** How clients log in by SASL; undefined: they cannot. */
+/** Returns the SASL configuration for clients, or undefined if there is none. */
 export function settleClientLogin(sections: readonly JaasSection[], readings: Readings): SaslLogin | undefined {
   const { values, given, errors } = readings;
   const login = readLogin(sections, values.saslServerSection, readings);
@@ -111,12 +115,12 @@ export function settleClientLogin(sections: readonly JaasSection[], readings: Re
   if (login === undefined) {
     if (named === undefined || errors.length > 0) return undefined;
     const message = `the JAAS file has no section ${values.saslServerSection}`;
-    errors.push({ ...place(named), message, hint: `Write the section, and the file's place as ${JAAS_FILE}.` });
+    errors.push({ ...place(named), message, hint: `Add the section, and set ${JAAS_FILE} to the file's path.` });
     return undefined;
   }
   if (login.users.size === 0 && login.kerberos === undefined && errors.length === 0) {
     const { line } = sections.find(({ name }) => name === values.saslServerSection) as JaasSection;
-    const message = `section ${values.saslServerSection} has no users, so that nobody could log in`;
+    const message = `section ${values.saslServerSection} has no users, so no client could log in`;
     errors.push({
       file: readings.jaas?.file,
       line,
@@ -130,15 +134,15 @@ export function settleClientLogin(sections: readonly JaasSection[], readings: Re
   return { ...login, users: new Map([...login.users, ["super", saslSuperPassword]]) };
 }
 
-/** How servers log in to one another. */
+/** The SASL configuration between servers. */
 export interface QuorumLogin {
-  /** Who may log in here. */
+  /** The users accepted on incoming connections. */
   readonly accepts: SaslLogin;
-  /** As whom this server logs in elsewhere. */
+  /** The credentials for outgoing connections. */
   readonly dials: SaslLogin;
 }
 
-/** Undefined: they do not. */
+/** Returns the SASL configuration between servers, or undefined if it is disabled. */
 export function settleQuorumLogin(sections: readonly JaasSection[], readings: Readings): QuorumLogin | undefined {
   const { values, given, errors } = readings;
   const { quorumSaslEnabled, quorumLearnerRequiresSasl, quorumServerRequiresSasl } = values;
@@ -153,7 +157,7 @@ export function settleQuorumLogin(sections: readonly JaasSection[], readings: Re
     return undefined;
   }
   if (quorumServerRequiresSasl && !quorumLearnerRequiresSasl) {
-    const message = "this server wants logins and makes none, so that it could not join servers like itself";
+    const message = "this server requires other servers to authenticate but does not authenticate itself, so servers with this configuration would reject each other";
     refuse("quorum.auth.serverRequireSasl", message, "Write quorum.auth.learnerRequireSasl=true.");
   }
   if (errors.length > 0) return undefined;
@@ -166,4 +170,4 @@ export function settleQuorumLogin(sections: readonly JaasSection[], readings: Re
   return canAccept && canDial ? { accepts, dials } : undefined;
 }
 
-const SECTION_HINT = `Write it, and the file's place as ${JAAS_FILE}; docs/security.md has an example.`;
+const SECTION_HINT = `Add the section, and set ${JAAS_FILE} to the file's path. docs/security.md has an example.`;

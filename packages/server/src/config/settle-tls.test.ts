@@ -20,7 +20,7 @@ function problems(text: string): string {
   }
 }
 
-test("a configuration that people have for Kafka's ZooKeeper needs no change", () => {
+test("a typical TLS configuration for Kafka's ZooKeeper works unchanged", () => {
   const text = `${secure}
 serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory
 authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider
@@ -36,7 +36,7 @@ ssl.endpoint.identification.algorithm=HTTPS
   assert.deepEqual(
     warnings.map(({ key }) => key),
     ["ssl.endpoint.identification.algorithm"],
-    "which is Kafka's own, and unknown to ZooKeeper too",
+    "this is a Kafka setting, which Apache ZooKeeper does not know either",
   );
   assert.deepEqual([config.clientPort, config.secureClientPort, config.x509AuthEnabled], [undefined, 2281, true]);
   const { keyStore, keyStorePassword, clientAuth, enabledProtocols } = config.clientTls;
@@ -58,18 +58,18 @@ const wrong: readonly (readonly [text: string, problem: RegExp])[] = [
   ["dataDir=/zk\nclientPort=1\nsslQuorum=true", /ssl\.quorum\.keyStore\.location: not set, and sslQuorum needs it/],
   ["dataDir=/zk\nclientPort=1\nportUnification=true", /ssl\.quorum\.keyStore\.location: not set, and portUnif/],
   ["dataDir=/zk\nclientPort=1\nsecureClientPortAddress=::1", /there is no secureClientPort/],
-  [`${secure}ssl.ocsp.responderUrl=x`, /zoo\.cfg:5: ssl\.ocsp\.responderUrl: no address/],
+  [`${secure}ssl.ocsp.responderUrl=x`, /zoo\.cfg:5: ssl\.ocsp\.responderUrl: not an HTTP URL/],
   [`${secure}ssl.crl=true`, /Write ssl\.crl\.location=/],
-  [`${secure}ssl.enabledProtocols=TLSv1.1,TLSv1`, /"TLSv1\.1,TLSv1" is not spoken/],
-  [`${secure}ssl.enabledProtocols=TLSv1.1,TLSv1.2`, /TLSv1\.1 is not spoken, because it is not safe/],
+  [`${secure}ssl.enabledProtocols=TLSv1.1,TLSv1`, /"TLSv1\.1,TLSv1" is not supported/],
+  [`${secure}ssl.enabledProtocols=TLSv1.1,TLSv1.2`, /TLSv1\.1 is ignored because it is insecure/],
   [`${secure}ssl.context.supplier.class=com.example.Tls`, /a Java class/],
   [`${secure}ssl.clientAuth=maybe`, /"maybe" cannot be used\. Write one of: need, want, none/],
   [`dataDir=/zk\nclientPort=1\nsslQuorum=true\n${peerStores}ssl.quorum.ocsp.responderUrl=x`, /ssl\.quorum\.ocsp/],
-  ["dataDir=/zk\nsecureClientPort=2281\nssl.keyStore.location=/k.pem", /every public authority/],
-  ["dataDir=/zk\nclientPort=1\nadmin.needClientAuth=true", /asks nobody who comes without TLS\. Write admin\.forceH/],
+  ["dataDir=/zk\nsecureClientPort=2281\nssl.keyStore.location=/k.pem", /every public CA/],
+  ["dataDir=/zk\nclientPort=1\nadmin.needClientAuth=true", /does not apply to plain HTTP clients\. Write admin\.forceH/],
 ];
 
-test("what TLS lacks is told with the key and what to write", () => {
+test("an invalid TLS configuration is reported with the key and the fix", () => {
   for (const [text, problem] of wrong) assert.match(problems(text), problem);
   assert.equal(problems(secure), "");
   assert.equal(problems(`dataDir=/zk\nclientPort=1\nsslQuorum=true\n${peerStores}`), "");

@@ -1,13 +1,13 @@
-// What TLS needs that a single key cannot say: stores where a port speaks it, and no promise that Node.js cannot keep.
-// The files themselves are read when the server starts (room tls).
+// Validates the TLS settings as a group: each TLS port needs a key store, and every requested feature must be
+// supported. The `tls` module reads the files when the server starts.
 
 import type { TlsSettings } from "./built-tls.ts";
 import { place, type Readings } from "./readings.ts";
 
-/** TLS is Java's name for the newest there is. */
+/** "TLS" is Java's name for the latest version. */
 const safeProtocols = ["TLSv1.3", "TLSv1.2", "TLS"];
 
-/** Adds to `errors` what keeps a port from speaking TLS as the configuration asks. */
+/** Appends an error for each problem that prevents a port from using TLS as configured. */
 export function checkTls(readings: Readings): void {
   const { values, given } = readings;
   const secure = given.get("secureClientPort");
@@ -28,8 +28,8 @@ export function checkTls(readings: Readings): void {
   }
   const asked = values.adminNeedClientAuth ? given.get("admin.needClientAuth") : undefined;
   if (asked !== undefined && !values.adminForceHttps) {
-    const message = "asks nobody who comes without TLS";
-    readings.warnings.push({ ...place(asked), message, hint: "Write admin.forceHttps=true to keep these out." });
+    const message = "does not apply to plain HTTP clients";
+    readings.warnings.push({ ...place(asked), message, hint: "Write admin.forceHttps=true to reject them." });
   }
 }
 
@@ -50,23 +50,23 @@ function checkSide(
     refuse("keyStore.location", `not set, and ${because} needs it`, hint);
   }
   if (settings.ocspResponderUrl !== undefined && !/^https?:/.test(settings.ocspResponderUrl)) {
-    refuse("ocsp.responderUrl", "no address of a responder", "Write http://ocsp.example.com, for example.");
+    refuse("ocsp.responderUrl", "not an HTTP URL", "Write http://ocsp.example.com, for example.");
   }
   if (settings.crl && settings.crlLocation === undefined) {
-    refuse("crl", "no file with revocation lists is named", `Write ${prefix}crl.location=/etc/zookeeper/crl.pem.`);
+    refuse("crl", "no CRL file is configured", `Write ${prefix}crl.location=/etc/zookeeper/crl.pem.`);
   }
   const asked = settings.enabledProtocols ?? [settings.protocol];
   const tooOld = asked.filter((protocol) => !safeProtocols.includes(protocol));
   const name = settings.enabledProtocols === undefined ? "protocol" : "enabledProtocols";
   if (tooOld.length === asked.length) {
-    refuse(name, `"${asked.join(",")}" is not spoken`, "Write TLSv1.3 or TLSv1.2; older ones are not safe.");
+    refuse(name, `"${asked.join(",")}" is not supported`, "Write TLSv1.3 or TLSv1.2; older versions are insecure.");
   } else if (tooOld.length > 0) {
-    const message = `${tooOld.join(", ")} is not spoken, because it is not safe`;
+    const message = `${tooOld.join(", ")} is ignored because it is insecure`;
     warnings.push({ file, line: undefined, key: `${prefix}${name}`, message, hint: "" });
   }
   if (settings.trustStore === undefined && settings.clientAuth !== "none") {
-    const message = "not set; certificates of every public authority are trusted";
-    const hint = `Name your own authority: ${prefix}trustStore.location=/etc/zookeeper/ca.pem.`;
+    const message = "not set; certificates from every public CA are trusted";
+    const hint = `Configure your CA: ${prefix}trustStore.location=/etc/zookeeper/ca.pem.`;
     warnings.push({ file, line: undefined, key: `${prefix}trustStore.location`, message, hint });
   }
 }

@@ -1,10 +1,13 @@
-/** One line of the audit log: who did what. Its fields and their order are Apache ZooKeeper's. @see AuditEvent */
+/** One audit log entry. The fields and their order match Apache ZooKeeper. @see AuditEvent */
 import { escapeControls } from "@vivarium/core/runtime";
 
 export interface AuditEvent {
-  /** "0x" and the session's id in hexadecimal. */
+  /** The session ID in hexadecimal, with the prefix "0x". */
   readonly session?: string | undefined;
-  /** The names of all that the client has proven, by commas; the server's own user for what nobody has asked for. */
+  /**
+   * The client's authenticated user names, separated by commas. For an action that the server initiates, the server's
+   * user.
+   */
   readonly user?: string | undefined;
   readonly ip?: string | undefined;
   readonly operation: string;
@@ -25,7 +28,7 @@ const NAMES = [
   ["result", "result"],
 ] as const satisfies readonly (readonly [keyof AuditEvent, string])[];
 
-/** The fields there are, by Apache's names, in its order. */
+/** Returns the fields that are set, with Apache's names and in Apache's order. */
 export function fieldsOf(event: AuditEvent): [name: string, value: string][] {
   return NAMES.flatMap(([field, name]) => {
     const value = event[field];
@@ -35,7 +38,7 @@ export function fieldsOf(event: AuditEvent): [name: string, value: string][] {
 
 export type AuditFormat = (event: AuditEvent, atMs: number) => string;
 
-/** What the appender in Apache's conf/logback.xml writes. */
+/** The logger name that the appender in Apache's conf/logback.xml writes. */
 const LOGGER = "o.a.z.a.Slf4jAuditLogger";
 
 /** Apache's format, except that control characters are escaped, so that a client cannot forge a line. */
@@ -48,7 +51,7 @@ export const apacheFormat: AuditFormat = (event, atMs) => {
 export const jsonFormat: AuditFormat = (event, atMs) =>
   `${escapeControls(JSON.stringify({ time: new Date(atMs).toISOString(), ...Object.fromEntries(fieldsOf(event)) }))}\n`;
 
-/** 2026-12-17 18:11:27,123 */
+/** Formats a date in local time, as in `2026-12-17 18:11:27,123`. */
 function localTime(date: Date): string {
   const two = (value: number): string => String(value).padStart(2, "0");
   const day = [date.getFullYear(), two(date.getMonth() + 1), two(date.getDate())].join("-");

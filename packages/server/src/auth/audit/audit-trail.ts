@@ -1,9 +1,3 @@
-/**
- * Who changed what, on the server that the client is connected to; and what the end of a session deletes, on every server.
- * Reads are not audited. @see ZKAuditProvider
- *
- *   request ─► readAudited ─► (its transaction is applied) ─► eventsOf ─► audit file, or the server's own log
- */
 import type { Reader } from "@vivarium/core/jute";
 import { type Id, sessionHex } from "@vivarium/core/protocol";
 import type { AuthRegistry, TxnResult } from "../../tree/index.ts";
@@ -12,31 +6,45 @@ import { type AuditedRequest, eventsOf, readAudited } from "./audited-write.ts";
 
 export interface AuditTrailOptions {
   readonly auth: AuthRegistry;
-  /** As whom the server runs. */
+  /** The user that the server runs as. */
   readonly serverUser: string;
   readonly record: (event: AuditEvent) => void;
 }
 
-/** A server's end of the connection that a request has come by. */
+/** The client connection on which a request arrived. */
 interface AuditedClient {
   readonly sessionId: bigint;
   readonly authInfo: readonly Id[];
   readonly socket: { readonly remoteAddress: string };
 }
 
-/** Longer names stand in a client's first line only: anybody can make them up, and would flood the log with them. */
+/**
+ * Longer user names are logged in full only once per client. A client can choose its names, and could flood the log
+ * with them.
+ */
 const REPEATED_NAMES_LENGTH = 256;
 
+/**
+ * Records writes in the audit log. A write is recorded on the server that its client is connected to. The deletion of
+ * ephemeral nodes at the end of a session is recorded on every server. Reads are not audited.
+ *
+ *   request ─► readAudited ─► (transaction is applied) ─► eventsOf ─► audit file or server log
+ *
+ * @see ZKAuditProvider
+ */
 export class AuditTrail {
   readonly #options: AuditTrailOptions;
-  /** Whose long names have been written. */
+  /** The identity lists whose long names have already been logged in full. */
   readonly #introduced = new WeakSet<readonly Id[]>();
 
   constructor(options: AuditTrailOptions) {
     this.#options = options;
   }
 
-  /** `reader` stands at the request's record, and is left there. Null: this is not audited. */
+  /**
+   * Captures a request for auditing, or returns null if its type is not audited. `reader` must be at the request body,
+   * and its offset is preserved.
+   */
   asked(connection: AuditedClient, type: number, reader: Reader): AuditedRequest | null {
     const write = readAudited(type, reader);
     if (write === undefined) return null;
@@ -51,7 +59,7 @@ export class AuditTrail {
     }
   }
 
-  /** Somebody has been let in to a guarded command of the admin server. */
+  /** Records that a caller was authorized to run a protected admin command. */
   commanded(command: string, ids: readonly Id[], ip: string): void {
     this.#options.record({ user: this.#namesOf(ids), ip, operation: `admin:${command}`, result: "invoked" });
   }
@@ -68,7 +76,7 @@ export class AuditTrail {
     return names;
   }
 
-  /** A session has ended, and these ephemeral nodes with it. */
+  /** Records the ephemeral nodes that were deleted when a session ended. */
   sessionEnded(sessionId: bigint, paths: readonly string[]): void {
     const { serverUser: user, record } = this.#options;
     const operation = "ephemeralZNodeDeletionOnSessionCloseOrExpire";

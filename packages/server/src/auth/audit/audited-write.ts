@@ -1,6 +1,6 @@
 /**
- * What the audit log says of a write. What was asked for is read when the request comes, for its bytes are gone when the
- * answer is known. @see AuditHelper
+ * Builds the audit events of a write. The request is decoded on arrival, because its buffer has been reused by the time
+ * the result is known. @see AuditHelper
  */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import {
@@ -21,16 +21,16 @@ import {
 import type { TxnResult } from "../../tree/index.ts";
 import type { AuditEvent } from "./audit-event.ts";
 
-/** A write on its way, and who has asked for it, as he was known then. */
+/** A write in flight, with the identities that its client had when it arrived. */
 export interface AuditedRequest {
   readonly write: AuditedWrite;
   readonly authInfo: readonly Id[];
   readonly who: Pick<AuditEvent, "session" | "ip">;
 }
 
-/** What is known before the answer. */
+/** The audit fields that are known before the result. */
 export interface AuditedWrite extends Pick<AuditEvent, "operation" | "znode" | "znodeType" | "acl"> {
-  /** Of a multi: the type of each node that it asked for by name. */
+  /** For a multi: the requested node type of each create, by path. */
   readonly types?: ReadonlyMap<string, string>;
 }
 
@@ -43,13 +43,16 @@ const letters = [
   [Perms.ADMIN, "a"],
 ] as const;
 
-/** `reader` stands at the request's record, and is left there. Undefined: this is not audited. */
+/**
+ * Decodes a write, or returns undefined if the request is not audited. `reader` must be at the request body, and its
+ * offset is preserved.
+ */
 export function readAudited(type: number, reader: Reader): AuditedWrite | undefined {
   const { offset } = reader;
   try {
     return read(type, reader);
   } catch (error) {
-    // Whoever carries the request out finds that too.
+    // The request handler reports the malformed request.
     if (!(error instanceof ProtocolError)) throw error;
     return undefined;
   } finally {
@@ -93,7 +96,7 @@ function aclText({ perms, id }: ACL): string {
   return `${id.scheme}:${id.id}:${text}`;
 }
 
-/** TTL nodes have none here, as in Apache ZooKeeper. */
+/** Returns the node type of each create in a multi. TTL nodes are omitted, as in Apache ZooKeeper. */
 function typesIn(ops: readonly MultiOp[]): Map<string, string> {
   const types = new Map<string, string>();
   for (const op of ops) {
@@ -112,7 +115,7 @@ const operations = new Map<number, string>([
   [OpCode.setData, "setData"],
 ]);
 
-/** One event; of a multi that was carried out, one for each part that changed something. */
+/** Returns one event, or for a successful multi one event per operation that changed a node. */
 export function eventsOf(write: AuditedWrite, { err, path, results }: TxnResult): AuditEvent[] {
   const { types, ...asked } = write;
   if (types === undefined) {

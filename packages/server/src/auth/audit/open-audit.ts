@@ -1,4 +1,3 @@
-/** The audit log that a server's settings ask for, from its start to its end. */
 
 import { account, type Clock, type Disk, type Logger } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../../config/index.ts";
@@ -15,7 +14,7 @@ export interface OpenAuditOptions {
 }
 
 export interface Audit {
-  /** Null: nothing is audited. */
+  /** Null if auditing is disabled. */
   readonly trail: AuditTrail | null;
   close(): Promise<void>;
 }
@@ -23,8 +22,10 @@ export interface Audit {
 export const NO_AUDIT: Audit = { trail: null, close: async () => {} };
 
 /**
- * To be called by who has locked the data directory: before that, the file may be the one of a server that runs.
- * @throws ConfigError when the file cannot be written
+ * Opens the configured audit log. The caller must hold the data directory lock, because otherwise the file may belong
+ * to a running server.
+ *
+ * @throws ConfigError if the file cannot be written
  */
 export async function openAudit(options: OpenAuditOptions): Promise<Audit> {
   const { config, ports, logger, auth } = options;
@@ -58,7 +59,7 @@ async function openFile(path: string, { config, ports, logger }: OpenAuditOption
     return await RotatingFile.open({ disk: ports.disk, path, maxBytes, maxFiles, onLoss });
   } catch (error) {
     const message = `${path} cannot be written: ${(error as Error).message}`;
-    const hint = "Name a file in a directory that this user may write to.";
+    const hint = "Choose a file in a directory that the server's user can write to.";
     throw new ConfigError([{ file: config.file, line: undefined, key: "audit.file", message, hint }]);
   }
 }
