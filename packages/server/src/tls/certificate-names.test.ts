@@ -5,7 +5,7 @@ import { certificateNames, subjectName } from "./certificate-names.ts";
 import { readDer } from "./der.ts";
 import { readTestdata } from "./testing/testdata.ts";
 
-// What Java 17 says: new X500Principal(bytes).getName().
+// The expected names come from Java 17: `new X500Principal(bytes).getName()`.
 const names: readonly (readonly [der: string, name: string])[] = [
   ["30203110300e060355040a13074578616d706c65310c300a06035504031303626f62", "CN=bob,O=Example"],
   [
@@ -34,11 +34,11 @@ const names: readonly (readonly [der: string, name: string])[] = [
   ["3000", ""],
 ];
 
-test("subjects are called what Java calls them, because ACLs hold these names", () => {
+test("subjects are formatted as in Java, because ACLs contain these names", () => {
   for (const [der, name] of names) assert.equal(subjectName(readDer(Buffer.from(der, "hex"))), name);
 });
 
-test("a certificate's names are found in its bytes", () => {
+test("the subject and alternative names are extracted from a certificate", () => {
   const { raw } = new X509Certificate(readTestdata("bob.pem"));
   assert.deepEqual(certificateNames(raw), {
     subject: "CN=bob,O=Example,DC=org",

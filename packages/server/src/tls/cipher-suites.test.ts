@@ -12,7 +12,7 @@ const names: Readonly<Record<string, string>> = {
   "ECDHE-RSA-AES128-GCM-SHA256": "ECDHE-RSA-AES128-GCM-SHA256",
 };
 
-test("cipher suites go by Java's names and by OpenSSL's", () => {
+test("cipher suites are accepted by their Java and OpenSSL names", () => {
   for (const [name, cipher] of Object.entries(names)) assert.equal(opensslCiphers([name]), cipher);
   assert.equal(opensslCiphers(DEFAULT_CIPHER_SUITES).split(":").length, DEFAULT_CIPHER_SUITES.length);
   assert.throws(() => opensslCiphers(["TLS_ECDHE_RSA_WITH_ROT13"]), /ROT13/);

@@ -1,8 +1,13 @@
-/** Cipher suites by the names of Java, which are the official ones, and of OpenSSL, which has its own for TLS 1.2. */
+/**
+ * Converts cipher suite names from Java, which uses the IANA names, to OpenSSL, which has different names for TLS 1.2.
+ */
 import { createSecureContext, getCiphers } from "node:tls";
 import { StoreError } from "./store-error.ts";
 
-/** Best first. All have forward secrecy and authenticated encryption; CBC suites have to be named in `ciphersuites`. */
+/**
+ * In order of preference. All have forward secrecy and authenticated encryption. CBC suites must be enabled with
+ * `ciphersuites`.
+ */
 export const DEFAULT_CIPHER_SUITES = [
   "TLS_AES_256_GCM_SHA384",
   "TLS_AES_128_GCM_SHA256",
@@ -13,18 +18,21 @@ export const DEFAULT_CIPHER_SUITES = [
   ]),
 ];
 
-/** The list as OpenSSL takes it. @throws StoreError for a name that nobody knows */
+/** Returns an OpenSSL cipher list. @throws StoreError if a name is unknown */
 export function opensslCiphers(names: readonly string[]): string {
   const known = new Set(getCiphers());
   const ciphers = names.map((name) => {
     const cipher = opensslName(name);
     if (known.has(cipher.toLowerCase()) || isTaken(cipher)) return cipher;
-    throw new StoreError(`"${name}" is not a cipher suite that Node.js has`, "Leave it out, or correct its name.");
+    throw new StoreError(`"${name}" is not a cipher suite that Node.js supports`, "Remove it, or correct its name.");
   });
   return ciphers.join(":");
 }
 
-/** Node.js names only some of the suites that it has; which ones depends on its version. Words for several at once have no dash. */
+/**
+ * `getCiphers()` omits some supported suites, depending on the Node.js version, so this tries the name. The pattern
+ * excludes OpenSSL's group keywords, which have no dash.
+ */
 function isTaken(cipher: string): boolean {
   try {
     return /^\w+(-\w+)+$/.test(cipher) && createSecureContext({ ciphers: cipher }) !== undefined;
@@ -33,7 +41,10 @@ function isTaken(cipher: string): boolean {
   }
 }
 
-/** TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 is ECDHE-RSA-AES128-GCM-SHA256; names of TLS 1.3 are the same. */
+/**
+ * Converts TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 to ECDHE-RSA-AES128-GCM-SHA256, for example. TLS 1.3 names are
+ * unchanged.
+ */
 function opensslName(name: string): string {
   const [, exchange, cipher] = /^(?:TLS|SSL)_(.+)_WITH_(.+)$/.exec(name) ?? [];
   if (exchange === undefined || cipher === undefined) return name;

@@ -1,7 +1,3 @@
-/**
- * The TLS context of one kind of port, which follows its files: when they change it is made anew, and new connections see
- * the new certificates. What cannot be read changes nothing but the log.
- */
 
 import { stat } from "node:fs/promises";
 import { errorMessage } from "@vivarium/core/base";
@@ -9,7 +5,7 @@ import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
 import { Revocations } from "./revocations.ts";
 import { filesOf, loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
 
-/** Looking is cheap, and works where files are exchanged by links, as Kubernetes does; notifications do not. */
+/** The files are polled, because change notifications miss the symlink swaps with which Kubernetes updates secrets. */
 const LOOK_MS = 2000;
 
 export interface CurrentContextOptions {
@@ -19,9 +15,14 @@ export interface CurrentContextOptions {
   readonly logger: Logger;
 }
 
+/**
+ * The TLS context of the client ports or the quorum ports. With `reload`, it is rebuilt when its files change, and new
+ * connections use the new certificates. If the new files are invalid, a warning is logged and the previous context
+ * stays active.
+ */
 export class CurrentContext {
   #current: TlsContext;
-  /** Null: nobody is asked whether certificates were revoked. */
+  /** Null if OCSP is disabled. */
   readonly revocations: Revocations | null;
   readonly #options: CurrentContextOptions;
   #seen: string;
@@ -68,10 +69,10 @@ export class CurrentContext {
       this.#seen = seen;
       try {
         this.#current = await loadContext(files);
-        this.#tell("TLS certificates were read again; connections that stand keep theirs");
+        this.#tell("TLS certificates were reloaded; existing connections keep the previous ones");
       } catch (error) {
         const problem = errorMessage(error);
-        logger.warn("TLS files have changed and cannot be used; the old ones stay in force", { problem });
+        logger.warn("TLS files changed but cannot be used; keeping the previous ones", { problem });
       }
     }
     this.#lookLater();
@@ -82,12 +83,12 @@ export class CurrentContext {
     const { subject, validTo } = this.#current.certificate;
     logger.info(message, { settings: files.prefix, subject: subject.replaceAll("\n", ", "), validTo });
     if (Date.parse(validTo) < this.#options.clock.wallMs()) {
-      logger.warn("this server's TLS certificate has expired, and others will refuse it: renew it", { validTo });
+      logger.warn("this server's TLS certificate has expired, and peers will reject it: renew it", { validTo });
     }
   }
 }
 
-/** Changes whenever one of the files does. */
+/** Returns a string that changes whenever one of the files does. */
 async function signature(files: TlsFiles): Promise<string> {
   const marks = filesOf(files).map(async (path) => {
     const info = await stat(path).catch(() => null);

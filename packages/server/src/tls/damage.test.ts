@@ -1,4 +1,4 @@
-// Whatever a stranger makes of a handshake, or of what follows it: his own connection ends, and the next client is served.
+// A corrupted handshake or record closes only the affected connection, and the server keeps serving other clients.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
@@ -10,13 +10,13 @@ const CLIENTS = 160;
 const AT_ONCE = 40;
 const PATIENCE_MS = 1000;
 
-test("one damaged byte in what a client sends, anywhere, harms nobody else", async (t) => {
+test("one corrupted byte anywhere in a client's stream affects no other client", async (t) => {
   const port = await SecurePort.open(clientSettings);
   const random = new SeededRandom(7);
   t.after(() => port.close());
-  // What a client sends differs between versions of OpenSSL, so the first one is not damaged, but measured.
+  // The stream's length depends on the OpenSSL version, so the first connection is measured instead of corrupted.
   let sentBytes = 0;
-  // Stands between the client and the port, and turns one bit over.
+  // A proxy between the client and the server that flips one bit.
   const line = createServer((client) => {
     const server = connect(port.port, "127.0.0.1");
     const isFirst = sentBytes === 0;
@@ -40,7 +40,7 @@ test("one damaged byte in what a client sends, anywhere, harms nobody else", asy
   t.after(() => line.close());
   await once(line, "listening");
   const { port: damaged } = line.address() as AddressInfo;
-  // Where a length was damaged, both ends wait for what never comes, until the client gives up.
+  // If a length field is corrupted, both sides wait for more data until the client times out.
   const ask = () => {
     const client = port.connect("bob.pem", { port: damaged });
     return answerTo(client.setTimeout(PATIENCE_MS, () => client.destroy()));
@@ -51,6 +51,6 @@ test("one damaged byte in what a client sends, anywhere, harms nobody else", asy
     answers.push(...(await Promise.all(Array.from({ length: AT_ONCE }, ask))));
   }
   assert.ok(answers.includes("closed"));
-  assert.deepEqual([...new Set(answers)].sort(), ["closed", "hello"], "nothing arrives but what was sent");
+  assert.deepEqual([...new Set(answers)].sort(), ["closed", "hello"], "corrupted data is never delivered");
   assert.equal(await port.ask("bob.pem"), "hello");
 });

@@ -30,7 +30,7 @@ const member =
   (check: HostCheck) =>
     check.matchesMember(hosts);
 
-/** "by DNS": it matches only with `allowReverseDnsLookup`. */
+/** "matches by DNS" means that it matches only with `allowReverseDnsLookup`. */
 type Outcome = "matches" | "matches by DNS" | "is refused";
 type Case = readonly [title: string, host: string | Uint8Array, ask: (check: HostCheck) => Promise<boolean>, Outcome];
 

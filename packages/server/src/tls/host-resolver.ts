@@ -7,7 +7,7 @@ export interface HostResolver {
   namesOf(address: string): Promise<readonly string[]>;
 }
 
-/** Asks the operating system. */
+/** Resolves names with the operating system's resolver. */
 export const systemResolver: HostResolver = {
   async addressesOf(name) {
     const found = await lookup(name, { all: true }).catch(() => []);

@@ -10,7 +10,7 @@ import { OcspResponder } from "./testing/ocsp-responder.ts";
 import { answerTo, clientSettings, configOf, type Settings } from "./testing/secure-port.ts";
 import { readTestdata, testdata } from "./testing/testdata.ts";
 
-/** A port that echoes what would reach HTTP. */
+/** Opens an HTTPS port with an echo server in place of the HTTP server. */
 async function openPort(t: TestContext, settings: Settings, options: Partial<HttpsOptions> = {}) {
   const https = await Https.open({
     config: configOf({ ...clientSettings, ...settings }),
@@ -44,7 +44,7 @@ test("HTTPS refuses plain connections, and missing or untrusted certificates", a
   assert.deepEqual(await Promise.all(answers), ["hello", "closed", "closed", "closed"]);
 });
 
-test("HTTPS verifies an optional certificate, and asks for a required one whatever clientAuth says", async (t) => {
+test("HTTPS verifies an optional certificate, and requests a required one regardless of clientAuth", async (t) => {
   const optional = await openPort(t, { "ssl.clientAuth": "want" }, { certificateNeededBy: null });
   assert.deepEqual([await optional.ask(null), await optional.ask("stranger.pem")], ["hello", "closed"]);
   const required = await openPort(t, { "ssl.clientAuth": "none" });

@@ -1,12 +1,3 @@
-/**
- * TLS under a server for HTTP, with the stores of the ports between servers, as Apache's admin server has it, or of those for clients.
- * The first byte tells who speaks it; HTTP begins when the other end has shown what is asked for.
- *
- *   port ─► first byte ─┬ 0x16 ─► TLS ─► is its certificate trusted? ─► HTTP
- *                       └ other ─► HTTP, or the end
- *
- * @see JettyAdminServer, UnifiedConnectionFactory
- */
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
@@ -22,16 +13,29 @@ export interface HttpsOptions {
   readonly config: ServerConfig;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Whose stores and settings it takes. Default "ssl.quorum.". With "ssl." certificates are asked for as `ssl.clientAuth` says. */
+  /**
+   * Selects the stores and settings. Default: "ssl.quorum.". With "ssl.", `ssl.clientAuth` decides whether a
+   * certificate is requested.
+   */
   readonly prefix?: "ssl." | "ssl.quorum.";
-  /** Whether those who do not speak TLS are welcome too. */
+  /** Whether plain HTTP connections are accepted too. */
   readonly allowsPlain: boolean;
-  /** The setting that asks those with TLS for a certificate; null: nobody is asked. */
+  /** The name of the setting that requires a client certificate, or null if none is required. */
   readonly certificateNeededBy: string | null;
-  /** Told of everybody who is served without TLS. */
+  /** Called for each plain HTTP connection that is accepted. */
   readonly onPlain: () => void;
 }
 
+/**
+ * Adds TLS to an HTTP server, using the quorum key stores (as Apache's admin server does) or the client key stores. The
+ * first byte of a connection shows whether it uses TLS. The HTTP server receives a TLS connection only after the
+ * client's certificate has been verified.
+ *
+ *   accept ─► first byte ─┬ 0x16 ─► TLS handshake ─► verify certificate ─► HTTP
+ *                         └ other ─► plain HTTP, or close
+ *
+ * @see JettyAdminServer, UnifiedConnectionFactory
+ */
 export class Https {
   readonly #options: HttpsOptions;
   readonly #current: CurrentContext;
@@ -59,7 +63,10 @@ export class Https {
     return new Https(options, await CurrentContext.open({ files, reload, clock, logger }));
   }
 
-  /** Takes the connections of a server that does not listen yet. What the server does with them follows when they are secure. */
+  /**
+   * Intercepts the connections of an HTTP server, and passes each on after its handshake. Call it before the server
+   * listens.
+   */
   layUnder(server: Server): void {
     const listeners = server.listeners("connection");
     this.#speakHttp = (socket) => {
@@ -69,13 +76,13 @@ export class Https {
     server.on("connection", (socket) => this.#accept(socket));
   }
 
-  /** What the handshake of one of its connections has found out; undefined for a plain one. */
+  /** Returns the TLS version and client certificate of a connection, or undefined for a plain connection. */
   securityOf(socket: Socket): Security | undefined {
     if (!(socket instanceof TLSSocket)) return undefined;
     return { protocol: socket.getProtocol() ?? "", certificate: certificateOf(socket) };
   }
 
-  /** Ends what is in the middle of its handshake. */
+  /** Stops reloading the files, and closes the connections whose handshake is in progress. */
   close(): void {
     this.#current.close();
     for (const socket of this.#underWay) socket.destroy();
@@ -97,7 +104,7 @@ export class Https {
       this.#underWay.delete(socket);
     });
     socket.on("error", ({ message: problem }) => {
-      // What fails later is the business of HTTP.
+      // After the handshake, the HTTP server handles errors.
       if (this.#underWay.has(socket)) this.#log.warn("a connection for HTTPS failed", { client, problem });
     });
     socket.once("data", (first: Buffer) => {
@@ -116,7 +123,6 @@ export class Https {
     const { certificateNeededBy: neededBy, prefix, config } = this.#options;
     const requestCert = neededBy !== null || (prefix === "ssl." && config.clientTls.clientAuth !== "none");
     const secured = serverSocket(socket, this.#current.context, requestCert);
-    // Ended from the top: closing the socket under TLS in the middle of its work corrupts the memory of Node.js.
     secured.on("error", (error) => socket.emit("error", error));
     secured.once("secure", () => {
       const problem = requestCert ? distrust(secured, neededBy) : null;
@@ -133,7 +139,7 @@ export class Https {
   }
 }
 
-const PLAIN_REFUSED = "it speaks HTTP without TLS, and this port takes nothing but HTTPS: write https:// there";
+const PLAIN_REFUSED = "the client sent plain HTTP, but this port accepts only HTTPS: use an https:// URL";
 const noKeyStore = (prefix: string) => ({
   line: undefined,
   key: `${prefix}keyStore.location`,

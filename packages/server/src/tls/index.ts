@@ -1,4 +1,7 @@
-/** TLS for the ports of a server: a Handshake for each of them, and what lies under HTTP. */
+/**
+ * TLS for a server's client, quorum and HTTP ports. Import this module lazily, so that a server without TLS does not
+ * load it.
+ */
 export { certificateOf } from "./client-certificate.ts";
 export { Https } from "./https.ts";
 export { checkMemberCertificates } from "./member-certificates.ts";

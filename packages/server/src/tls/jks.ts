@@ -1,10 +1,11 @@
 /**
- * Java's own key store format, JKS: keytool's until Java 8, and read by all later ones.
+ * Reads JKS, Java's proprietary key store format. It was keytool's default until Java 8.
  *
- *   0xFEEDFEED, version, count, entries, SHA-1 of the password, a phrase and all that stands before
- *   entry: 1 key: alias, date, the key (hidden by its password), its certificates; 2 certificate: alias, date, it
+ *   file:  0xFEEDFEED, version, entry count, entries, SHA-1(password, a fixed phrase, all preceding bytes)
+ *   entry: 1, alias, date, encrypted key, certificate chain | 2, alias, date, trusted certificate
  *
- * A key is hidden by a stream of SHA-1 digests, each of the password and the digest before, the first of a salt.
+ * A key is XORed with a stream of SHA-1 digests. Each is the digest of the password and the previous one, starting from
+ * a salt.
  */
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { octetsOf, part, readDer } from "./der.ts";
@@ -22,7 +23,7 @@ export function readJks(bytes: Buffer, password: string): StoredEntries {
   const secret = Buffer.from(password, "utf16le").swap16();
   const content = bytes.subarray(0, -DIGEST_BYTES);
   const seal = sha1(secret, Buffer.from(PHRASE), content);
-  // Without a password Java reads certificates unchecked.
+  // As in Java, the integrity check is skipped if there is no password.
   if (password !== "" && !seal.equals(bytes.subarray(-DIGEST_BYTES))) throw new StoreError(WRONG_PASSWORD);
   try {
     return readEntries(content, secret);
@@ -40,7 +41,7 @@ function readEntries(content: Buffer, secret: Buffer): StoredEntries {
   };
   const take = (size: number): Buffer => {
     offset += size;
-    if (offset > content.length) throw new StoreError("it ends too early");
+    if (offset > content.length) throw new StoreError("it is truncated");
     return content.subarray(offset - size, offset);
   };
   const skipText = (): void => void take(content.readUInt16BE(offset) + 2);
@@ -59,7 +60,7 @@ function readEntries(content: Buffer, secret: Buffer): StoredEntries {
       trusted.push(certificate());
       continue;
     }
-    if (kind !== KEY) throw new StoreError(`it has an entry of the unknown kind ${kind}`);
+    if (kind !== KEY) throw new StoreError(`it has an entry of unknown type ${kind}`);
     const key = reveal(octetsOf(part(readDer(take(int())), 1)), secret);
     const certificates: X509Certificate[] = [];
     for (let chain = int(); chain > 0; chain--) certificates.push(certificate());
@@ -76,8 +77,8 @@ function reveal(hidden: Uint8Array, secret: Buffer): KeyObject {
     plain[at] = (plain[at] as number) ^ (digest[at % DIGEST_BYTES] as number);
   }
   if (!sha1(secret, plain).equals(hidden.subarray(-DIGEST_BYTES))) {
-    const hint = "Give the key the password of its store: keytool -keypasswd.";
-    throw new StoreError("its key has another password than the store", hint);
+    const hint = "Set the key's password to that of the store with keytool -keypasswd.";
+    throw new StoreError("its key has a different password from the store", hint);
   }
   return createPrivateKey({ key: plain, format: "der", type: "pkcs8" });
 }

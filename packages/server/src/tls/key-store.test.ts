@@ -6,17 +6,17 @@ import { readIdentities, readTrusted } from "./key-store.ts";
 import { readTestdata as file } from "./testing/testdata.ts";
 
 for (const name of ["server.pem", "server-encrypted.pem", "server.p12", "server-java8.p12", "server.jks"]) {
-  test(`${name} holds the server's key and certificate`, async () => {
+  test(`${name} contains the server's key and certificate`, async () => {
     const [identity, ...others] = await readIdentities(file(name), "changeit");
     assert.equal(others.length, 0);
     assert.equal(identity?.key.asymmetricKeyType, "ec");
     assert.equal(identity?.chain[0].subject, "O=Example\nCN=server");
-    assert.equal(identity?.chain.length, name.endsWith(".pem") ? 1 : 2, "and who signed it");
+    assert.equal(identity?.chain.length, name.endsWith(".pem") ? 1 : 2, "the chain includes the CA");
   });
 }
 
 for (const name of ["ca.pem", "trust.p12", "trust.jks"]) {
-  test(`${name} holds the authority`, async () => {
+  test(`${name} contains the CA certificate`, async () => {
     const trusted = await readTrusted(file(name), "changeit");
     assert.deepEqual(
       trusted.map(({ subject }) => subject),
@@ -77,27 +77,27 @@ function withForeignCertificate(): Buffer {
 
 const damaged = (name: string) => Buffer.from(file(name)).fill(0, 300, 310);
 const refusals: readonly (readonly [what: string, bytes: Buffer, password: string, message: RegExp])[] = [
-  ["a PKCS12 file with another password", file("server.p12"), "secret", /^its password is wrong/],
-  ["an old PKCS12 file with another password", file("server-java8.p12"), "secret", /^its password is wrong/],
-  ["a JKS file with another password", file("server.jks"), "secret", /^its password is wrong/],
-  ["an encrypted PEM file with another password", file("server-encrypted.pem"), "secret", /cannot be read/],
+  ["a PKCS12 file with the wrong password", file("server.p12"), "secret", /^its password is wrong/],
+  ["a legacy PKCS12 file with the wrong password", file("server-java8.p12"), "secret", /^its password is wrong/],
+  ["a JKS file with the wrong password", file("server.jks"), "secret", /^its password is wrong/],
+  ["an encrypted PEM file with the wrong password", file("server-encrypted.pem"), "secret", /cannot be read/],
   ["a damaged PKCS12 file", damaged("server.p12"), "changeit", /damaged/],
   ["a damaged JKS file", damaged("server.jks"), "changeit", /damaged/],
   ["a PKCS12 file with a wrong MAC", flipped("server.p12", -20), "changeit", /^its password is wrong/],
   ["a JKS file with a wrong digest", flipped("server.jks", -1), "changeit", /^its password is wrong/],
-  ["a JKS key without its password", file("server.jks"), "", /another password/],
-  ["a PKCS12 file with too many iterations", withIterations(5_000_001), "changeit", /asks for 5000001 digests/],
+  ["a JKS key without its password", file("server.jks"), "", /different password/],
+  ["a PKCS12 file with too many iterations", withIterations(5_000_001), "changeit", /iteration count is 5000001/],
   ["a key with another key's certificate", withForeignCertificate(), "", /key without its certificate/],
-  ["half a PKCS12 file", file("server.p12").subarray(0, 500), "changeit", /BCFKS store, or none/],
-  ["a trust store", file("trust.jks"), "changeit", /^it holds no private key$/],
+  ["a truncated PKCS12 file", file("server.p12").subarray(0, 500), "changeit", /BCFKS store or a corrupt/],
+  ["a trust store", file("trust.jks"), "changeit", /^it contains no private key$/],
   ["a BCFKS store", Buffer.from("3006300402010104", "hex"), "changeit", /BCFKS/],
   ["a JCEKS store", Buffer.from("cececece00000002", "hex"), "changeit", /JCEKS/],
-  ["a text", Buffer.from("secret: value"), "changeit", /no key store/],
-  ["nothing", Buffer.alloc(0), "changeit", /no key store/],
+  ["a text file", Buffer.from("secret: value"), "changeit", /not a key store/],
+  ["nothing", Buffer.alloc(0), "changeit", /not a key store/],
 ];
 
 for (const [what, bytes, password, message] of refusals) {
-  test(`${what} is refused with a sentence that holds no secret`, async () => {
+  test(`${what} is refused with a message that contains no secret`, async () => {
     await assert.rejects(readIdentities(bytes, password), (error: Error) => {
       assert.equal(error.name, "StoreError");
       assert.match(error.message, message);
@@ -107,7 +107,7 @@ for (const [what, bytes, password, message] of refusals) {
   });
 }
 
-test("whatever byte of a store is changed, the answer is a StoreError or the same key", async () => {
+test("corrupting any byte of a store yields a StoreError or the same key", async () => {
   for (const name of ["server.jks", "server.p12"]) {
     const whole = file(name);
     for (let at = 0; at < whole.length; at += 37) {

@@ -1,4 +1,4 @@
-/** Key stores and trust stores of every format, told apart by their own bytes, as what TLS needs of them. */
+/** Reads key stores and trust stores. The format (PEM, PKCS#12 or JKS) is detected from the contents. */
 
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { errorMessage } from "@vivarium/core/base";
@@ -7,21 +7,21 @@ import { isPkcs12, readPkcs12 } from "./pkcs12.ts";
 import { StoreError } from "./store-error.ts";
 import type { StoredEntries, StoredKey } from "./stored-entries.ts";
 
-/** A key, and the certificates that lead from its own to the authority. */
+/** A private key and its certificate chain, from the leaf towards the root CA. */
 export interface Identity {
   readonly key: KeyObject;
   readonly chain: readonly [X509Certificate, ...X509Certificate[]];
 }
 
-/** Java's other format, with which no server of Apache's can work either. */
+/** JCEKS is another Java key store format. Apache ZooKeeper does not support it either. */
 const JCEKS_MAGIC = 0xcececece;
 const CONVERT =
   "Convert it: keytool -importkeystore -srckeystore OLD -destkeystore server.p12 -deststoretype PKCS12; for BCFKS with -srcstoretype BCFKS, -providerclass org.bouncycastle.jcajce.provider.BouncyCastleFipsProvider and -providerpath bc-fips.jar.";
 
-/** The keys of a store, each with its certificates; at least one. @throws StoreError */
+/** Returns the keys of a store, each with its certificate chain. The result is never empty. @throws StoreError */
 export async function readIdentities(bytes: Buffer, password: string): Promise<Identity[]> {
   const { keys, trusted } = await readEntries(bytes, password);
-  if (keys.length === 0) throw new StoreError("it holds no private key", "Is it the trust store?");
+  if (keys.length === 0) throw new StoreError("it contains no private key", "Check that this is the key store and not the trust store.");
   return keys.map((entry) => {
     const own = ownCertificate(entry);
     if (own === undefined) throw new StoreError("it has a key without its certificate", "Add the certificate to it.");
@@ -38,7 +38,7 @@ export async function readIdentities(bytes: Buffer, password: string): Promise<I
 export async function readTrusted(bytes: Buffer, password: string): Promise<readonly X509Certificate[]> {
   const { keys, trusted } = await readEntries(bytes, password);
   const anchors = new Set([...trusted, ...keys.flatMap((entry) => ownCertificate(entry) ?? [])]);
-  if (anchors.size === 0) throw new StoreError("it holds no certificate", "Add the CA's certificate to it.");
+  if (anchors.size === 0) throw new StoreError("it contains no certificate", "Add the CA's certificate to it.");
   return [...anchors];
 }
 
@@ -51,13 +51,16 @@ async function readEntries(bytes: Buffer, password: string): Promise<StoredEntri
   if (magic === JKS_MAGIC) return readJks(bytes, password);
   if (bytes.includes("-----BEGIN ")) return readPem(bytes.toString("latin1"), password);
   if (isPkcs12(bytes)) return readPkcs12(bytes, password);
-  if (magic === JCEKS_MAGIC) throw new StoreError("it is a JCEKS store, which this server does not read", CONVERT);
-  // A sequence that is no PKCS12 file.
-  if (bytes[0] === 0x30) throw new StoreError("it is a BCFKS store, or none", CONVERT);
-  throw new StoreError("it is no key store", "Name a PEM, PKCS12 or JKS file.");
+  if (magic === JCEKS_MAGIC) throw new StoreError("it is a JCEKS store, which is not supported", CONVERT);
+  // An ASN.1 SEQUENCE that is not a PKCS#12 file.
+  if (bytes[0] === 0x30) throw new StoreError("it is a BCFKS store or a corrupt file", CONVERT);
+  throw new StoreError("it is not a key store", "Use a PEM, PKCS12 or JKS file.");
 }
 
-/** PEM has no roles. Apache ZooKeeper trusts every certificate in a PEM trust store, also next to a key. */
+/**
+ * PEM does not mark certificates as trusted. Apache ZooKeeper trusts every certificate in a PEM trust store, even if
+ * the file also has a key.
+ */
 function readPem(text: string, passphrase: string): StoredEntries {
   const blocks = (kind: string) =>
     text.match(new RegExp(`-----BEGIN ${kind}-----.*?-----END ${kind}-----`, "gs")) ?? [];
@@ -67,7 +70,7 @@ function readPem(text: string, passphrase: string): StoredEntries {
     return { keys: keys.map((key) => ({ key, certificates })), trusted: certificates };
   } catch (error) {
     const problem = errorMessage(error);
-    throw new StoreError(`a key or certificate in it cannot be read: ${problem}`, "Is its password right?", error);
+    throw new StoreError(`a key or certificate in it cannot be read: ${problem}`, "Check the password.", error);
   }
 }
 

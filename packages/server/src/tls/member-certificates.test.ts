@@ -15,18 +15,18 @@ const settingsWith = (keyStore: string): Settings => ({
 const cases: readonly (readonly [title: string, own: string, other: string, expected: RegExp, Settings?])[] = [
   ["correct certificates", "server.pem", "server.pem", /^$/],
   [
-    "its own for another host",
+    "this server's certificate for another host",
     "elsewhere.pem",
     "server.pem",
     /^The certificate of server 1 .* is not for 127\.0\.0\.1.*$/,
   ],
   [
-    "a member's for another host",
+    "a member's certificate for another host",
     "server.pem",
     "elsewhere.pem",
     /^The certificate of server 2 .* is not for 127\.0\.0\.1.*$/,
   ],
-  ["a member's from another CA", "server.pem", "stranger.pem", /^The certificate of server 2 could not be verified.*$/],
+  ["a member's certificate from another CA", "server.pem", "stranger.pem", /^The certificate of server 2 could not be verified.*$/],
   ["hostnameVerification=false", "elsewhere.pem", "elsewhere.pem", /^$/, { "ssl.quorum.hostnameVerification": false }],
 ];
 

@@ -11,7 +11,7 @@ import { loadContext, type TlsContext } from "./tls-context.ts";
 
 export interface MemberCertificatesOptions {
   readonly config: ServerConfig;
-  /** For each TLS handshake with another member. */
+  /** The timeout of each TLS handshake with another member. */
   readonly timeoutMs: number;
   readonly resolver?: HostResolver;
 }

@@ -8,7 +8,7 @@ import { type AnswerOptions, answerOf, OcspResponder } from "./testing/ocsp-resp
 
 const NOW = Date.UTC(2050, 0);
 const ca = issue("ca", { isCa: true });
-/** Has the name of the CA, and another key. */
+/** Has the CA's name, but a different key. */
 const forgedCa = issue("ca", { isCa: true });
 const leaf = issue("leaf", { issuer: ca });
 const question = { certificate: leaf.certificate, issuer: ca.certificate };
@@ -86,7 +86,7 @@ test("a status is not cached beyond its nextUpdate", async (t) => {
   assert.equal(responder.questions, 2);
 });
 
-test("an HTTP error, a redirect, an oversized body and silence all refuse the certificate", {
+test("an HTTP error, a redirect, an oversized body and a timeout all cause the certificate to be rejected", {
   timeout: 60_000,
 }, async (t) => {
   const { responder, revocations, good } = await setUp(t);
@@ -94,8 +94,8 @@ test("an HTTP error, a redirect, an oversized body and silence all refuse the ce
   const failures: readonly (readonly [OcspResponder["respond"], RegExp])[] = [
     [(request, response) => void response.writeHead(500).end(good(request)), /status 500/],
     [(_, response) => void response.writeHead(307, { location: elsewhere.responder.url }).end(), /redirect/],
-    [(request, response) => void response.end(Buffer.concat([good(request), Buffer.alloc(65_536)])), /does not end/],
-    [() => {}, /does not answer/],
+    [(request, response) => void response.end(Buffer.concat([good(request), Buffer.alloc(65_536)])), /response is larger than/],
+    [() => {}, /did not respond/],
   ];
   for (const [respond, message] of failures) {
     responder.respond = respond;

@@ -1,4 +1,3 @@
-/** The handshakes of a server's ports, as its configuration wants them. */
 
 import { type Clock, type Handshakes, type Logger, plainHandshakes } from "@vivarium/core/runtime";
 import type { ServerConfig, TlsSettings } from "../config/index.ts";
@@ -15,7 +14,11 @@ export interface OpenHandshakesOptions {
   readonly resolver?: HostResolver;
 }
 
-/** @throws ConfigError when a store, a password or a certificate cannot be used */
+/**
+ * Loads the configured key stores, and creates the handshake for each of a server's ports.
+ *
+ * @throws ConfigError if a store, a password or a certificate cannot be used
+ */
 export async function openHandshakes(options: OpenHandshakesOptions): Promise<Handshakes> {
   const { config, clock, logger, resolver = systemResolver } = options;
   const { file, clientTls, peerTls, clientPortUnification, sslQuorum, portUnification } = config;

@@ -1,14 +1,14 @@
 /**
- * Keys from passwords, as PKCS12 files want them (RFC 7292, appendix B). It takes a hundred thousand digests on purpose,
- * so it gives way to the rest of the server now and then.
+ * The PKCS#12 key derivation function (RFC 7292, appendix B). It can take 100,000 hash iterations, so it yields to the
+ * event loop periodically.
  */
 import { hash as digestOf } from "node:crypto";
 import { setImmediate as turn } from "node:timers/promises";
 
-/** What a key is for. */
+/** The ID byte of RFC 7292, appendix B.3. */
 export const Purpose = { encryption: 1, iv: 2, mac: 3 } as const;
 
-/** Digests between two breaths: about a millisecond. */
+/** The number of iterations between yields: about a millisecond. */
 const SLICE = 1000;
 
 export interface KeyRequest {
@@ -37,12 +37,12 @@ export async function pkcs12Key({ hash, password, salt, iterations, purpose, siz
   return Buffer.concat(pieces).subarray(0, size);
 }
 
-/** Repeated to whole blocks. */
+/** Repeats `bytes` to fill a multiple of the block size. */
 function filled(bytes: Uint8Array, blockBytes: number): Buffer {
   return bytes.length === 0 ? Buffer.alloc(0) : Buffer.alloc(Math.ceil(bytes.length / blockBytes) * blockBytes, bytes);
 }
 
-/** Each block as one large number: plus `addend`, plus one. */
+/** Treats each block as a big-endian integer, and adds `addend` + 1 to it. */
 function addToBlocks(blocks: Buffer, addend: Buffer): void {
   for (let end = blocks.length; end > 0; end -= addend.length) {
     let carry = 1;

@@ -1,9 +1,9 @@
 /**
- * RC2 in CBC mode, to read only (RFC 2268). Java wrote the certificates of its PKCS12 files with it for twenty years, and
- * the OpenSSL of Node.js no longer knows it. It protects nothing here: certificates are public.
+ * RC2-CBC decryption (RFC 2268). Java encrypted the certificates in PKCS#12 files with RC2 for twenty years, but the
+ * OpenSSL in Node.js no longer provides it. Its weakness does not matter here, because certificates are public.
  */
 
-/** The permutation "PITABLE" that the RFC gives. */
+/** PITABLE in RFC 2268. */
 const PERMUTATION = Buffer.from(
   [
     "d978f9c419ddb5ed28e9fd794aa0d89dc67e37832b76538e624c6488448bfba2",
@@ -20,7 +20,10 @@ const PERMUTATION = Buffer.from(
 const BLOCK_BYTES = 8;
 const ROTATIONS = [1, 2, 3, 5];
 
-/** @returns the plain bytes with their padding; @param bytes whole blocks; @param key all of its bits count */
+/**
+ * Returns the plaintext, including its padding. `bytes` must consist of complete blocks. The effective key length is
+ * the full length of `key`.
+ */
 export function rc2Decrypt(bytes: Uint8Array, key: Uint8Array, iv: Uint8Array): Buffer {
   const keys = expand(key);
   const plain = Buffer.alloc(bytes.length);
@@ -48,7 +51,7 @@ function expand(key: Uint8Array): Uint16Array {
   return Uint16Array.from({ length: 64 }, (_, i) => at(2 * i) | (at(2 * i + 1) << 8));
 }
 
-/** Undoes the sixteen mixing rounds, and the two mashing rounds that lie behind the fifth and the eleventh. */
+/** Reverses the sixteen mixing rounds, and the mashing rounds that follow the fifth and the eleventh. */
 function decryptBlock(block: Uint8Array, keys: Uint16Array): Uint16Array {
   const words = Uint16Array.from(
     { length: 4 },

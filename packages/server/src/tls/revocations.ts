@@ -1,8 +1,3 @@
-/**
- * Asks authorities by OCSP whether certificates are still good, and remembers the answers for a while. Who cannot be asked
- * about is not trusted: otherwise it would be enough to keep the authority from answering. As in Java, the certificate of the
- * other end and those between it and the trust store are asked about.
- */
 
 import type { X509Certificate } from "node:crypto";
 import { errorMessage } from "@vivarium/core/base";
@@ -11,20 +6,23 @@ import type { Chain } from "./client-certificate.ts";
 import { type Answer, OcspError, type Question, readAnswer, writeQuestion } from "./ocsp.ts";
 
 export interface RevocationsOptions {
-  /** Whom to ask; undefined: whom each certificate names. */
+  /** If undefined, the responder URL in each certificate is used. */
   readonly responderUrl: string | undefined;
   readonly clock: Pick<Clock, "wallMs">;
-  /** The certificates of the trust store, as it is now. */
+  /** Returns the current certificates of the trust store. */
   trusted(): readonly X509Certificate[];
 }
 
-/** A handshake waits for it. */
+/** The timeout of an OCSP request, during which the handshake waits. */
 const PATIENCE_MS = 4_000;
 const MAX_ANSWER_BYTES = 64 * 1024;
-/** A certificate that is withdrawn is noticed after so long at the latest, whatever the authority allows. */
+/**
+ * The maximum time that a status is cached, regardless of its nextUpdate. It bounds how long a revocation goes
+ * unnoticed.
+ */
 const REMEMBERED_MS = 5 * 60 * 1000;
 const MAX_REMEMBERED = 10_000;
-/** No chain is longer that anybody makes. */
+/** Longer than any legitimate chain. */
 const MAX_CHAIN = 8;
 
 interface Remembered {
@@ -32,16 +30,21 @@ interface Remembered {
   readonly isRevoked: Promise<boolean>;
 }
 
+/**
+ * Checks certificates for revocation with OCSP, and caches the results. The check fails closed: otherwise an attacker
+ * would only need to block the responder. As in Java, it covers the peer's certificate and every intermediate CA below
+ * the trust anchor.
+ */
 export class Revocations {
   readonly #options: RevocationsOptions;
-  /** By the certificate's fingerprint, the oldest first. */
+  /** Statuses by certificate fingerprint, oldest first. */
   readonly #known = new Map<string, Remembered>();
 
   constructor(options: RevocationsOptions) {
     this.#options = options;
   }
 
-  /** Why the certificate is not to be trusted; null when it is. */
+  /** Returns the reason to reject the chain, or null if no certificate in it is revoked. */
   async problemOf([leaf, ...shown]: Chain): Promise<string | null> {
     try {
       const trusted = this.#options.trusted();
@@ -58,7 +61,7 @@ export class Revocations {
       return null;
     } catch (error) {
       const reason = errorMessage(error);
-      return `nobody could say by OCSP whether its certificate was revoked: ${reason}`;
+      return `the OCSP check of its certificate failed: ${reason}`;
     }
   }
 
@@ -70,7 +73,7 @@ export class Revocations {
     const [oldest] = this.#known.keys();
     if (oldest !== undefined && this.#known.size >= MAX_REMEMBERED) this.#known.delete(oldest);
     const answer = this.#ask(question);
-    // Who else wants to know meanwhile waits for the same answer.
+    // Concurrent checks of the same certificate share one request.
     const asked: Remembered = { untilMs: Number.POSITIVE_INFINITY, isRevoked: answer.then((one) => one.isRevoked) };
     this.#known.set(name, asked);
     answer.then(
@@ -99,7 +102,7 @@ function issuerOf(certificate: X509Certificate, candidates: readonly X509Certifi
 
 function responderIn({ infoAccess }: X509Certificate): string {
   const url = /^OCSP - URI:"?(https?:[^\s"]+)/m.exec(infoAccess ?? "")?.[1];
-  if (url === undefined) throw new OcspError("it names no responder; write ssl.ocsp.responderUrl");
+  if (url === undefined) throw new OcspError("the certificate has no responder URL; set ssl.ocsp.responderUrl");
   return url;
 }
 
@@ -108,15 +111,15 @@ async function post(url: string, question: Uint8Array): Promise<Uint8Array> {
   const signal = AbortSignal.timeout(PATIENCE_MS);
   const response = await fetch(url, { method: "POST", body: question, headers, signal, redirect: "error" }).catch(
     (error: Error) => {
-      throw new OcspError(`${url} does not answer (${(error.cause instanceof Error ? error.cause : error).message})`);
+      throw new OcspError(`${url} did not respond (${(error.cause instanceof Error ? error.cause : error).message})`);
     },
   );
-  if (!response.ok || response.body === null) throw new OcspError(`${url} answers with status ${response.status}`);
+  if (!response.ok || response.body === null) throw new OcspError(`${url} responded with HTTP status ${response.status}`);
   const chunks: Uint8Array[] = [];
   let size = 0;
   for await (const chunk of response.body) {
     size += chunk.length;
-    if (size > MAX_ANSWER_BYTES) throw new OcspError(`${url} does not end its answer`);
+    if (size > MAX_ANSWER_BYTES) throw new OcspError(`the response is larger than ${MAX_ANSWER_BYTES} bytes (${url})`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

@@ -1,7 +1,10 @@
-/** A file with keys or certificates cannot be used. The message is a sentence without its full stop, and holds no secret. */
+/**
+ * A key store, trust store or CRL file cannot be used. The message is a sentence without a final period, and never
+ * contains a secret.
+ */
 export class StoreError extends Error {
   override readonly name = "StoreError";
-  /** What to do about it, with its full stop; or empty. */
+  /** The fix, as a sentence with a final period, or empty. */
   readonly hint: string;
 
   constructor(message: string, hint = "", cause?: unknown) {

@@ -9,6 +9,9 @@ export interface StoredEntries {
 
 export interface StoredKey {
   readonly key: KeyObject;
-  /** The certificates that were stored with the key: its own and its CA chain. The first that fits the key is its own. */
+  /**
+   * The certificates stored with the key: its leaf certificate and CA chain. The leaf is the first one that matches the
+   * key.
+   */
   readonly certificates: readonly X509Certificate[];
 }

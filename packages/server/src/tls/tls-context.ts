@@ -1,4 +1,4 @@
-/** From the settings of one kind of port to a TLS context: stores, revocation lists, versions and cipher suites. */
+/** Builds a TLS context from the settings: key store, trust store, CRLs, protocol versions and cipher suites. */
 import { constants, type X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createSecureContext, type SecureContext, type SecureContextOptions, type SecureVersion } from "node:tls";
@@ -9,7 +9,7 @@ import { StoreError } from "./store-error.ts";
 
 export interface TlsFiles {
   readonly settings: TlsSettings;
-  /** "ssl." or "ssl.quorum.": how the settings are called in messages. */
+  /** The prefix of the settings in messages: "ssl." or "ssl.quorum.". */
   readonly prefix: string;
   /** The configuration file, for messages. */
   readonly file: string | undefined;
@@ -17,20 +17,20 @@ export interface TlsFiles {
 
 export interface TlsContext {
   readonly context: SecureContext;
-  /** This server's own certificate. */
+  /** This server's certificate. */
   readonly certificate: X509Certificate;
-  /** Those of the trust store; none where every public authority is trusted. */
+  /** The certificates of the trust store. Empty if the public CAs are trusted instead. */
   readonly trusted: readonly X509Certificate[];
 }
 
-/** All files that a context is made of. */
+/** Returns the paths of all files that the context is built from. */
 export function filesOf({ settings }: TlsFiles): string[] {
   const { keyStore, keyStorePasswordPath, trustStore, trustStorePasswordPath, crl, crlLocation } = settings;
   const files = [keyStore, keyStorePasswordPath, trustStore, trustStorePasswordPath, crl ? crlLocation : undefined];
   return files.filter((file) => file !== undefined);
 }
 
-/** @throws ConfigError that names the setting, the file and what to do */
+/** @throws ConfigError that gives the setting, the file and the fix */
 export async function loadContext(files: TlsFiles): Promise<TlsContext> {
   const { settings } = files;
   const { keyStore = "", trustStore, crl, crlLocation, cipherSuites } = settings;
@@ -41,12 +41,13 @@ export async function loadContext(files: TlsFiles): Promise<TlsContext> {
     key: identities.map(({ key }) => key.export({ format: "pem", type: "pkcs8" })),
     cert: identities.map(({ chain }) => chain.join("")),
     ...versionsOf(settings),
-    // A renegotiation costs the server far more than who asks for it. Who comes back with a ticket shows no certificates, so one
-    // that has expired since would pass, and OCSP would lack its chain; and connections live too long for tickets to pay.
+    // Renegotiation is disabled because it costs the server far more than the client (denial of service). Session
+    // tickets are disabled because a resuming client sends no certificates: one that has since expired would pass, and
+    // OCSP would lack the chain. Connections are long-lived, so tickets would save little.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET,
-    // Without a name, OpenSSL refuses whoever comes back with a session and has a certificate.
+    // Without a session ID context, OpenSSL rejects a client with a certificate that tries to resume a session.
     sessionIdContext: "vivarium",
-    // Without parameters there would be no TLS_DHE suites, even where they are asked for.
+    // Without DH parameters, the TLS_DHE suites are unavailable even if they are configured.
     dhparam: "auto",
     ciphers: await naming(files, "ciphersuites", undefined, async () =>
       opensslCiphers(cipherSuites ?? DEFAULT_CIPHER_SUITES),
@@ -57,7 +58,7 @@ export async function loadContext(files: TlsFiles): Promise<TlsContext> {
     trusted = await naming(files, "trustStore.location", trustStore, async () =>
       readTrusted(await readFile(trustStore), await passwordOf(files, "trustStore")),
     );
-    // As in Java, whatever stands in a trust store is trusted, not only authorities that nobody has signed.
+    // As in Java, every certificate in the trust store is a trust anchor, not only self-signed root CAs.
     Object.assign(options, { ca: trusted.map(String), allowPartialTrustChain: true });
   }
   if (crl && crlLocation !== undefined) {
@@ -83,7 +84,7 @@ function versionsOf({ protocol, enabledProtocols }: TlsSettings): {
 async function passwordOf(files: TlsFiles, store: "keyStore" | "trustStore"): Promise<string> {
   const path = files.settings[`${store}PasswordPath`];
   if (path === undefined) return files.settings[`${store}Password`] ?? "";
-  // Editors end a file with a line break, which is no part of the password.
+  // Editors add a final newline, which is not part of the password.
   return naming(files, `${store}.passwordPath`, path, async () =>
     (await readFile(path, "utf8")).replace(/[\r\n]+$/, ""),
   );
@@ -92,11 +93,11 @@ async function passwordOf(files: TlsFiles, store: "keyStore" | "trustStore"): Pr
 async function readRevocationLists(path: string): Promise<string[]> {
   const lists = (await readFile(path, "latin1")).match(/-----BEGIN X509 CRL-----.*?-----END X509 CRL-----/gs);
   if (lists === null)
-    throw new StoreError("it holds no revocation list", "openssl crl -inform DER makes PEM of others.");
+    throw new StoreError("it contains no revocation list in PEM format", "Convert a DER file with openssl crl -inform DER.");
   return lists;
 }
 
-/** What goes wrong in `act` is the fault of this setting. */
+/** Runs `act`, and converts its errors to a ConfigError for the named setting. */
 async function naming<T>(
   { prefix, file }: TlsFiles,
   name: string,

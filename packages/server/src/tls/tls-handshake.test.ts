@@ -23,40 +23,40 @@ function storeSettings(store: string, file: string): Settings {
 }
 
 const cases: Readonly<Record<string, Case>> = {
-  "with a certificate that is trusted": { certificate: "bob.pem", answer: "hello" },
-  "without one": { certificate: null, answer: "closed", problem: /showed no certificate/ },
-  "without one, where it is a wish": { settings: { "ssl.clientAuth": "want" }, certificate: null, answer: "hello" },
-  "without one, where none is asked for": {
+  "with a trusted certificate": { certificate: "bob.pem", answer: "hello" },
+  "without a certificate": { certificate: null, answer: "closed", problem: /presented no certificate/ },
+  "without a certificate, with clientAuth=want,": { settings: { "ssl.clientAuth": "want" }, certificate: null, answer: "hello" },
+  "without a certificate, with clientAuth=none,": {
     settings: { "ssl.clientAuth": "none" },
     certificate: null,
     answer: "hello",
   },
-  "with one that nobody knows": { certificate: "stranger.pem", answer: "closed", problem: /not trusted/ },
-  "with one that nobody knows, where it is a wish": {
+  "with an untrusted certificate": { certificate: "stranger.pem", answer: "closed", problem: /not trusted/ },
+  "with an untrusted certificate, with clientAuth=want,": {
     settings: { "ssl.clientAuth": "want" },
     certificate: "stranger.pem",
     answer: "closed",
     problem: /not trusted/,
   },
-  "with a revoked one, where nobody looks": { certificate: "revoked.pem", answer: "hello" },
-  "with a revoked one": {
+  "with a revoked certificate, with CRL checks off,": { certificate: "revoked.pem", answer: "hello" },
+  "with a revoked certificate": {
     settings: { "ssl.crl": true, "ssl.crl.location": testdata("crl.pem") },
     certificate: "revoked.pem",
     answer: "closed",
     problem: /revoked/,
   },
-  "with another one where revocations count": {
+  "with a valid certificate, with CRL checks on,": {
     settings: { "ssl.crl": true, "ssl.crl.location": testdata("crl.pem") },
     certificate: "bob.pem",
     answer: "hello",
   },
-  "with one for another host": {
+  "with a certificate for another host": {
     settings: { "ssl.clientHostnameVerification": true },
     certificate: "elsewhere.pem",
     answer: "closed",
     problem: /certificate is not for 127\.0\.0\.1/,
   },
-  "with one for another host, where hostnameVerification is off": {
+  "with a certificate for another host, with hostnameVerification=false,": {
     settings: { "ssl.clientHostnameVerification": true, "ssl.hostnameVerification": false },
     certificate: "elsewhere.pem",
     answer: "hello",
@@ -69,14 +69,14 @@ const cases: Readonly<Record<string, Case>> = {
       };
       return [
         [
-          `with one from the CA of the key in ${store}, which is also the trust store`,
+          `with a certificate from the CA of the key in ${store}, which is also the trust store,`,
           { settings, certificate: "bob.pem", answer: "closed", problem: /not trusted/ },
         ],
         [`with the certificate of the key in ${store}`, { settings, certificate: "server.pem", answer: "hello" }],
       ];
     }),
   ),
-  "with one for its own address": {
+  "with a certificate for its address": {
     settings: { "ssl.clientHostnameVerification": true },
     certificate: "server.pem",
     answer: "hello",
@@ -84,7 +84,7 @@ const cases: Readonly<Record<string, Case>> = {
 };
 
 for (const [how, { settings, certificate, answer, problem }] of Object.entries(cases)) {
-  test(`a client ${how} is ${answer === "hello" ? "served" : "sent away, with a line that says why"}`, async () => {
+  test(`a client ${how} is ${answer === "hello" ? "served" : "rejected, and the reason is logged"}`, async () => {
     const port = await SecurePort.open({ ...clientSettings, ...settings });
     assert.equal(await port.ask(certificate), answer);
     if (problem === undefined) assert.deepEqual(port.problems, []);
@@ -93,7 +93,7 @@ for (const [how, { settings, certificate, answer, problem }] of Object.entries(c
   });
 }
 
-test("the protocol knows whose certificate it was, also when a client comes back with its session", async () => {
+test("the connection reports the client's certificate, including when the client tries to resume its session", async () => {
   for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
     const port = await SecurePort.open(clientSettings);
     const first = port.connect("bob.pem", { maxVersion });
@@ -113,7 +113,7 @@ test("the protocol knows whose certificate it was, also when a client comes back
   }
 });
 
-test("TLS 1.1 is not spoken, and 1.2 only where it is allowed", async () => {
+test("TLS 1.1 is rejected, and TLS 1.2 is accepted only if it is enabled", async () => {
   const port = await SecurePort.open({ ...clientSettings, "ssl.enabledProtocols": "TLSv1.3" });
   assert.equal(await port.ask("bob.pem", { maxVersion: "TLSv1.2" }), "closed");
   assert.equal(await port.ask("bob.pem", { minVersion: "TLSv1.3" }), "hello");
@@ -125,10 +125,10 @@ test("TLS 1.1 is not spoken, and 1.2 only where it is allowed", async () => {
   await wide.close();
 });
 
-test("who does not speak TLS is told apart by the first byte: sent away from one port, served by the other", async () => {
+test("a plaintext client is rejected by the secure port and served by a unified port", async () => {
   const secure = await SecurePort.open(clientSettings);
   assert.equal(await answerTo(connectPlainly(secure.port, "127.0.0.1")), "closed");
-  assert.match(String(secure.problems[0]), /does not speak TLS/);
+  assert.match(String(secure.problems[0]), /does not use TLS/);
   await secure.close();
   const unified = await SecurePort.open({ ...clientSettings, "client.portUnification": true }, "clients");
   assert.equal(await answerTo(connectPlainly(unified.port, "127.0.0.1")), "hello");
@@ -137,7 +137,7 @@ test("who does not speak TLS is told apart by the first byte: sent away from one
   await unified.close();
 });
 
-test("a client cannot begin the handshake anew in the middle of its connection", async () => {
+test("a client cannot renegotiate", async () => {
   const port = await SecurePort.open(clientSettings);
   const client = port.connect("bob.pem", { maxVersion: "TLSv1.2" });
   await new Promise((resolve) => client.once("secureConnect", resolve));
@@ -150,7 +150,7 @@ test("a client cannot begin the handshake anew in the middle of its connection",
   await port.close();
 });
 
-test("a damaged record ends its connection at once, though the other end stays", { timeout: 20_000 }, async (t) => {
+test("a corrupt record closes the connection immediately, even if the peer keeps it open", { timeout: 20_000 }, async (t) => {
   const port = await SecurePort.open(clientSettings);
   t.after(() => port.close());
   const tcp = connectPlainly(port.port, "127.0.0.1").on("error", () => {});
@@ -166,7 +166,7 @@ test("a damaged record ends its connection at once, though the other end stays",
   assert.match(String(reason), /bad record mac/);
 });
 
-test("memory that was written may be used again at once, whether TLS was busy or not", async (t) => {
+test("a written buffer can be reused immediately, whether or not TLS was busy", async (t) => {
   const port = await SecurePort.open(clientSettings);
   t.after(() => port.close());
   for (const size of [10, 20_000, 8 << 20]) {
@@ -183,7 +183,7 @@ test("memory that was written may be used again at once, whether TLS was busy or
   }
 });
 
-test("changed files are read again: who is connected stays, who comes sees the new certificate", async () => {
+test("changed files are reloaded: existing connections stay open, and new ones get the new certificate", async () => {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-tls-"));
   const keyStore = join(directory, "server.pem");
   copyFileSync(testdata("server.pem"), keyStore);
@@ -201,10 +201,10 @@ test("changed files are read again: who is connected stays, who comes sees the n
   const early = port.connect("bob.pem");
   await new Promise((resolve) => early.once("secureConnect", resolve));
   writeFileSync(keyStore, "half a fi");
-  await message(/cannot be used; the old ones stay/);
+  await message(/cannot be used; keeping the previous/);
   assert.equal(await port.ask("bob.pem"), "hello");
   copyFileSync(testdata("elsewhere.pem"), keyStore);
-  await message(/were read again/);
+  await message(/were reloaded/);
   const late = port.connect("bob.pem", { servername: "elsewhere.example" });
   assert.equal(await answerTo(late), "hello");
   assert.equal(await answerTo(early), "hello");
@@ -219,7 +219,7 @@ const peerSettings = {
   "ssl.quorum.trustStore.location": testdata("ca.pem"),
 };
 
-/** What a server with these settings hears when it dials that port as `host`. */
+/** Connects to `port` as a server with these settings, expecting `host`. Returns the echo or the error message. */
 async function dial(port: SecurePort, host: string, settings: Settings): Promise<string> {
   const handshakes = await openHandshakes({ config: configOf(settings), clock: port.clock, logger: port.logs.logger });
   const connection: Connection = port.network.connect({ host: "127.0.0.1", port: port.port, lendsInput: true });
@@ -236,7 +236,7 @@ async function dial(port: SecurePort, host: string, settings: Settings): Promise
   return answer;
 }
 
-test("servers talk over TLS, and to those that are not there yet while ports are unified", async () => {
+test("servers connect over TLS, and a unified port also accepts plaintext servers", async () => {
   const strict = await SecurePort.open(peerSettings, "peers");
   assert.equal(await dial(strict, "localhost", peerSettings), "hello");
   const before = { ...peerSettings, sslQuorum: false, portUnification: true };
@@ -307,12 +307,12 @@ const broken: readonly (readonly [settings: Settings, message: RegExp])[] = [
     /^ssl\.keyStore\.location: .*server\.p12 cannot be used: its password is wrong/,
   ],
   [{ "ssl.keyStore.passwordPath": "/no/password" }, /^ssl\.keyStore\.passwordPath: \/no\/password cannot be used/],
-  [{ "ssl.trustStore.location": testdata("crl.pem") }, /^ssl\.trustStore\.location: .* it holds no certificate/],
+  [{ "ssl.trustStore.location": testdata("crl.pem") }, /^ssl\.trustStore\.location: .* it contains no certificate/],
   [{ "ssl.ciphersuites": "TLS_NONE" }, /^ssl\.ciphersuites: "TLS_NONE" is not a cipher suite/],
-  [{ "ssl.crl": true, "ssl.crl.location": testdata("ca.pem") }, /^ssl\.crl\.location: .* it holds no revocation list/],
+  [{ "ssl.crl": true, "ssl.crl.location": testdata("ca.pem") }, /^ssl\.crl\.location: .* it contains no revocation list/],
 ];
 
-test("what is wrong with a file stops the start, with the setting, the file and the reason", async () => {
+test("an unusable file prevents startup, and the error gives the setting, the file and the reason", async () => {
   for (const [settings, message] of broken) {
     await assert.rejects(SecurePort.open({ ...clientSettings, ...settings }), (error: Error) => {
       assert.equal(error.name, "ConfigError");

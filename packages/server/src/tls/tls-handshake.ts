@@ -1,10 +1,3 @@
-/**
- * TLS as a handshake of a port. The first byte tells who speaks it: where both are welcome, the others go straight on to
- * the protocol.
- *
- *   accept: first byte ─┬ 0x16 ─► TLS ─► is its certificate trusted, and for this host? ─► protocol
- *                       └ other ─► protocol, or the end
- */
 import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import { type Connection, type Handshake, plainHandshake, startTls } from "@vivarium/core/runtime";
@@ -16,13 +9,17 @@ import type { HostResolver } from "./host-resolver.ts";
 import { serverSocket } from "./server-socket.ts";
 import type { TurnQueue } from "./turn-queue.ts";
 
-/** A TLS record that belongs to a handshake. No request, HTTP, election greeting or four-letter word begins like this. */
+/**
+ * The first byte of a TLS handshake record. No ZooKeeper request, HTTP request, election message or four-letter word
+ * starts with it.
+ */
 export const HANDSHAKE_RECORD = 0x16;
 
 /**
- * - `dialledHost`: the name or the address that this server dialled.
+ * The host that the peer's certificate must match.
+ * - `dialledHost`: the name or address that this server connected to.
  * - `address`: the address that the client connects from.
- * - `claimedServer`: the server that the caller claims to be. The protocol tells that later, so the check is left to
+ * - `claimedServer`: the server that the peer claims to be. The protocol reveals that later, and then calls
  *   `Security.verifyServer`.
  */
 type HostRule = "dialledHost" | "address" | "claimedServer" | "none";
@@ -31,15 +28,22 @@ export interface TlsHandshakeOptions {
   readonly current: CurrentContext;
   readonly turns: TurnQueue;
   readonly settings: TlsSettings;
-  /** Whether those who do not speak TLS are welcome too. */
+  /** Whether plaintext connections are accepted too. */
   readonly allowsPlain: boolean;
-  /** Whether connections that this server dials speak TLS. */
+  /** Whether outgoing connections use TLS. */
   readonly dialsTls: boolean;
-  /** What the other end's certificate must match, on dialled and on accepted connections. */
+  /** The host that the peer's certificate must match, on outgoing and incoming connections. */
   readonly hostRules: { readonly dialled: "dialledHost" | "none"; readonly accepted: Exclude<HostRule, "dialledHost"> };
   readonly resolver: HostResolver;
 }
 
+/**
+ * Performs the TLS handshake of a client or quorum port. The first byte of a connection shows whether it uses TLS. With
+ * port unification, a plaintext connection goes directly to the protocol.
+ *
+ *   accept ─► first byte ─┬ 0x16 ─► TLS handshake ─► verify certificate and host ─► protocol
+ *                         └ other ─► protocol, or close
+ */
 export class TlsHandshake implements Handshake {
   readonly #options: TlsHandshakeOptions;
 
@@ -68,7 +72,7 @@ export class TlsHandshake implements Handshake {
     });
   }
 
-  /** What comes meanwhile stays in the socket. */
+  /** Queues the handshake. Data that arrives in the meantime stays in the socket. */
   #acceptSoon(connection: Connection, received: Uint8Array, onReady: () => void): void {
     connection.pause();
     this.#options.turns.push(() => {
@@ -118,7 +122,7 @@ export class TlsHandshake implements Handshake {
     });
   }
 
-  /** Records the other end's certificate, verifies its host and revocation status, and then starts the protocol. */
+  /** Records the peer's certificate, verifies its host and revocation status, and then starts the protocol. */
   #identify(
     connection: Connection,
     peer: {
@@ -149,7 +153,8 @@ export class TlsHandshake implements Handshake {
     };
     connection.pause();
     void findProblem().then((problem) => {
-      // The protocol would never hear of an end that came meanwhile, and count the connection for ever.
+      // If the connection closed during the checks, the protocol would miss the close event and count the connection
+      // forever.
       if (secured.destroyed) return;
       if (problem !== null) return connection.destroy(new Error(problem));
       onReady();
@@ -177,4 +182,4 @@ function mismatch(check: HostCheck, hosts: readonly string[]): string {
 }
 
 const PLAIN_REFUSED =
-  "it does not speak TLS, and this port takes nothing else: turn TLS on there, or use the plain port";
+  "the peer does not use TLS, which this port requires: enable TLS on the peer, or use the plaintext port";

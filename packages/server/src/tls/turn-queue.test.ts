@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { VirtualClock } from "@vivarium/core/runtime";
 import { TurnQueue } from "./turn-queue.ts";
 
-/** A clock on which nothing takes time but what the test says. */
+/** A clock that advances only by `spentMs`. */
 class Workday extends VirtualClock {
   spentMs = 0;
 
@@ -12,7 +12,7 @@ class Workday extends VirtualClock {
   }
 }
 
-test("a crowd is dealt with in order, some in each turn, and others get their turns in between", async () => {
+test("queued handshakes run in order, a few per event-loop turn, with other work in between", async () => {
   const clock = new Workday();
   const queue = new TurnQueue(clock);
   const log: string[] = [];

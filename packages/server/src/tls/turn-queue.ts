@@ -1,13 +1,13 @@
-/**
- * Handshakes wait for their turn here: each begins with a signature that takes a millisecond, and when hundreds of clients come
- * back at once, those who are connected must be served in between.
- */
 import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
 
-/** What handshakes may take of one turn of the event loop. */
+/** The time budget for handshakes in one event-loop turn. */
 const TURN_MS = 4;
 
+/**
+ * Spreads the start of TLS handshakes over event-loop turns. Each handshake begins with a signature that takes about a
+ * millisecond, so hundreds of reconnecting clients would otherwise stall the connected ones.
+ */
 export class TurnQueue {
   readonly #clock: Clock;
   readonly #waiting = new Fifo<() => void>();
@@ -17,7 +17,7 @@ export class TurnQueue {
     this.#clock = clock;
   }
 
-  /** Runs `act` in a later turn, in the order in which they were given. */
+  /** Runs `act` in a later event-loop turn, in FIFO order. */
   push(act: () => void): void {
     this.#waiting.push(act);
     this.#workSoon();
@@ -31,7 +31,7 @@ export class TurnQueue {
 
   #workUntil(endMs: number): void {
     this.#waiting.shift()?.();
-    // A new TLS socket does its work in the next tick: before that, the clock would tell nothing of it.
+    // A new TLS socket does its work in the next tick, so the elapsed time is measured after that.
     process.nextTick(() => {
       if (this.#waiting.length > 0 && this.#clock.monotonicMs() < endMs) return this.#workUntil(endMs);
       this.#isDue = false;

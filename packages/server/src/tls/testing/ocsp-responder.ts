@@ -1,4 +1,7 @@
-/** An authority that answers questions by OCSP, with the key of `testdata/ocsp/ca.pem`: good, or revoked for `bad.pem`. */
+/**
+ * An OCSP responder for tests. It signs with the key in `testdata/ocsp/ca.pem`, and reports `bad.pem` as revoked and
+ * all other certificates as good.
+ */
 import { createPrivateKey, type KeyObject, sign, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type Server, type ServerResponse } from "node:http";

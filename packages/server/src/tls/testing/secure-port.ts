@@ -1,4 +1,3 @@
-/** A port with the handshake of a configuration and an echo behind it, on the real network, which is the point here. */
 import { connect, type TLSSocket } from "node:tls";
 import {
   type Connection,
@@ -30,17 +29,18 @@ export function configOf(settings: Settings) {
   return parseConfig({ overrides }).config;
 }
 
+/** An echo server on a real TCP port, behind the TLS handshake of a given configuration. */
 export class SecurePort {
   readonly clock = new NodeClock();
   readonly logs = collectLogs();
   readonly network = new NodeNetwork();
-  /** All that came, and those that got through the handshake. */
+  /** `arrived` has every connection, and `accepted` those that completed the handshake. */
   readonly arrived: Connection[] = [];
   readonly accepted: Connection[] = [];
   port = 0;
   #close: () => Promise<void> = async () => {};
 
-  /** `which` port's handshake it has. */
+  /** `which` selects the port whose handshake is used. */
   static async open(
     settings: Settings,
     which: Exclude<keyof Handshakes, "close"> = "secureClients",
@@ -75,12 +75,12 @@ export class SecurePort {
     return this.#close();
   }
 
-  /** What went wrong at the port, as its log tells it. */
+  /** The `problem` fields of the logged warnings. */
   get problems(): unknown[] {
     return this.logs.records.filter(({ level }) => level === "warn").map(({ fields }) => fields["problem"]);
   }
 
-  /** A client with the certificate of this file. */
+  /** Connects with the key and certificate in the given test file, or without a certificate. */
   connect(certificate: string | null, options: object = {}): TLSSocket {
     const own = certificate === null ? {} : { key: readTestdata(certificate), cert: readTestdata(certificate) };
     return connect({
@@ -93,13 +93,13 @@ export class SecurePort {
     });
   }
 
-  /** What a client hears of its own word, or "closed". */
+  /** Connects and sends "hello". Returns the echo, or "closed". */
   async ask(certificate: string | null, options: object = {}): Promise<string> {
     return answerTo(this.connect(certificate, options));
   }
 }
 
-/** What comes back for a word, or "closed". */
+/** Sends "hello". Returns the echo, or "closed". */
 export function answerTo(socket: NodeJS.ReadWriteStream & { destroy(): unknown }): Promise<string> {
   return new Promise((resolve) => {
     socket.on("error", () => {});

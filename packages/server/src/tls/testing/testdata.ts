@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-/** The path of a file of `testdata`, seen from where tests are built. */
+/** Returns the path of a file in `testdata`. The path is relative to `dist`, where the tests run. */
 export function testdata(name: string): string {
   return fileURLToPath(new URL(`../../../src/tls/testdata/${name}`, import.meta.url));
 }
