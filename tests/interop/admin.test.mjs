@@ -204,7 +204,7 @@ const httpsClients = {
   "HTTP on a unified port": ["http"],
   "HTTPS without a certificate": ["https"],
   "HTTPS with a certificate": ["https", "--cert", testdata("bob.pem")],
-  "HTTPS with an untrusted certificate": ["https", "--cert", testdata("stranger.pem")],
+  "HTTPS with an untrusted certificate": ["https", "--cert", testdata("untrusted.pem")],
 };
 
 const secureConfig = {

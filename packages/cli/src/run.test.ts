@@ -72,7 +72,7 @@ test("invalid server arguments exit with code 2 and a one-line message", async (
     [["--log-format", "xml"], /'xml' is invalid\. Allowed choices are text, json/],
     [["/no/such/zoo.cfg"], /\/no\/such\/zoo\.cfg: there is no such file/],
     [["/"], /it is a directory/],
-    [["--port", "x"], /--port: "x" cannot be used\. Write a whole number from 0 to 65535/],
+    [["--port", "x"], /--port: "x" cannot be used\. Write an integer from 0 to 65535/],
   ];
   for (const [args, text] of cases) {
     const { terminal, done } = command(["server", ...args]);

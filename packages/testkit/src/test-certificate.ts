@@ -2,19 +2,22 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FileMode } from "@vivarium/core/runtime";
-import { selfSigned } from "@vivarium/server/internal/tls";
 
 /** A self-signed certificate and key for one test server. They stay the same across restarts. */
 export class TestCertificate {
-  readonly #own = selfSigned();
+  #own: { readonly key: string; readonly certificate: string } | undefined;
 
   /** The certificate that clients must trust. */
   get pem(): string {
+    if (this.#own === undefined) throw new Error("the certificate is not available until the server has started");
     return this.#own.certificate;
   }
 
   /** Writes the key to a temporary file while `start` runs, because the server loads keys only from files. */
   async lendTo<T>(start: (settings: Record<string, string>) => Promise<T>): Promise<T> {
+    // Imported lazily, so that tests without TLS do not load the TLS libraries.
+    const { selfSigned } = await import("@vivarium/server/internal/tls");
+    this.#own ??= selfSigned();
     const directory = await mkdtemp(join(tmpdir(), "vivarium-testkit-"));
     try {
       const file = join(directory, "server.pem");

@@ -25,8 +25,11 @@ export interface PeerCertificate {
 
 /** Options for upgrading an established connection to TLS. */
 export interface StartTls {
-  /** Wraps the socket in TLS, and calls `onSecure` when the handshake completes. */
-  wrap(socket: Socket, onSecure: () => void): Socket;
+  /**
+   * Wraps the socket in TLS, and calls `onSecure` when the handshake completes. Returns the TLS socket, or null if it is not
+   * available yet. In that case it passes the socket to `attach` later, before `onSecure` or with the handshake's error.
+   */
+  wrap(socket: Socket, onSecure: () => void, attach: (secured: Socket, error: Error | null) => void): Socket | null;
   /** Bytes of the TLS handshake that were already read from the connection. */
   readonly received?: Uint8Array;
 }

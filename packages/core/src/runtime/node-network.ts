@@ -263,8 +263,15 @@ class NodeConnection implements Connection {
     plain.removeAllListeners("data");
     if (received !== undefined) plain.unshift(received);
     this.#isSecure = true;
-    this.#socket = wrap(plain, () => this.onConnect());
-    this.#forwardEvents(this.#socket);
+    const attach = (secured: net.Socket, error: Error | null = null): void => {
+      this.#socket = secured;
+      this.#forwardEvents(secured);
+      if (error === null) return;
+      this.#error ??= error;
+      secured.destroy();
+    };
+    const secured = wrap(plain, () => this.onConnect(), attach);
+    if (secured !== null) attach(secured);
   }
 
   /** Forwards a socket's events. Once TLS wraps the socket, only its errors are still relevant. */

@@ -46,7 +46,7 @@ test("with admin.forceHttps only TLS is answered, and the others' line says what
   const bed = await startBed(t, { ...stores, "admin.forceHttps": "true" });
   assert.equal((await ask(bed, "https:/commands/ruok"))[0], 200);
   assert.equal(await ask(bed, "http:/commands/ruok"), "closed");
-  assert.match(String(problems(bed)), /without TLS, and this port takes nothing but HTTPS: write https:/);
+  assert.match(String(problems(bed)), /plain HTTP, but this port accepts only HTTPS: use an https:/);
 });
 
 test("with admin.portUnification one port answers both, and counts who comes plainly", async (t) => {
@@ -66,14 +66,15 @@ test("admin.needClientAuth wants a certificate that is trusted, and ACLs know it
   const bed = await startBed(t, settings);
   const headers = { authorization: "x509" };
   assert.equal(await ask(bed, "https:/commands/ruok"), "closed");
-  assert.equal(await ask(bed, "https:/commands/ruok", { as: "stranger.pem" }), "closed");
+  assert.equal(await ask(bed, "https:/commands/ruok", { as: "untrusted.pem" }), "closed");
   assert.match(
     String(problems(bed)),
-    /no certificate, and admin\.needClientAuth asks for one,its certificate is not trusted/,
+    /no certificate, but admin\.needClientAuth requires one,its certificate is not trusted/,
   );
   // Many, for a refusal that closed the socket under TLS crashed the process only now and then.
   for (let i = 0; i < 20; i++) {
-    for (const who of [{}, { as: "stranger.pem" }]) assert.equal(await ask(bed, "https:/commands/ruok", who), "closed");
+    for (const who of [{}, { as: "untrusted.pem" }])
+      assert.equal(await ask(bed, "https:/commands/ruok", who), "closed");
   }
   assert.equal((await ask(bed, "https:/commands/ruok", { as: "bob.pem" }))[0], 200);
   assert.equal((await ask(bed, "https:/commands/snapshot?streaming=false", { as: "bob.pem", headers }))[0], 200);

@@ -8,11 +8,11 @@ import {
   AuthRegistry,
   DigestProvider,
   EnsembleProvider,
-  IpProvider,
   KeyProvider,
   SaslProvider,
   X509Provider,
 } from "../tree/index.ts";
+import { IpProvider } from "./ip-provider.ts";
 import { loadAuthProviders } from "./load-auth-providers.ts";
 import { SaslLogins, warnOfPasswords } from "./sasl-logins.ts";
 import { SessionPasswords } from "./session-passwords.ts";

@@ -43,7 +43,10 @@ export async function loadAuthProviders(
       );
     });
     if (!isProviderModule(loaded)) {
-      throw refuse(`"${module}" does not export createAuthProvider`, "Use a module that implements a Vivarium authentication provider.");
+      throw refuse(
+        `"${module}" does not export createAuthProvider`,
+        "Use a module that implements a Vivarium authentication provider.",
+      );
     }
     let provider: AuthProvider;
     try {

@@ -1,4 +1,3 @@
-
 import type { Id } from "@vivarium/core/protocol";
 import type { Logger, Random } from "@vivarium/core/runtime";
 import { Door, isVerifier, MAX_TOKEN_BYTES, SaslError, type SaslServer } from "@vivarium/core/sasl";
@@ -42,7 +41,8 @@ export class SaslLogins {
 
   /** Continues the connection's exchange, or starts one. @throws SaslError if authentication fails */
   respond(connection: object, token: Uint8Array): SaslAnswer {
-    if (token.length > MAX_TOKEN_BYTES) throw new SaslError(`the SASL token has ${token.length} bytes; the limit is ${MAX_TOKEN_BYTES}`);
+    if (token.length > MAX_TOKEN_BYTES)
+      throw new SaslError(`the SASL token has ${token.length} bytes; the limit is ${MAX_TOKEN_BYTES}`);
     const conversation = this.#conversations.get(connection) ?? this.#door.begin(token);
     this.#conversations.delete(connection);
     const answer = conversation.respond(token);

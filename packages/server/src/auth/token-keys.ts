@@ -1,4 +1,3 @@
-
 import { readFile, stat } from "node:fs/promises";
 import { errorMessage } from "@vivarium/core/base";
 import { createLocalJWKSet, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";

@@ -1,4 +1,3 @@
-
 import type { Id } from "@vivarium/core/protocol";
 import type { Clock, Logger } from "@vivarium/core/runtime";
 import { errors, type JWTPayload, type JWTVerifyGetKey, type JWTVerifyOptions, jwtVerify } from "jose";
@@ -56,7 +55,8 @@ export class TokenProvider implements AuthProvider {
 
   /** @throws Error with the reason for the rejection. The message never quotes the token. */
   async authenticateAsync(auth: Uint8Array): Promise<Proof> {
-    if (auth.length > MAX_TOKEN_BYTES) throw new Error(`the token has ${auth.length} bytes; the limit is ${MAX_TOKEN_BYTES}`);
+    if (auth.length > MAX_TOKEN_BYTES)
+      throw new Error(`the token has ${auth.length} bytes; the limit is ${MAX_TOKEN_BYTES}`);
     const { settings, keys, clock } = this.#options;
     const { issuer = "", audience, algorithms, clockToleranceSec: clockTolerance } = settings;
     try {
@@ -83,7 +83,8 @@ export class TokenProvider implements AuthProvider {
       const [name] = values;
       if (name === undefined || name === "") throw new Error(`the token has no claim ${claim}, which names its user`);
       // Otherwise a user who can choose a name could impersonate a group.
-      if (claims.some((other) => name.startsWith(`${other}=`))) throw new Error("the user name has the form of a group identity (claim=value)");
+      if (claims.some((other) => name.startsWith(`${other}=`)))
+        throw new Error("the user name has the form of a group identity (claim=value)");
       return [name];
     });
     const ids = names.map((id) => ({ scheme: this.scheme, id }));
@@ -140,6 +141,7 @@ function textsOf(payload: JWTPayload, claim: string): string[] {
 function explained(error: unknown): unknown {
   if (error instanceof errors.JWKSNoMatchingKey) return new Error("the token is not signed by any key in token.jwks");
   if (error instanceof errors.JWTExpired) return new Error("the token has expired; the client must send a new one");
-  if (error instanceof errors.JOSEAlgNotAllowed) return new Error("the token's signature algorithm is not listed in token.algorithms");
+  if (error instanceof errors.JOSEAlgNotAllowed)
+    return new Error("the token's signature algorithm is not listed in token.algorithms");
   return error;
 }

@@ -4,7 +4,10 @@ import { DETECTOR_KINDS, type DetectorChoice, parseChoice } from "@vivarium/core
 import type { Kind } from "./kinds.ts";
 import { optional } from "./setting.ts";
 
-const kind: Kind<DetectorChoice> = { label: `${DETECTOR_KINDS.join(", ")}; followed by name=number options`, parse: parseChoice };
+const kind: Kind<DetectorChoice> = {
+  label: `${DETECTOR_KINDS.join(", ")}; followed by name=number options`,
+  parse: parseChoice,
+};
 
 export const detectorSettings = {
   leaderDetector: optional("failureDetector.leader", {

@@ -146,8 +146,16 @@ function storeSettings(prefix: string, store: "keyStore" | "trustStore", doc: st
 }
 
 function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients, reverseDns }: Defaults) {
-  const keyStore = storeSettings(prefix, "keyStore", `Key store with the private key and certificate that this server presents to ${whose}.`);
-  const trustStore = storeSettings(prefix, "trustStore", `Trust store with the CA certificates used to verify ${whose}.`);
+  const keyStore = storeSettings(
+    prefix,
+    "keyStore",
+    `Key store with the private key and certificate that this server presents to ${whose}.`,
+  );
+  const trustStore = storeSettings(
+    prefix,
+    "trustStore",
+    `Trust store with the CA certificates used to verify ${whose}.`,
+  );
   return {
     keyStore: keyStore.location,
     keyStorePassword: keyStore.password,

@@ -105,7 +105,11 @@ class JaasParser {
     const { text: className, line } = this.#take("word", `a login module in ${section}, or }`, example);
     const flag = this.#take("word", `required after ${className}`, `Write ${className} required.`);
     if (!FLAGS.includes(flag.text.toLowerCase())) {
-      throw new JaasSyntaxError(flag.line, `missing control flag after ${className}`, `Write one of: ${FLAGS.join(", ")}.`);
+      throw new JaasSyntaxError(
+        flag.line,
+        `missing control flag after ${className}`,
+        `Write one of: ${FLAGS.join(", ")}.`,
+      );
     }
     const options = new Map<string, string>();
     while (!this.#is(";")) {

@@ -199,7 +199,8 @@ class Parser {
     if (this.#take(/^\(/)) return this.#group();
     if (this.#take(/^\[/)) return { source: this.#characterClass(), canBeEmpty: false };
     if (this.#take(/^\./)) return { source: this.#flags.dotMatchesAll ? ANY : `[^${LINE_ENDS}]`, canBeEmpty: false };
-    if (/^[?*+{]/.test(this.#rest)) throw new JavaRegexError(`${this.#rest[0]} is not a valid quantifier at this position`);
+    if (/^[?*+{]/.test(this.#rest))
+      throw new JavaRegexError(`${this.#rest[0]} is not a valid quantifier at this position`);
     const item = this.#item();
     return { source: typeof item === "string" ? item : `[${this.#range(item, item)}]`, canBeEmpty: false };
   }

@@ -10,7 +10,12 @@ const ms = integer({ unit: "ms" });
 export const laterEnsembleSettings: Setting[] = [
   ...later("election and sync tuning", "property", [
     ["quorumCnxnTimeoutMs", ms, "-1", "Read timeout of election connections. -1 uses syncLimit."],
-    ["leaderConnectDelayDuringRetryMs", ms, "100", "Delay before a follower or observer retries its connection to the leader."],
+    [
+      "leaderConnectDelayDuringRetryMs",
+      ms,
+      "100",
+      "Delay before a follower or observer retries its connection to the leader.",
+    ],
     ["leader.maxTimeToWaitForEpoch", ms, "-1", "Maximum time that a new leader waits for a quorum. -1 uses initLimit."],
     ["forceSnapshotSync", flag, "false", "Always syncs with a snapshot. Intended for tests."],
   ]),

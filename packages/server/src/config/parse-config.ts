@@ -74,7 +74,11 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
 
   if (dynamic !== undefined) {
     for (const { value } of inFile.filter(isOfMembership)) {
-      errors.push({ ...place(value), message: "cannot be combined with dynamicConfigFile", hint: "Move it to that file." });
+      errors.push({
+        ...place(value),
+        message: "cannot be combined with dynamicConfigFile",
+        hint: "Move it to that file.",
+      });
     }
     inFile.push(...dynamicValues({ ...dynamic, entries: readEntries(dynamic.file, dynamic.text), warnings, errors }));
     inFile.push(...versionInName(dynamic.file));
@@ -193,7 +197,11 @@ function dynamicValues(input: Parameters<typeof fileValues>[0] & { readonly erro
     const { name, value } = named;
     if (isOfMembership(named) || name === "version") return true;
     const message = "is not allowed in a dynamic configuration file";
-    input.errors.push({ ...place(value), message, hint: "Only server.N, group.N, weight.N and version lines are allowed." });
+    input.errors.push({
+      ...place(value),
+      message,
+      hint: "Only server.N, group.N, weight.N and version lines are allowed.",
+    });
     return false;
   });
 }

@@ -1,4 +1,3 @@
-
 import type { Member, VersionedMembership } from "@vivarium/core/protocol";
 import type { BuiltValues } from "./settings.ts";
 import type { RateRule } from "./settle-rates.ts";

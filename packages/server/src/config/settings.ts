@@ -29,7 +29,7 @@ export const builtByArea = {
   "Rate limits and traffic statistics": trafficSettings,
   "Connection throttling": connectionThrottleSettings,
   "Data tree": treeSettings,
-  "Ensemble": ensembleSettings,
+  Ensemble: ensembleSettings,
   "Failure detectors": detectorSettings,
   "Access control and startup": accessSettings,
   "Audit log": auditSettings,
@@ -95,7 +95,11 @@ export const settingPatterns = [
     pattern: /^server\.(.*)$/,
     doc: "A member of the ensemble: `host:quorumPort:electionPort[:participant|observer][;[clientHost:]clientPort]`. A single server line is ignored if standaloneEnabled is true.",
   },
-  { name: "group.N", pattern: /^group\.(.*)$/, doc: "The server IDs in a group of a hierarchical quorum, such as `1:2:3`." },
+  {
+    name: "group.N",
+    pattern: /^group\.(.*)$/,
+    doc: "The server IDs in a group of a hierarchical quorum, such as `1:2:3`.",
+  },
   {
     name: "weight.N",
     pattern: /^weight\.(.*)$/,

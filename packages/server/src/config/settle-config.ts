@@ -138,7 +138,8 @@ function settleFourLetterWords({ values, given, warnings }: Readings): Pick<Serv
   for (const word of values.fourLetterWords) {
     if (line === undefined || word === "*" || fourLetterWords.includes(word)) continue;
     const nearest = nearestName(word, fourLetterWords);
-    const hint = nearest === undefined ? `The four-letter words are ${fourLetterWords.join(", ")}.` : `Did you mean ${nearest}?`;
+    const hint =
+      nearest === undefined ? `The four-letter words are ${fourLetterWords.join(", ")}.` : `Did you mean ${nearest}?`;
     warnings.push({ ...place(line), message: `"${word}" is not a four-letter word`, hint });
   }
   return {
@@ -256,7 +257,10 @@ function warnOfRisks({ values, given, warnings }: Readings): void {
     say("failureDetector.leader", `set failureDetector.learners too: otherwise ${risk}`);
   }
   if (values.enforceAuthEnabled && values.enforceAuthSchemes.some((scheme) => ["digest", "ip"].includes(scheme))) {
-    say("enforce.auth.schemes", "does not restrict access: every client has an ip identity and can choose any digest identity");
+    say(
+      "enforce.auth.schemes",
+      "does not restrict access: every client has an ip identity and can choose any digest identity",
+    );
   }
   if (values.skipAcl) say("skipACL", "no ACL is checked; every client that can connect has full access");
   if (!values.closeSessionTxnEnabled) {

@@ -144,7 +144,12 @@ export function checkMembership(membership: VersionedMembership, readings: Readi
   } else if (isDistributed(membership, values.standaloneEnabled)) {
     if (values.reconfigEnabled && readings.file === undefined) {
       const hint = "Put the settings in a zoo.cfg, and start the server with that file.";
-      refuse(given.get("reconfigEnabled"), "reconfigEnabled", "requires a configuration file, next to which membership changes are stored", hint);
+      refuse(
+        given.get("reconfigEnabled"),
+        "reconfigEnabled",
+        "requires a configuration file, next to which membership changes are stored",
+        hint,
+      );
     }
     for (const key of ["initLimit", "syncLimit"] as const) {
       const value = values[key] ?? 0;

@@ -59,7 +59,8 @@ function optionsOf({ options, line }: JaasModule, { jaas, properties, errors }: 
         refuse(`${key} names a property that is not set`, "Write the value itself, or name=value in zoo.cfg.");
       return found ?? "";
     });
-    if (DAMAGED_VERIFIER.test(value)) refuse(`the hash of ${key} is malformed`, "Generate it again with vivarium hash-password.");
+    if (DAMAGED_VERIFIER.test(value))
+      refuse(`the hash of ${key} is malformed`, "Generate it again with vivarium hash-password.");
     filled.set(key, value);
   }
   return filled;
@@ -157,7 +158,8 @@ export function settleQuorumLogin(sections: readonly JaasSection[], readings: Re
     return undefined;
   }
   if (quorumServerRequiresSasl && !quorumLearnerRequiresSasl) {
-    const message = "this server requires other servers to authenticate but does not authenticate itself, so servers with this configuration would reject each other";
+    const message =
+      "this server requires other servers to authenticate but does not authenticate itself, so servers with this configuration would reject each other";
     refuse("quorum.auth.serverRequireSasl", message, "Write quorum.auth.learnerRequireSasl=true.");
   }
   if (errors.length > 0) return undefined;

@@ -66,7 +66,10 @@ const wrong: readonly (readonly [text: string, problem: RegExp])[] = [
   [`${secure}ssl.clientAuth=maybe`, /"maybe" cannot be used\. Write one of: need, want, none/],
   [`dataDir=/zk\nclientPort=1\nsslQuorum=true\n${peerStores}ssl.quorum.ocsp.responderUrl=x`, /ssl\.quorum\.ocsp/],
   ["dataDir=/zk\nsecureClientPort=2281\nssl.keyStore.location=/k.pem", /every public CA/],
-  ["dataDir=/zk\nclientPort=1\nadmin.needClientAuth=true", /does not apply to plain HTTP clients\. Write admin\.forceH/],
+  [
+    "dataDir=/zk\nclientPort=1\nadmin.needClientAuth=true",
+    /does not apply to plain HTTP clients\. Write admin\.forceH/,
+  ],
 ];
 
 test("an invalid TLS configuration is reported with the key and the fix", () => {

@@ -27,12 +27,17 @@ export function checkTokens({ file, values, given, errors }: Readings): void {
     refuse("token.issuer", "not set, and token.jwks needs it", "Set it to the iss claim of your tokens.");
   }
   if (audience.length === 0) {
-    const hint = "Set it to the aud claim of this ensemble's tokens. Otherwise tokens for other services would be accepted.";
+    const hint =
+      "Set it to the aud claim of this ensemble's tokens. Otherwise tokens for other services would be accepted.";
     refuse("token.audience", "not set, and token.jwks needs it", hint);
   }
   const unfit = algorithms.find((algorithm) => !ALGORITHM.test(algorithm));
   if (unfit !== undefined || algorithms.length === 0) {
-    refuse("token.algorithms", `"${unfit ?? ""}" is not an allowed signature algorithm`, "Write RS256,ES256, for example.");
+    refuse(
+      "token.algorithms",
+      `"${unfit ?? ""}" is not an allowed signature algorithm`,
+      "Write RS256,ES256, for example.",
+    );
   }
   if (claims.length === 0) refuse("token.claims", "names no claim", "Write token.claims=sub.");
 }

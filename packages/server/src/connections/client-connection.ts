@@ -1,10 +1,11 @@
 import { Writer } from "@vivarium/core/jute";
 import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/core/protocol";
 import type { Connection } from "@vivarium/core/runtime";
+import { ipId } from "../auth/index.ts";
 import { ConnectionFigures } from "../metrics/connection-figures.ts";
 import type { Expiring } from "../sessions/expiry-queue.ts";
 import type { Session } from "../sessions/session.ts";
-import { bytesOfIds, type Caller, ipId, type WatchEvent, type Watcher } from "../tree/index.ts";
+import { bytesOfIds, type Caller, type WatchEvent, type Watcher } from "../tree/index.ts";
 import { ConnectionMemory, type ConnectionMemoryHost } from "./connection-memory.ts";
 import { Intake } from "./intake.ts";
 import { Outlet, type OutletHost } from "./outlet.ts";

@@ -156,7 +156,7 @@ test("a server with an invalid or unlisted myid fails to start, and the error ex
   const ensemble = new Ensemble();
   const member = ensemble.member(1);
   member.settings = { myid: "invalid" };
-  await assert.rejects(member.start(), /myid.*Write the number alone/s);
+  await assert.rejects(member.start(), /myid.*Write only the ID/s);
   member.settings = { myid: 4 };
   await assert.rejects(member.start(), /no server\.4 is configured/);
 });

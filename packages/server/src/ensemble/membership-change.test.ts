@@ -151,7 +151,7 @@ test("a server whose dynamic file has lost the lines of all other servers refuse
   const file = /^dynamicConfigFile=(.*)$/m.exec((await one.read(ZOO_CFG)) ?? "")?.[1] ?? "";
   const whole = (await one.read(file)) ?? "";
   await one.write(file, line(one.id));
-  await assert.rejects(one.start(), /dynamicConfigFile: .* a part must be missing/);
+  await assert.rejects(one.start(), /dynamicConfigFile: .* appears to be truncated/);
   await one.kill();
   await one.write(file, whole);
   await one.start();

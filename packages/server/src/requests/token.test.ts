@@ -98,7 +98,7 @@ test("an invalid token gets AUTHFAILED and one log line with the reason but not 
     ["changed", good.replace(/\.[^.]+\./, `.${part({ sub: "root" })}.`), /signature/],
     ["without a user", sign(bed, { sub: undefined }), /no claim sub/],
     ["an empty user", sign(bed, { sub: "" }), /no claim sub/],
-    ["a user name that imitates a group", sign(bed, { sub: "groups=admins" }), /like a group/],
+    ["a user name that imitates a group", sign(bed, { sub: "groups=admins" }), /form of a group identity/],
     ["not a JWT", "alice", /./],
     ["nothing", "", /./],
     ["too long", "x".repeat(100_000), /100000 bytes/],
@@ -158,7 +158,7 @@ test("rotated keys apply from the next token on; a corrupt key file is logged an
   assert.deepEqual(await outcome(issuer.privateKey), ["AUTHFAILED"]);
   await writeFile(file, "{");
   assert.deepEqual(await outcome(stranger.privateKey), ["OK"]);
-  assert.match(JSON.stringify(bed.said("warn")), /the old ones stay in force/);
+  assert.match(JSON.stringify(bed.said("warn")), /keeping the previous keys/);
 });
 
 test("during key rotation, a token without a key ID is verified against both keys", async (t) => {
@@ -175,7 +175,7 @@ test("during key rotation, a token without a key ID is verified against both key
 test("a key file without public keys fails startup, and the error does not quote its content", async (t) => {
   const file = await keyFile(t, issuer.privateKey);
   const start = () => TestBed.start({ ...SETTINGS, "token.jwks": file }, { readsFiles: true });
-  await assert.rejects(start(), /it holds a private key/);
+  await assert.rejects(start(), /it contains a private key/);
   await writeFile(file, "hunter2");
   await assert.rejects(start(), ({ message }: Error) => /it is not JSON/.test(message) && !message.includes("hunter2"));
 });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
+import { decode } from "./asn1.ts";
 import { certificateNames, subjectName } from "./certificate-names.ts";
-import { readDer } from "./der.ts";
 import { readTestdata } from "./testing/testdata.ts";
 
 // The expected names come from Java 17: `new X500Principal(bytes).getName()`.
@@ -35,7 +35,7 @@ const names: readonly (readonly [der: string, name: string])[] = [
 ];
 
 test("subjects are formatted as in Java, because ACLs contain these names", () => {
-  for (const [der, name] of names) assert.equal(subjectName(readDer(Buffer.from(der, "hex"))), name);
+  for (const [der, name] of names) assert.equal(subjectName(decode(Buffer.from(der, "hex"))), name);
 });
 
 test("the subject and alternative names are extracted from a certificate", () => {

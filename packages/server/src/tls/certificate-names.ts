@@ -1,11 +1,14 @@
 /**
- * Whose certificate it is, in the words of Java, because ACLs hold them: the subject as X500Principal.getName() writes it
- * (RFC 2253), and the subject alternative names.
+ * Formats the names in a certificate exactly as Java does, because ACLs contain them: the subject as
+ * `X500Principal.getName()` returns it (RFC 2253), and the subject alternative names.
+ *
+ * Java's format depends on the original encoding of each attribute, so this uses asn1js directly rather than pkijs.
  */
 import type { PeerCertificate } from "@vivarium/core/runtime";
-import { type Der, oidOf, part, partsOf, readDer, Tag } from "./der.ts";
+import { type AsnType, BmpString, IA5String, PrintableString, TeletexString, Utf8String } from "asn1js";
+import { contentsOf, decode, elementsOf, hasTag, octetsOf, oidOf } from "./asn1.ts";
 
-/** The attributes that RFC 2253 has names for; all others stand as numbers with their bytes. */
+/** The attribute types that have a keyword in RFC 2253. Others are written as an OID and a hexadecimal value. */
 const KEYWORDS: Readonly<Record<string, string>> = {
   "2.5.4.3": "CN",
   "2.5.4.6": "C",
@@ -17,66 +20,65 @@ const KEYWORDS: Readonly<Record<string, string>> = {
   "0.9.2342.19200300.100.1.1": "UID",
   "0.9.2342.19200300.100.1.25": "DC",
 };
-
 const SUBJECT_ALTERNATIVE_NAMES = "2.5.29.17";
+const IP_ADDRESS = 7;
 
-/** @param certificate in DER, and sound: OpenSSL has read it before */
+/** @param certificate a DER certificate that OpenSSL has already parsed */
 export function certificateNames(certificate: Uint8Array): PeerCertificate {
-  const fields = partsOf(part(readDer(certificate), 0));
-  // The version, which old certificates do not have, comes first.
-  const subject = fields[fields[0]?.tag === Tag.context0 ? 5 : 4] as Der;
+  const fields = elementsOf(elementsOf(decode(certificate))[0]);
+  // The version field [0] comes first, but version 1 certificates omit it.
+  const subject = fields[hasTag(fields[0], 0) ? 5 : 4];
   return { subject: subjectName(subject), alternativeNames: alternativeNames(fields) };
 }
 
-/** The last part of a name comes first. */
-export function subjectName(name: Der): string {
-  const parts = partsOf(name).map((set) => partsOf(set).map(attribute).join("+"));
-  return parts.reverse().join(",");
+/** Formats a distinguished name. RFC 2253 lists its components in reverse order. */
+export function subjectName(name: AsnType | undefined): string {
+  const components = elementsOf(name).map((set) => elementsOf(set).map(formatAttribute).join("+"));
+  return components.reverse().join(",");
 }
 
-function attribute(pair: Der): string {
-  const oid = oidOf(part(pair, 0));
-  const value = part(pair, 1);
+function formatAttribute(attribute: AsnType): string {
+  const [type, value] = elementsOf(attribute);
+  if (value === undefined) throw new Error("a name attribute has no value");
+  const oid = oidOf(type);
   const keyword = KEYWORDS[oid];
   const text = keyword === undefined ? undefined : textOf(value);
-  if (text === undefined) return `${keyword ?? oid}=#${Buffer.from(value.whole).toString("hex")}`;
-  return `${keyword}=${escaped(text)}`;
+  if (text === undefined) return `${keyword ?? oid}=#${Buffer.from(value.valueBeforeDecodeView).toString("hex")}`;
+  return `${keyword}=${escapeValue(text)}`;
 }
 
-/** The kinds of text that names consist of, by their tags. */
-function textOf({ tag, content }: Der): string | undefined {
-  const bytes = Buffer.from(content);
-  if (tag === 0x0c) return bytes.toString("utf8");
-  if (tag === 0x1e) return Buffer.from(bytes).swap16().toString("utf16le");
-  // PrintableString, TeletexString, IA5String
-  return [0x13, 0x14, 0x16].includes(tag) ? bytes.toString("latin1") : undefined;
+/** Decodes the string types that names use. Returns undefined for any other type. */
+function textOf(value: AsnType): string | undefined {
+  const bytes = contentsOf(value);
+  if (value instanceof Utf8String) return bytes.toString("utf8");
+  if (value instanceof BmpString) return bytes.swap16().toString("utf16le");
+  const isLatin1 = [PrintableString, TeletexString, IA5String].some((type) => value instanceof type);
+  return isLatin1 ? bytes.toString("latin1") : undefined;
 }
 
-function escaped(text: string): string {
+function escapeValue(text: string): string {
   return text
     .replace(/[,=+<>#;"\\]/g, "\\$&")
     .replaceAll("\0", "\\00")
     .replace(/^ +| +$/g, (spaces) => "\\ ".repeat(spaces.length));
 }
 
-function alternativeNames(fields: readonly Der[]): PeerCertificate["alternativeNames"] {
-  const extensions = fields.find(({ tag }) => tag === Tag.context3);
+function alternativeNames(fields: readonly AsnType[]): PeerCertificate["alternativeNames"] {
+  const extensions = fields.find((field) => hasTag(field, 3));
   if (extensions === undefined) return [];
-  for (const extension of partsOf(part(extensions, 0))) {
-    const [oid, ...others] = partsOf(extension);
-    const value = others.at(-1);
-    if (oid === undefined || value === undefined || oidOf(oid) !== SUBJECT_ALTERNATIVE_NAMES) continue;
-    return partsOf(readDer(value.content)).map(({ tag, content }) => {
-      const kind = tag & 0x1f;
-      return { kind, name: kind === 7 ? addressOf(content) : Buffer.from(content).toString("latin1") };
-    });
-  }
-  return [];
+  const extension = elementsOf(elementsOf(extensions)[0])
+    .map(elementsOf)
+    .find(([id]) => oidOf(id) === SUBJECT_ALTERNATIVE_NAMES);
+  if (extension === undefined) return [];
+  return elementsOf(decode(octetsOf(extension.at(-1)))).map((name) => {
+    const kind = name.idBlock.tagNumber;
+    const bytes = contentsOf(name);
+    return { kind, name: kind === IP_ADDRESS ? formatAddress(bytes) : bytes.toString("latin1") };
+  });
 }
 
-function addressOf(bytes: Uint8Array): string {
+/** Java does not abbreviate the zero groups of an IPv6 address. */
+function formatAddress(bytes: Buffer): string {
   if (bytes.length === 4) return bytes.join(".");
-  return (Buffer.from(bytes).toString("hex").match(/.{4}/g) ?? [])
-    .map((group) => Number.parseInt(group, 16).toString(16))
-    .join(":");
+  return (bytes.toString("hex").match(/.{4}/g) ?? []).map((group) => Number.parseInt(group, 16).toString(16)).join(":");
 }

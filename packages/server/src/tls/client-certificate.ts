@@ -1,48 +1,103 @@
 /**
- * What the other end has shown of itself in a TLS handshake that is through, and whether that is enough.
+ * Reads and verifies the peer's certificate after a TLS handshake.
  *
- * Nothing here calls `getPeerX509Certificate`: in Node.js 20 it leaks a certificate of each chain, a stranger's too.
+ * `getPeerX509Certificate` is avoided: in Node.js 20 it leaks memory for every chain, including those of untrusted peers.
  */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { errorMessage } from "@vivarium/core/base";
 import type { PeerCertificate } from "@vivarium/core/runtime";
 import { certificateNames } from "./certificate-names.ts";
 
-/** Its own certificate, and those behind it. */
+/** The peer's certificate, followed by its issuers. */
 export type Chain = readonly [X509Certificate, ...X509Certificate[]];
 
-/** Node.js answers with an empty object where there is none, and with null when the socket is gone. */
-const shownBy = (secured: TLSSocket): Uint8Array | undefined => secured.getPeerCertificate()?.raw;
+const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 
-/** Whose certificate it is; null: it has shown none. */
+/** OpenSSL's verification errors for a chain that does not end at a trusted CA. */
+const UNKNOWN_ISSUER_CODES: ReadonlySet<string> = new Set([
+  "UNABLE_TO_GET_ISSUER_CERT",
+  "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+  "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+  "SELF_SIGNED_CERT_IN_CHAIN",
+]);
+
+/** The HTTP ports need the names for every request, so they are decoded only once. */
+const namesBySocket = new WeakMap<TLSSocket, PeerCertificate>();
+
+/** `getPeerCertificate` returns an empty object if there is no certificate, and null if the socket is closed. */
+const rawCertificateOf = (secured: TLSSocket): Buffer | undefined => secured.getPeerCertificate()?.raw;
+
+/** Returns the names in the peer's certificate, or null if it presented none. @throws Error if they cannot be decoded */
 export function certificateOf(secured: TLSSocket): PeerCertificate | null {
-  const shown = shownBy(secured);
-  return shown === undefined ? null : certificateNames(shown);
+  const cached = namesBySocket.get(secured);
+  if (cached !== undefined) return cached;
+  const raw = rawCertificateOf(secured);
+  if (raw === undefined) return null;
+  const names = certificateNames(raw);
+  namesBySocket.set(secured, names);
+  return names;
 }
 
-/** Null: it has shown none. */
+/** Returns the reason why `certificateOf` fails for this socket, or null if it succeeds. */
+export function decodingProblem(secured: TLSSocket): string | null {
+  try {
+    certificateOf(secured);
+    return null;
+  } catch (error) {
+    return `its certificate cannot be decoded: ${errorMessage(error)}`;
+  }
+}
+
+/** Returns the peer's certificate chain, or null if it presented no certificate. */
 export function chainOf(secured: TLSSocket): Chain | null {
   const links = new Set<DetailedPeerCertificate>();
-  // An authority is its own issuer.
+  // A root CA is its own issuer.
   for (let link = secured.getPeerCertificate(true); link?.raw && !links.has(link); link = link.issuerCertificate) {
     links.add(link);
   }
-  const [own, ...others] = [...links].map(({ raw }) => new X509Certificate(raw));
-  return own === undefined ? null : [own, ...others];
+  const [leaf, ...issuers] = [...links].map(({ raw }) => new X509Certificate(raw));
+  return leaf === undefined ? null : [leaf, ...issuers];
+}
+
+export interface ClientCertificatePolicy {
+  /** The name of the setting that requires a certificate, or null if a certificate is optional. */
+  readonly requiredBy: string | null;
+  /** Certificates that are trusted even if their issuer is not. */
+  readonly pinned: readonly X509Certificate[];
+}
+
+/** Returns the reason to reject a client of a `tls.Server` with `requestCert`, or null if the client is accepted. */
+export function clientCertificateProblem(secured: TLSSocket, policy: ClientCertificatePolicy): string | null {
+  const { requiredBy, pinned } = policy;
+  const missing = requiredBy === null ? null : `it presented no certificate, but ${requiredBy} requires one`;
+  if (secured.authorized) return decodingProblem(secured) ?? (certificateOf(secured) === null ? missing : null);
+  // Despite its declared type, this is an OpenSSL error code such as "CERT_HAS_EXPIRED".
+  const code = String(secured.authorizationError);
+  // Node.js also reports a missing certificate with this code. An untrusted certificate is read only when necessary.
+  if (code === "UNABLE_TO_GET_ISSUER_CERT" && rawCertificateOf(secured) === undefined) return missing;
+  if (UNKNOWN_ISSUER_CODES.has(code) && isPinned(secured, pinned)) return decodingProblem(secured);
+  const reason = code
+    .toLowerCase()
+    .replaceAll("_", " ")
+    .replace(/\bcert\b/, "certificate");
+  return `its certificate is not trusted: ${reason}`;
 }
 
 /**
- * Why a client's certificate is not good enough; null when it is.
- * @param neededBy the setting that asks for one; null: it may do without
+ * Whether the client's certificate is itself in the trust store. The handshake has proved that the client holds its key.
+ * OpenSSL reports only one error per chain, so the validity period and the purpose are checked again here.
  */
-export function distrust(secured: TLSSocket, neededBy: string | null): string | null {
-  // Node.js judges for its own servers only; a socket that stands alone has to be asked, in a way without types.
-  const { ssl } = secured as unknown as { ssl: { verifyError(): (Error & { code?: string }) | null } };
-  const error = ssl.verifyError();
-  // That is also its word for no certificate at all. What strangers show is not decoded.
-  const mayHaveNone = error === null || error.code === "UNABLE_TO_GET_ISSUER_CERT";
-  if (mayHaveNone && shownBy(secured) === undefined) {
-    return neededBy === null ? null : `it showed no certificate, and ${neededBy} asks for one`;
-  }
-  return error === null ? null : `its certificate is not trusted: ${error.message}`;
+function isPinned(secured: TLSSocket, pinned: readonly X509Certificate[]): boolean {
+  const candidates = pinned.filter((certificate) => !certificate.checkIssued(certificate));
+  const raw = candidates.length === 0 ? undefined : rawCertificateOf(secured);
+  const match = raw && candidates.find((certificate) => certificate.raw.equals(raw));
+  if (match === undefined) return false;
+  const nowMs = Date.now();
+  return Date.parse(match.validFrom) <= nowMs && nowMs < Date.parse(match.validTo) && isValidForClientAuth(match);
+}
+
+/** Whether the extended key usage, if there is one, allows client authentication. */
+export function isValidForClientAuth({ keyUsage }: X509Certificate): boolean {
+  return keyUsage?.includes(CLIENT_AUTH) ?? true;
 }

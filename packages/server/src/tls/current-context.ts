@@ -1,4 +1,3 @@
-
 import { stat } from "node:fs/promises";
 import { errorMessage } from "@vivarium/core/base";
 import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
@@ -48,8 +47,8 @@ export class CurrentContext {
     return opened;
   }
 
-  get context(): TlsContext["context"] {
-    return this.#current.context;
+  get tls(): TlsContext {
+    return this.#current;
   }
 
   close(): void {

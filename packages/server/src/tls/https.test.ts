@@ -40,13 +40,13 @@ async function openPort(t: TestContext, settings: Settings, options: Partial<Htt
 
 test("HTTPS refuses plain connections, and missing or untrusted certificates", async (t) => {
   const { to, ask } = await openPort(t, {});
-  const answers = [ask("bob.pem"), ask(null), ask("stranger.pem"), answerTo(connectPlainly(to))];
+  const answers = [ask("bob.pem"), ask(null), ask("untrusted.pem"), answerTo(connectPlainly(to))];
   assert.deepEqual(await Promise.all(answers), ["hello", "closed", "closed", "closed"]);
 });
 
 test("HTTPS verifies an optional certificate, and requests a required one regardless of clientAuth", async (t) => {
   const optional = await openPort(t, { "ssl.clientAuth": "want" }, { certificateNeededBy: null });
-  assert.deepEqual([await optional.ask(null), await optional.ask("stranger.pem")], ["hello", "closed"]);
+  assert.deepEqual([await optional.ask(null), await optional.ask("untrusted.pem")], ["hello", "closed"]);
   const required = await openPort(t, { "ssl.clientAuth": "none" });
   assert.equal(await required.ask(null), "closed");
 });

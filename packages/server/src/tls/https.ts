@@ -3,9 +3,9 @@ import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { type Clock, DEFAULT_HANDSHAKE_LIMITS, type Logger, LogThrottle, type Security } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
-import { certificateOf, chainOf, distrust } from "./client-certificate.ts";
+import { certificateOf, chainOf } from "./client-certificate.ts";
 import { CurrentContext } from "./current-context.ts";
-import { serverSocket } from "./server-socket.ts";
+import { TlsAcceptor } from "./tls-acceptor.ts";
 import { HANDSHAKE_RECORD } from "./tls-handshake.ts";
 import { TurnQueue } from "./turn-queue.ts";
 
@@ -39,15 +39,18 @@ export interface HttpsOptions {
 export class Https {
   readonly #options: HttpsOptions;
   readonly #current: CurrentContext;
+  readonly #acceptor: TlsAcceptor;
   readonly #turns: TurnQueue;
   readonly #log: LogThrottle;
   readonly #underWay = new Set<Socket>();
   #speakHttp: (socket: Socket) => void = () => {};
 
   private constructor(options: HttpsOptions, current: CurrentContext) {
-    const { clock, logger } = options;
+    const { clock, logger, certificateNeededBy: requiredBy, prefix, config } = options;
+    const requestCert = requiredBy !== null || (prefix === "ssl." && config.clientTls.clientAuth !== "none");
     this.#options = options;
     this.#current = current;
+    this.#acceptor = new TlsAcceptor({ context: () => current.tls, requestCert, requiredBy, clock, logger });
     this.#turns = new TurnQueue(clock);
     this.#log = new LogThrottle({ logger, now: () => clock.monotonicMs() });
   }
@@ -103,14 +106,15 @@ export class Https {
       timer.cancel();
       this.#underWay.delete(socket);
     });
-    socket.on("error", ({ message: problem }) => {
+    const onError = ({ message: problem }: Error): void => {
       // After the handshake, the HTTP server handles errors.
       if (this.#underWay.has(socket)) this.#log.warn("a connection for HTTPS failed", { client, problem });
-    });
+    };
+    socket.on("error", onError);
     socket.once("data", (first: Buffer) => {
       socket.pause();
       socket.unshift(first);
-      if (first[0] === HANDSHAKE_RECORD) return this.#turns.push(() => this.#secure(socket, onReady));
+      if (first[0] === HANDSHAKE_RECORD) return this.#turns.push(() => this.#secure(socket, onReady, onError));
       if (!allowsPlain) return socket.destroy(new Error(PLAIN_REFUSED));
       onPlain();
       onReady(socket);
@@ -118,15 +122,14 @@ export class Https {
     });
   }
 
-  #secure(socket: Socket, onReady: (secured: TLSSocket) => void): void {
+  #secure(socket: Socket, onReady: (secured: TLSSocket) => void, onError: (error: Error) => void): void {
     if (socket.destroyed) return;
-    const { certificateNeededBy: neededBy, prefix, config } = this.#options;
-    const requestCert = neededBy !== null || (prefix === "ssl." && config.clientTls.clientAuth !== "none");
-    const secured = serverSocket(socket, this.#current.context, requestCert);
-    secured.on("error", (error) => socket.emit("error", error));
-    secured.once("secure", () => {
-      const problem = requestCert ? distrust(secured, neededBy) : null;
-      if (problem !== null) return secured.destroy(new Error(problem));
+    this.#acceptor.accept(socket, (secured, error) => {
+      secured.on("error", onError);
+      if (error !== null) {
+        onError(error);
+        return void secured.destroy();
+      }
       const { revocations } = this.#current;
       const chain = revocations && chainOf(secured);
       if (revocations === null || chain === null) return onReady(secured);

@@ -8,7 +8,7 @@
  * a salt.
  */
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
-import { octetsOf, part, readDer } from "./der.ts";
+import { decode, elementsOf, octetsOf } from "./asn1.ts";
 import { StoreError, WRONG_PASSWORD } from "./store-error.ts";
 import type { StoredEntries, StoredKey } from "./stored-entries.ts";
 
@@ -61,7 +61,7 @@ function readEntries(content: Buffer, secret: Buffer): StoredEntries {
       continue;
     }
     if (kind !== KEY) throw new StoreError(`it has an entry of unknown type ${kind}`);
-    const key = reveal(octetsOf(part(readDer(take(int())), 1)), secret);
+    const key = reveal(octetsOf(elementsOf(decode(take(int())))[1]), secret);
     const certificates: X509Certificate[] = [];
     for (let chain = int(); chain > 0; chain--) certificates.push(certificate());
     keys.push({ key, certificates });

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { createPrivateKey } from "node:crypto";
 import { test } from "node:test";
-import { part, readDer, Tag, writeDer } from "./der.ts";
+import { type AsnType, Constructed, OctetString } from "asn1js";
+import { contentsOf, decode, elementsOf } from "./asn1.ts";
 import { readIdentities, readTrusted } from "./key-store.ts";
+import { Tag, writeDer } from "./testing/der.ts";
 import { readTestdata as file } from "./testing/testdata.ts";
 
 for (const name of ["server.pem", "server-encrypted.pem", "server.p12", "server-java8.p12", "server.jks"]) {
@@ -30,8 +32,8 @@ const anchors: Readonly<Record<string, readonly string[]>> = {
   "server.p12": [SERVER],
   "server-java8.p12": [SERVER],
   "server.jks": [SERVER],
-  "roles/combined.p12": ["CN=stranger", SERVER],
-  "roles/combined.jks": ["CN=stranger", SERVER],
+  "roles/combined.p12": ["CN=untrusted", SERVER],
+  "roles/combined.jks": ["CN=untrusted", SERVER],
   "roles/with-ca.p12": ["O=Example\nCN=Test CA", SERVER],
   "roles/unmarked.p12": ["O=Example\nCN=Test CA"],
 };
@@ -62,12 +64,40 @@ function flipped(name: string, fromEnd: number): Buffer {
   return Buffer.from(bytes.map((byte, at) => (at === bytes.length + fromEnd ? byte ^ 1 : byte)));
 }
 
+/** Re-encodes a value as BouncyCastle does: with indefinite lengths, and with long octet strings split into segments. */
+function toBer(value: AsnType): Uint8Array {
+  const indefinite = (tag: number, parts: Uint8Array[]) =>
+    Buffer.concat([Uint8Array.of(tag, 0x80), ...parts, Uint8Array.of(0, 0)]);
+  const original = value.valueBeforeDecodeView;
+  if (value instanceof Constructed) return indefinite(original[0] ?? 0, elementsOf(value).map(toBer));
+  const contents = contentsOf(value);
+  if (!(value instanceof OctetString) || contents.length < 200) return original;
+  const segments = [contents.subarray(0, 100), contents.subarray(100)];
+  return indefinite(
+    0x24,
+    segments.map((segment) => writeDer(Tag.octets, segment)),
+  );
+}
+
+for (const name of ["server.p12", "server-java8.p12"]) {
+  test(`${name} is also read in BER encoding`, async () => {
+    const ber = Buffer.from(toBer(decode(file(name))));
+    assert.deepEqual([...ber.subarray(0, 2)], [0x30, 0x80]);
+    const [identity] = await readIdentities(ber, "changeit");
+    assert.deepEqual(
+      identity?.chain.map(({ subject }) => subject),
+      [SERVER, "O=Example\nCN=Test CA"],
+    );
+    await assert.rejects(readIdentities(ber, "other"), /password is wrong/);
+  });
+}
+
 function withIterations(count: number): Buffer {
-  const store = readDer(file("server.p12"));
-  const mac = part(store, 2);
+  const store = elementsOf(decode(file("server.p12")));
+  const firstTwo = (values: AsnType[]) => values.slice(0, 2).map((value) => value.valueBeforeDecodeView);
   const iterations = writeDer(Tag.integer, Uint8Array.of(count >> 16, count >> 8, count));
-  const changed = writeDer(Tag.sequence, part(mac, 0).whole, part(mac, 1).whole, iterations);
-  return Buffer.from(writeDer(Tag.sequence, part(store, 0).whole, part(store, 1).whole, changed));
+  const macData = writeDer(Tag.sequence, ...firstTwo(elementsOf(store[2])), iterations);
+  return Buffer.from(writeDer(Tag.sequence, ...firstTwo(store), macData));
 }
 
 function withForeignCertificate(): Buffer {

@@ -3,7 +3,6 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { errorMessage } from "@vivarium/core/base";
 import { JKS_MAGIC, readJks } from "./jks.ts";
-import { isPkcs12, readPkcs12 } from "./pkcs12.ts";
 import { StoreError } from "./store-error.ts";
 import type { StoredEntries, StoredKey } from "./stored-entries.ts";
 
@@ -15,13 +14,15 @@ export interface Identity {
 
 /** JCEKS is another Java key store format. Apache ZooKeeper does not support it either. */
 const JCEKS_MAGIC = 0xcececece;
+const ASN1_SEQUENCE = 0x30;
 const CONVERT =
   "Convert it: keytool -importkeystore -srckeystore OLD -destkeystore server.p12 -deststoretype PKCS12; for BCFKS with -srcstoretype BCFKS, -providerclass org.bouncycastle.jcajce.provider.BouncyCastleFipsProvider and -providerpath bc-fips.jar.";
 
 /** Returns the keys of a store, each with its certificate chain. The result is never empty. @throws StoreError */
 export async function readIdentities(bytes: Buffer, password: string): Promise<Identity[]> {
   const { keys, trusted } = await readEntries(bytes, password);
-  if (keys.length === 0) throw new StoreError("it contains no private key", "Check that this is the key store and not the trust store.");
+  if (keys.length === 0)
+    throw new StoreError("it contains no private key", "Check that this is the key store and not the trust store.");
   return keys.map((entry) => {
     const own = ownCertificate(entry);
     if (own === undefined) throw new StoreError("it has a key without its certificate", "Add the certificate to it.");
@@ -50,10 +51,12 @@ async function readEntries(bytes: Buffer, password: string): Promise<StoredEntri
   const magic = bytes.length < 4 ? 0 : bytes.readUInt32BE(0);
   if (magic === JKS_MAGIC) return readJks(bytes, password);
   if (bytes.includes("-----BEGIN ")) return readPem(bytes.toString("latin1"), password);
-  if (isPkcs12(bytes)) return readPkcs12(bytes, password);
   if (magic === JCEKS_MAGIC) throw new StoreError("it is a JCEKS store, which is not supported", CONVERT);
-  // An ASN.1 SEQUENCE that is not a PKCS#12 file.
-  if (bytes[0] === 0x30) throw new StoreError("it is a BCFKS store or a corrupt file", CONVERT);
+  if (bytes[0] === ASN1_SEQUENCE) {
+    const { isPkcs12, readPkcs12 } = await import("./pkcs12.ts");
+    if (isPkcs12(bytes)) return readPkcs12(bytes, password);
+    throw new StoreError("it is a BCFKS store or a corrupt file", CONVERT);
+  }
   throw new StoreError("it is not a key store", "Use a PEM, PKCS12 or JKS file.");
 }
 

@@ -26,7 +26,12 @@ const cases: readonly (readonly [title: string, own: string, other: string, expe
     "elsewhere.pem",
     /^The certificate of server 2 .* is not for 127\.0\.0\.1.*$/,
   ],
-  ["a member's certificate from another CA", "server.pem", "stranger.pem", /^The certificate of server 2 could not be verified.*$/],
+  [
+    "a member's certificate from another CA",
+    "server.pem",
+    "untrusted.pem",
+    /^The certificate of server 2 could not be verified.*$/,
+  ],
   ["hostnameVerification=false", "elsewhere.pem", "elsewhere.pem", /^$/, { "ssl.quorum.hostnameVerification": false }],
 ];
 

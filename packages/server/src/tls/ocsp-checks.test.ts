@@ -1,7 +1,7 @@
 // One test for each check on an OCSP response and on how it is fetched. Each input has exactly one defect.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { readAnswer, writeQuestion } from "./ocsp.ts";
+import { encodeOcspRequest, verifyOcspResponse } from "./ocsp.ts";
 import { Revocations } from "./revocations.ts";
 import { type IssueOptions, issue } from "./testing/certificates.ts";
 import { type AnswerOptions, answerOf, OcspResponder } from "./testing/ocsp-responder.ts";
@@ -16,8 +16,8 @@ const question = { certificate: leaf.certificate, issuer: ca.certificate };
 const delegate = (options: IssueOptions) => ({
   signer: issue("responder", { issuer: ca, signsOcsp: true, ...options }),
 });
-const read = (options: AnswerOptions, request = writeQuestion(question)) =>
-  readAnswer(answerOf(request, { nowMs: NOW, signer: ca, ...options }), question, NOW);
+const read = (options: AnswerOptions, request = encodeOcspRequest(question)) =>
+  verifyOcspResponse(answerOf(request, { nowMs: NOW, signer: ca, ...options }), question, NOW);
 
 test("a response signed by the CA or by its delegated responder is accepted", () => {
   assert.deepEqual([read({}).isRevoked, read(delegate({})).isRevoked], [false, false]);
@@ -25,7 +25,7 @@ test("a response signed by the CA or by its delegated responder is accepted", ()
 
 const defects: readonly (readonly [defect: string, options: AnswerOptions, message: RegExp])[] = [
   ["the status unknown", { isUnknown: true }, /does not know the certificate/],
-  ["a SHA-1 signature", { signsWithSha1: true }, /not safe/],
+  ["a SHA-1 signature", { signsWithSha1: true }, /insecure or unsupported/],
   ["a responder without the OCSP signing usage", delegate({ signsOcsp: false }), /not signed by/],
   ["a responder that the CA did not sign", delegate({ issuer: forgedCa }), /not signed by/],
   ["a responder with another issuer name", delegate({ issuer: { name: "other", key: ca.key } }), /not signed by/],
@@ -38,9 +38,9 @@ for (const [defect, options, message] of defects) {
 }
 
 test("a signed body under an unsuccessful response status is refused", () => {
-  const answer = Buffer.from(answerOf(writeQuestion(question), { nowMs: NOW, signer: ca }));
+  const answer = Buffer.from(answerOf(encodeOcspRequest(question), { nowMs: NOW, signer: ca }));
   answer[answer.indexOf(Uint8Array.of(0x0a, 1, 0)) + 2] = 3;
-  assert.throws(() => readAnswer(answer, question, NOW), /status 3/);
+  assert.throws(() => verifyOcspResponse(answer, question, NOW), /status 3/);
 });
 
 for (const [field, offset] of Object.entries({
@@ -50,7 +50,7 @@ for (const [field, offset] of Object.entries({
   "serial number": 68,
 })) {
   test(`a response whose CertID has another ${field} is refused`, () => {
-    const request = writeQuestion(question).map((byte, at) => (at === offset ? byte ^ 1 : byte));
+    const request = encodeOcspRequest(question).map((byte, at) => (at === offset ? byte ^ 1 : byte));
     assert.throws(() => read({}, request), /another certificate/);
   });
 }
@@ -94,7 +94,10 @@ test("an HTTP error, a redirect, an oversized body and a timeout all cause the c
   const failures: readonly (readonly [OcspResponder["respond"], RegExp])[] = [
     [(request, response) => void response.writeHead(500).end(good(request)), /status 500/],
     [(_, response) => void response.writeHead(307, { location: elsewhere.responder.url }).end(), /redirect/],
-    [(request, response) => void response.end(Buffer.concat([good(request), Buffer.alloc(65_536)])), /response is larger than/],
+    [
+      (request, response) => void response.end(Buffer.concat([good(request), Buffer.alloc(65_536)])),
+      /response is larger than/,
+    ],
     [() => {}, /did not respond/],
   ];
   for (const [respond, message] of failures) {

@@ -1,8 +1,8 @@
-
 import { type Clock, type Handshakes, type Logger, plainHandshakes } from "@vivarium/core/runtime";
 import type { ServerConfig, TlsSettings } from "../config/index.ts";
 import { CurrentContext } from "./current-context.ts";
 import { type HostResolver, systemResolver } from "./host-resolver.ts";
+import { TlsAcceptor } from "./tls-acceptor.ts";
 import { TlsHandshake } from "./tls-handshake.ts";
 import { TurnQueue } from "./turn-queue.ts";
 
@@ -28,6 +28,16 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
     opened.push(current);
     return current;
   };
+  const acceptorFor = (current: CurrentContext, { clientAuth }: TlsSettings): TlsAcceptor => {
+    const requiredBy = clientAuth === "need" ? "clientAuth=need" : null;
+    return new TlsAcceptor({
+      context: () => current.tls,
+      requestCert: clientAuth !== "none",
+      requiredBy,
+      clock,
+      logger,
+    });
+  };
   const close = () => {
     for (const current of opened) current.close();
   };
@@ -37,7 +47,8 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
     if (config.secureClientPort !== undefined || clientPortUnification) {
       const current = await open(clientTls, "ssl.", config.clientCertReload);
       const hostRules = { dialled: "none", accepted: verifiesCallers(clientTls) ? "address" : "none" } as const;
-      const common = { current, turns, resolver, settings: clientTls, dialsTls: false, hostRules };
+      const acceptor = acceptorFor(current, clientTls);
+      const common = { current, acceptor, turns, resolver, settings: clientTls, dialsTls: false, hostRules };
       handshakes.secureClients = new TlsHandshake({ ...common, allowsPlain: false });
       if (clientPortUnification) handshakes.clients = new TlsHandshake({ ...common, allowsPlain: true });
     }
@@ -47,7 +58,8 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
         dialled: peerTls.hostnameVerification ? "dialledHost" : "none",
         accepted: verifiesCallers(peerTls) ? "claimedServer" : "none",
       } as const;
-      const common = { current, turns, resolver, settings: peerTls, hostRules };
+      const acceptor = acceptorFor(current, peerTls);
+      const common = { current, acceptor, turns, resolver, settings: peerTls, hostRules };
       handshakes.peers = new TlsHandshake({ ...common, allowsPlain: portUnification, dialsTls: sslQuorum });
     }
     return handshakes;

@@ -1,21 +1,35 @@
 /**
- * PKCS12 files (.p12, .pfx; and what keytool calls .jks since Java 9): keys and certificates in bags, the bags in safes,
- * most of them encrypted with the password. (RFC 7292)
+ * Reads PKCS#12 files (RFC 7292): .p12, .pfx, and the ".jks" files that keytool writes since Java 9. Import this file lazily,
+ * because it loads pkijs.
  *
- * OpenSSL reads them too, but Node.js offers that only for a key together with its certificate, not for a trust store,
- * and not for the ciphers of older Java.
+ * Node.js can load a PKCS#12 file only as a key with its certificate, not as a trust store, and not with the legacy ciphers
+ * of older Java versions. pkijs parses the structure here. Decryption uses node:crypto, because pkijs lacks those ciphers too.
  */
 import { createDecipheriv, createHmac, createPrivateKey, type KeyObject, pbkdf2, X509Certificate } from "node:crypto";
 import { promisify } from "node:util";
-import { type Der, DerError, integerOf, octetsOf, oidOf, part, partsOf, readDer, Tag } from "./der.ts";
+import { errorMessage } from "@vivarium/core/base";
+import { type AsnType, Integer } from "asn1js";
+import {
+  type AlgorithmIdentifier,
+  AuthenticatedSafe,
+  CertBag,
+  ContentInfo,
+  EncryptedData,
+  type MacData,
+  PBES2Params,
+  PBKDF2Params,
+  PFX,
+  PKCS8ShroudedKeyBag,
+  PrivateKeyInfo,
+  type SafeBag,
+  SafeContents,
+} from "pkijs";
+import { decode, elementsOf, octetsOf } from "./asn1.ts";
 import { Purpose, pkcs12Key } from "./pkcs12-keys.ts";
 import { rc2Decrypt } from "./rc2.ts";
 import { StoreError, WRONG_PASSWORD } from "./store-error.ts";
 import type { StoredEntries } from "./stored-entries.ts";
 
-const PKCS7_ENCRYPTED = "1.2.840.113549.1.7.6";
-const BAGS = "1.2.840.113549.1.12.10.1";
-const Bag = { key: `${BAGS}.1`, hiddenKey: `${BAGS}.2`, certificate: `${BAGS}.3` } as const;
 /** The bag attribute with which Java marks its trusted-certificate entries. */
 const TRUSTED_KEY_USAGE = "2.16.840.1.113894.746875.1.1";
 const PBES2 = "1.2.840.113549.1.5.13";
@@ -38,102 +52,104 @@ const CIPHERS: Readonly<Record<string, { name: string; keyBytes: number }>> = {
   "2.16.840.1.101.3.4.1.42": { name: "aes-256-cbc", keyBytes: 32 },
 };
 
-/** Ciphers whose key and start both come from the password. */
-const OLD_CIPHERS: Readonly<Record<string, { name: string; keyBytes: number }>> = {
+/** The PKCS#12 encryption schemes, which derive both the key and the IV from the password. */
+const LEGACY_CIPHERS: Readonly<Record<string, { name: string; keyBytes: number }>> = {
   "1.2.840.113549.1.12.1.3": { name: "des-ede3-cbc", keyBytes: 24 },
   "1.2.840.113549.1.12.1.5": { name: "rc2", keyBytes: 16 },
   "1.2.840.113549.1.12.1.6": { name: "rc2", keyBytes: 5 },
 };
 
-/** Of a password's digests; Java's tools have never written more than 100,000. More is damage, and would take minutes. */
+/** Java's tools use at most 100,000 iterations. A count above this limit indicates corruption, and would take minutes. */
 const MAX_ITERATIONS = 5_000_000;
+const CONVERT_HINT = "Convert it: keytool -importkeystore -srckeystore OLD -destkeystore NEW -deststoretype PKCS12.";
 
 const derivePbkdf2 = promisify(pbkdf2);
 
-/** Whether these bytes begin as a PKCS12 file does: a sequence that begins with the version 3. */
+/** Whether `bytes` is an ASN.1 SEQUENCE that starts with the PKCS#12 version, 3. */
 export function isPkcs12(bytes: Uint8Array): boolean {
   try {
-    const [version] = partsOf(readDer(bytes));
-    return version?.tag === Tag.integer && integerOf(version) === 3;
-  } catch (error) {
-    if (error instanceof DerError) return false;
-    throw error;
+    const [version] = elementsOf(decode(bytes));
+    return version instanceof Integer && version.valueBlock.valueDec === 3;
+  } catch {
+    return false;
   }
 }
 
 /** @throws StoreError */
 export async function readPkcs12(bytes: Uint8Array, password: string): Promise<StoredEntries> {
   try {
-    const [, authenticated, mac] = partsOf(readDer(bytes));
-    if (authenticated === undefined) throw new DerError("it holds nothing");
-    const safes = octetsOf(part(part(authenticated, 1), 0));
-    if (mac !== undefined) await checkMac(mac, safes, password);
     const keys: KeyObject[] = [];
     const marked: X509Certificate[] = [];
     const unmarked: X509Certificate[] = [];
-    for (const safe of partsOf(readDer(safes))) {
-      for (const bag of partsOf(readDer(await openSafe(safe, password)))) {
-        const kind = oidOf(part(bag, 0));
-        const value = part(part(bag, 1), 0);
-        if (kind === Bag.certificate) {
-          (isMarkedTrusted(bag) ? marked : unmarked).push(new X509Certificate(octetsOf(part(part(value, 1), 0))));
-        } else if (kind === Bag.key || kind === Bag.hiddenKey) keys.push(readKey(value, password));
+    for (const { bagValue, bagAttributes = [] } of await readBags(bytes, password)) {
+      if (bagValue instanceof CertBag) {
+        const isTrusted = bagAttributes.some(({ type }) => type === TRUSTED_KEY_USAGE);
+        (isTrusted ? marked : unmarked).push(new X509Certificate(octetsOf(bagValue.certValue)));
+      } else if (bagValue instanceof PKCS8ShroudedKeyBag || bagValue instanceof PrivateKeyInfo) {
+        keys.push(readKey(bagValue.toSchema().toBER(), password));
       }
     }
     // `openssl pkcs12 -export -nokeys` marks nothing. Without keys and marks, the file can only be a list of trust anchors.
     if (keys.length === 0 && marked.length === 0) return { keys: [], trusted: unmarked };
     return { keys: keys.map((key) => ({ key, certificates: unmarked })), trusted: marked };
   } catch (error) {
-    if (!(error instanceof DerError)) throw error;
-    throw new StoreError(`it is damaged: ${error.message}`, "", error);
+    if (error instanceof StoreError) throw error;
+    throw new StoreError(`it is damaged: ${errorMessage(error)}`, "", error);
   }
 }
 
-function isMarkedTrusted(bag: Der): boolean {
-  const attributes = partsOf(bag)[2];
-  return attributes !== undefined && partsOf(attributes).some((one) => oidOf(part(one, 0)) === TRUSTED_KEY_USAGE);
+/** Verifies the file's MAC, and returns the bags of all its safes. */
+async function readBags(bytes: Uint8Array, password: string): Promise<SafeBag[]> {
+  const { authSafe, macData } = new PFX({ schema: decode(bytes) });
+  const content = octetsOf(authSafe.content);
+  if (macData !== undefined) await checkMac(macData, content, password);
+  const bags: SafeBag[] = [];
+  for (const safe of new AuthenticatedSafe({ schema: decode(content) }).safeContents) {
+    const schema = decode(await openSafe(safe, password));
+    // pkijs rejects an empty safe.
+    if (elementsOf(schema).length > 0) bags.push(...new SafeContents({ schema }).safeBags);
+  }
+  return bags;
 }
 
-function readKey({ whole }: Der, passphrase: string): KeyObject {
+function readKey(pkcs8: ArrayBuffer, passphrase: string): KeyObject {
   try {
-    return createPrivateKey({ key: Buffer.from(whole), format: "der", type: "pkcs8", passphrase });
+    return createPrivateKey({ key: Buffer.from(pkcs8), format: "der", type: "pkcs8", passphrase });
   } catch (error) {
-    const hint = "Write it anew: keytool -importkeystore -srckeystore OLD -destkeystore NEW -deststoretype PKCS12.";
-    throw new StoreError("its key cannot be decrypted: it has another password, or an old cipher", hint, error);
+    const message = "its key cannot be decrypted: it has a different password, or an unsupported legacy cipher";
+    throw new StoreError(message, CONVERT_HINT, error);
   }
 }
 
-async function checkMac(mac: Der, content: Uint8Array, password: string): Promise<void> {
-  const [info, salt, iterations] = partsOf(mac) as [Der, Der, Der | undefined];
-  const hash = known(HASHES, oidOf(part(part(info, 0), 0)));
-  const expected = octetsOf(part(info, 1));
+async function checkMac(
+  { mac, macSalt, iterations = 1 }: MacData,
+  content: Uint8Array,
+  password: string,
+): Promise<void> {
+  const hash = lookUp(HASHES, mac.digestAlgorithm.algorithmId);
+  const expected = octetsOf(mac.digest);
   const key = await pkcs12Key({
     hash,
     password,
-    salt: octetsOf(salt),
-    iterations: iterations === undefined ? 1 : iterationsOf(iterations),
+    salt: octetsOf(macSalt),
+    iterations: checkedIterations(iterations),
     purpose: Purpose.mac,
     size: expected.length,
   });
   if (!createHmac(hash, key).update(content).digest().equals(expected)) throw new StoreError(WRONG_PASSWORD);
 }
 
-async function openSafe(safe: Der, password: string): Promise<Uint8Array> {
-  const content = part(part(safe, 1), 0);
-  if (oidOf(part(safe, 0)) !== PKCS7_ENCRYPTED) return octetsOf(content);
-  const [, algorithm, hidden] = partsOf(part(content, 1)) as [Der, Der, Der];
-  return decrypt(algorithm, octetsOf(hidden), password);
-}
-
-async function decrypt(algorithm: Der, hidden: Uint8Array, password: string): Promise<Uint8Array> {
-  const [name, parameters] = partsOf(algorithm) as [Der, Der];
-  const oid = oidOf(name);
-  const { cipher, key, iv } =
-    oid === PBES2 ? await newKey(parameters, password) : await oldKey(known(OLD_CIPHERS, oid), parameters, password);
+/** Returns the contents of a safe, decrypted if necessary. */
+async function openSafe({ contentType, content }: ContentInfo, password: string): Promise<Uint8Array> {
+  if (contentType !== ContentInfo.ENCRYPTED_DATA) return octetsOf(content);
+  const { encryptedContentInfo } = new EncryptedData({ schema: content });
+  const algorithm = encryptedContentInfo.contentEncryptionAlgorithm;
+  const encrypted = new Uint8Array(encryptedContentInfo.getEncryptedContent());
+  const { cipher, key, iv } = await (algorithm.algorithmId === PBES2 ? pbes2Key : legacyKey)(algorithm, password);
   try {
-    if (cipher === "rc2") return rc2Decrypt(hidden, key, iv);
+    if (cipher === "rc2") return rc2Decrypt(encrypted, key, iv);
     const decipher = createDecipheriv(cipher, key, iv);
-    return Buffer.concat([decipher.update(hidden), decipher.final()]);
+    return Buffer.concat([decipher.update(encrypted), decipher.final()]);
   } catch (error) {
     throw new StoreError(WRONG_PASSWORD, "", error);
   }
@@ -145,37 +161,32 @@ interface CipherKey {
   readonly iv: Uint8Array;
 }
 
-async function newKey(parameters: Der, password: string): Promise<CipherKey> {
-  const [derivation, encryption] = partsOf(parameters) as [Der, Der];
-  const [salt, iterations, ...others] = partsOf(part(derivation, 1)) as [Der, Der, ...Der[]];
-  const prf = others.find(({ tag }) => tag === Tag.sequence);
-  const hash = prf === undefined ? "sha1" : known(HASHES, oidOf(part(prf, 0)));
-  const { name, keyBytes } = known(CIPHERS, oidOf(part(encryption, 0)));
-  const key = await derivePbkdf2(password, octetsOf(salt), iterationsOf(iterations), keyBytes, hash);
-  return { cipher: name, key, iv: octetsOf(part(encryption, 1)) };
+async function pbes2Key({ algorithmParams }: AlgorithmIdentifier, password: string): Promise<CipherKey> {
+  const { keyDerivationFunc, encryptionScheme } = new PBES2Params({ schema: algorithmParams });
+  const { salt, iterationCount, prf } = new PBKDF2Params({ schema: keyDerivationFunc.algorithmParams });
+  const hash = prf === undefined ? "sha1" : lookUp(HASHES, prf.algorithmId);
+  const { name, keyBytes } = lookUp(CIPHERS, encryptionScheme.algorithmId);
+  const key = await derivePbkdf2(password, octetsOf(salt), checkedIterations(iterationCount), keyBytes, hash);
+  return { cipher: name, key, iv: octetsOf(encryptionScheme.algorithmParams) };
 }
 
-async function oldKey(
-  { name, keyBytes }: { name: string; keyBytes: number },
-  parameters: Der,
-  password: string,
-): Promise<CipherKey> {
-  const salt = octetsOf(part(parameters, 0));
-  const common = { hash: "sha1", password, salt, iterations: iterationsOf(part(parameters, 1)) };
+async function legacyKey({ algorithmId, algorithmParams }: AlgorithmIdentifier, password: string): Promise<CipherKey> {
+  const { name, keyBytes } = lookUp(LEGACY_CIPHERS, algorithmId);
+  const [salt, count] = elementsOf(algorithmParams as AsnType | undefined);
+  const iterations = checkedIterations(count instanceof Integer ? count.valueBlock.valueDec : 0);
+  const common = { hash: "sha1", password, salt: octetsOf(salt), iterations };
   const key = await pkcs12Key({ ...common, purpose: Purpose.encryption, size: keyBytes });
   const iv = await pkcs12Key({ ...common, purpose: Purpose.iv, size: 8 });
   return { cipher: name, key, iv };
 }
 
-function iterationsOf(value: Der): number {
-  const iterations = integerOf(value);
+function checkedIterations(iterations: number): number {
   if (iterations > 0 && iterations <= MAX_ITERATIONS) return iterations;
-  throw new DerError(`it asks for ${iterations} digests of its password`);
+  throw new Error(`its iteration count is ${iterations}; expected 1 to ${MAX_ITERATIONS}`);
 }
 
-function known<T>(table: Readonly<Record<string, T>>, oid: string): T {
+function lookUp<T>(table: Readonly<Record<string, T>>, oid: string): T {
   const found = table[oid];
   if (found !== undefined) return found;
-  const hint = "Write it anew: keytool -importkeystore -srckeystore OLD -destkeystore NEW -deststoretype PKCS12.";
-  throw new StoreError(`it uses an algorithm that this server does not know (${oid})`, hint);
+  throw new StoreError(`it uses an unsupported algorithm (${oid})`, CONVERT_HINT);
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { type TestContext, test } from "node:test";
-import { OcspError, readAnswer, writeQuestion } from "./ocsp.ts";
+import { encodeOcspRequest, OcspError, verifyOcspResponse } from "./ocsp.ts";
 import { answerOf, OcspResponder } from "./testing/ocsp-responder.ts";
 import { answerTo, clientSettings, SecurePort } from "./testing/secure-port.ts";
 import { readTestdata, testdata } from "./testing/testdata.ts";
@@ -14,18 +14,21 @@ const question = { certificate: certificateOf("good.pem"), issuer };
 const NOW = Date.UTC(2050, 0);
 
 test("a request is byte-identical to OpenSSL's", () => {
-  assert.deepEqual(Buffer.from(writeQuestion(question)), file("question.der"));
+  assert.deepEqual(Buffer.from(encodeOcspRequest(question)), file("request.der"));
 });
 
 test("reads OpenSSL's responses: good from the CA, good from a delegated responder, and revoked", () => {
-  const { isRevoked, untilMs } = readAnswer(file("good.der"), question, NOW);
+  const { isRevoked, untilMs } = verifyOcspResponse(file("good.der"), question, NOW);
   assert.deepEqual([isRevoked, untilMs > NOW], [false, true]);
-  assert.equal(readAnswer(file("good-by-helper.der"), question, NOW).isRevoked, false);
-  assert.equal(readAnswer(file("bad.der"), { certificate: certificateOf("bad.pem"), issuer }, NOW).isRevoked, true);
+  assert.equal(verifyOcspResponse(file("good-by-helper.der"), question, NOW).isRevoked, false);
+  assert.equal(
+    verifyOcspResponse(file("bad.der"), { certificate: certificateOf("bad.pem"), issuer }, NOW).isRevoked,
+    true,
+  );
 });
 
 const useless: readonly (readonly [name: string, answer: Uint8Array, why: RegExp, nowMs?: number])[] = [
-  ["signed by an unrelated key", file("good-by-stranger.der"), /not signed by/],
+  ["signed by an unrelated key", file("good-by-unrelated-key.der"), /not signed by/],
   ["for another certificate", file("bad.der"), /another certificate/],
   ["expired", file("good.der"), /expired or not yet valid/, Date.UTC(2200, 0)],
   ["not yet valid", file("good.der"), /expired or not yet valid/, Date.UTC(2000, 0)],
@@ -37,7 +40,7 @@ const useless: readonly (readonly [name: string, answer: Uint8Array, why: RegExp
 for (const [name, answer, why, nowMs = NOW] of useless) {
   test(`a response is rejected: ${name}`, () => {
     assert.throws(
-      () => readAnswer(answer, question, nowMs),
+      () => verifyOcspResponse(answer, question, nowMs),
       (error) => error instanceof OcspError && why.test(error.message),
     );
   });
@@ -50,7 +53,7 @@ test("no single-byte corruption of a response turns a revoked status into good",
     const damaged = Buffer.from(answer);
     damaged[at] = (damaged[at] ?? 0) ^ 0x21;
     try {
-      assert.equal(readAnswer(damaged, bad, NOW).isRevoked, true, `byte ${at}`);
+      assert.equal(verifyOcspResponse(damaged, bad, NOW).isRevoked, true, `byte ${at}`);
     } catch (error) {
       if (!(error instanceof OcspError)) throw error;
     }
@@ -76,9 +79,9 @@ test("a port caches the status, accepts a good certificate, and rejects one that
 });
 
 test("a response without nextUpdate is valid when it is issued, and cannot be replayed later", () => {
-  const answer = answerOf(writeQuestion(question), { nowMs: NOW, namesEnd: false });
-  assert.equal(readAnswer(answer, question, NOW + 1000).isRevoked, false);
-  assert.throws(() => readAnswer(answer, question, NOW + 3_600_000), /expired or not yet valid/);
+  const answer = answerOf(encodeOcspRequest(question), { nowMs: NOW, namesEnd: false });
+  assert.equal(verifyOcspResponse(answer, question, NOW + 1000).isRevoked, false);
+  assert.throws(() => verifyOcspResponse(answer, question, NOW + 3_600_000), /expired or not yet valid/);
 });
 
 async function askingPort(t: TestContext) {

@@ -1,9 +1,8 @@
-
 import type { X509Certificate } from "node:crypto";
 import { errorMessage } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
 import type { Chain } from "./client-certificate.ts";
-import { type Answer, OcspError, type Question, readAnswer, writeQuestion } from "./ocsp.ts";
+import type { OcspQuery, OcspStatus } from "./ocsp.ts";
 
 export interface RevocationsOptions {
   /** If undefined, the responder URL in each certificate is used. */
@@ -52,7 +51,7 @@ export class Revocations {
         isIssuedBy(one, one) || trusted.some(({ fingerprint256 }) => fingerprint256 === one.fingerprint256);
       let certificate = leaf;
       for (let length = 0; !isTrusted(certificate); length++) {
-        if (length === MAX_CHAIN) throw new OcspError(`its chain has more than ${MAX_CHAIN} certificates`);
+        if (length === MAX_CHAIN) throw new Error(`its chain has more than ${MAX_CHAIN} certificates`);
         const issuer = issuerOf(certificate, [...trusted, ...shown]);
         if (await this.#isRevoked({ certificate, issuer }))
           return `its certificate was revoked (${certificate.subject})`;
@@ -65,7 +64,7 @@ export class Revocations {
     }
   }
 
-  #isRevoked(question: Question): Promise<boolean> {
+  #isRevoked(question: OcspQuery): Promise<boolean> {
     const { fingerprint256: name } = question.certificate;
     const known = this.#known.get(name);
     if (known !== undefined && known.untilMs > this.#options.clock.wallMs()) return known.isRevoked;
@@ -83,10 +82,11 @@ export class Revocations {
     return asked.isRevoked;
   }
 
-  async #ask(question: Question): Promise<Answer> {
+  async #ask(question: OcspQuery): Promise<OcspStatus> {
     const { clock, responderUrl } = this.#options;
     const url = responderUrl ?? responderIn(question.certificate);
-    return readAnswer(await post(url, writeQuestion(question)), question, clock.wallMs());
+    const { encodeOcspRequest, verifyOcspResponse } = await import("./ocsp.ts");
+    return verifyOcspResponse(await post(url, encodeOcspRequest(question)), question, clock.wallMs());
   }
 }
 
@@ -96,13 +96,13 @@ function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): bool
 
 function issuerOf(certificate: X509Certificate, candidates: readonly X509Certificate[]): X509Certificate {
   const issuer = candidates.find((one) => isIssuedBy(certificate, one));
-  if (issuer === undefined) throw new OcspError(`the certificate of ${certificate.issuer} is missing`);
+  if (issuer === undefined) throw new Error(`the certificate of ${certificate.issuer} is missing`);
   return issuer;
 }
 
 function responderIn({ infoAccess }: X509Certificate): string {
   const url = /^OCSP - URI:"?(https?:[^\s"]+)/m.exec(infoAccess ?? "")?.[1];
-  if (url === undefined) throw new OcspError("the certificate has no responder URL; set ssl.ocsp.responderUrl");
+  if (url === undefined) throw new Error("the certificate has no responder URL; set ssl.ocsp.responderUrl");
   return url;
 }
 
@@ -111,15 +111,15 @@ async function post(url: string, question: Uint8Array): Promise<Uint8Array> {
   const signal = AbortSignal.timeout(PATIENCE_MS);
   const response = await fetch(url, { method: "POST", body: question, headers, signal, redirect: "error" }).catch(
     (error: Error) => {
-      throw new OcspError(`${url} did not respond (${(error.cause instanceof Error ? error.cause : error).message})`);
+      throw new Error(`${url} did not respond (${(error.cause instanceof Error ? error.cause : error).message})`);
     },
   );
-  if (!response.ok || response.body === null) throw new OcspError(`${url} responded with HTTP status ${response.status}`);
+  if (!response.ok || response.body === null) throw new Error(`${url} responded with HTTP status ${response.status}`);
   const chunks: Uint8Array[] = [];
   let size = 0;
   for await (const chunk of response.body) {
     size += chunk.length;
-    if (size > MAX_ANSWER_BYTES) throw new OcspError(`the response is larger than ${MAX_ANSWER_BYTES} bytes (${url})`);
+    if (size > MAX_ANSWER_BYTES) throw new Error(`the response is larger than ${MAX_ANSWER_BYTES} bytes (${url})`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

@@ -17,6 +17,8 @@ export interface TlsFiles {
 
 export interface TlsContext {
   readonly context: SecureContext;
+  /** The options that `context` was created from. */
+  readonly options: SecureContextOptions;
   /** This server's certificate. */
   readonly certificate: X509Certificate;
   /** The certificates of the trust store. Empty if the public CAs are trusted instead. */
@@ -66,7 +68,7 @@ export async function loadContext(files: TlsFiles): Promise<TlsContext> {
   }
   const context = await naming(files, "keyStore.location", keyStore, async () => createSecureContext(options));
   const [{ chain }] = identities as [(typeof identities)[0]];
-  return { context, certificate: chain[0], trusted };
+  return { context, options, certificate: chain[0], trusted };
 }
 
 function versionsOf({ protocol, enabledProtocols }: TlsSettings): {
@@ -93,7 +95,10 @@ async function passwordOf(files: TlsFiles, store: "keyStore" | "trustStore"): Pr
 async function readRevocationLists(path: string): Promise<string[]> {
   const lists = (await readFile(path, "latin1")).match(/-----BEGIN X509 CRL-----.*?-----END X509 CRL-----/gs);
   if (lists === null)
-    throw new StoreError("it contains no revocation list in PEM format", "Convert a DER file with openssl crl -inform DER.");
+    throw new StoreError(
+      "it contains no revocation list in PEM format",
+      "Convert a DER file with openssl crl -inform DER.",
+    );
   return lists;
 }
 

@@ -25,16 +25,20 @@ function storeSettings(store: string, file: string): Settings {
 const cases: Readonly<Record<string, Case>> = {
   "with a trusted certificate": { certificate: "bob.pem", answer: "hello" },
   "without a certificate": { certificate: null, answer: "closed", problem: /presented no certificate/ },
-  "without a certificate, with clientAuth=want,": { settings: { "ssl.clientAuth": "want" }, certificate: null, answer: "hello" },
+  "without a certificate, with clientAuth=want,": {
+    settings: { "ssl.clientAuth": "want" },
+    certificate: null,
+    answer: "hello",
+  },
   "without a certificate, with clientAuth=none,": {
     settings: { "ssl.clientAuth": "none" },
     certificate: null,
     answer: "hello",
   },
-  "with an untrusted certificate": { certificate: "stranger.pem", answer: "closed", problem: /not trusted/ },
+  "with an untrusted certificate": { certificate: "untrusted.pem", answer: "closed", problem: /not trusted/ },
   "with an untrusted certificate, with clientAuth=want,": {
     settings: { "ssl.clientAuth": "want" },
-    certificate: "stranger.pem",
+    certificate: "untrusted.pem",
     answer: "closed",
     problem: /not trusted/,
   },
@@ -150,7 +154,9 @@ test("a client cannot renegotiate", async () => {
   await port.close();
 });
 
-test("a corrupt record closes the connection immediately, even if the peer keeps it open", { timeout: 20_000 }, async (t) => {
+test("a corrupt record closes the connection immediately, even if the peer keeps it open", {
+  timeout: 20_000,
+}, async (t) => {
   const port = await SecurePort.open(clientSettings);
   t.after(() => port.close());
   const tcp = connectPlainly(port.port, "127.0.0.1").on("error", () => {});
@@ -259,7 +265,7 @@ test("a dialled server must have a trusted certificate for the dialled host, unl
     ["server-2", { "ssl.quorum.clientHostnameVerification": false }, refused],
     ["server-2", { "ssl.quorum.hostnameVerification": false }, /^hello$/],
     ["elsewhere.example", {}, /^hello$/],
-    ["elsewhere.example", { "ssl.quorum.trustStore.location": testdata("stranger.pem") }, /self.signed|issuer/],
+    ["elsewhere.example", { "ssl.quorum.trustStore.location": testdata("untrusted.pem") }, /self.signed|issuer/],
   ];
   for (const [host, settings, outcome] of cases) {
     assert.match(await dial(port, host, { ...peerSettings, ...settings }), outcome, JSON.stringify(settings));
@@ -273,7 +279,7 @@ test("NODE_TLS_REJECT_UNAUTHORIZED=0 does not make a server trust the one it dia
     delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
     return port.close();
   });
-  const settings = { ...peerSettings, "ssl.quorum.trustStore.location": testdata("stranger.pem") };
+  const settings = { ...peerSettings, "ssl.quorum.trustStore.location": testdata("untrusted.pem") };
   assert.match(await dial(port, "localhost", settings), /self.signed|issuer|unable to verify/);
 });
 
@@ -309,7 +315,10 @@ const broken: readonly (readonly [settings: Settings, message: RegExp])[] = [
   [{ "ssl.keyStore.passwordPath": "/no/password" }, /^ssl\.keyStore\.passwordPath: \/no\/password cannot be used/],
   [{ "ssl.trustStore.location": testdata("crl.pem") }, /^ssl\.trustStore\.location: .* it contains no certificate/],
   [{ "ssl.ciphersuites": "TLS_NONE" }, /^ssl\.ciphersuites: "TLS_NONE" is not a cipher suite/],
-  [{ "ssl.crl": true, "ssl.crl.location": testdata("ca.pem") }, /^ssl\.crl\.location: .* it contains no revocation list/],
+  [
+    { "ssl.crl": true, "ssl.crl.location": testdata("ca.pem") },
+    /^ssl\.crl\.location: .* it contains no revocation list/,
+  ],
 ];
 
 test("an unusable file prevents startup, and the error gives the setting, the file and the reason", async () => {

@@ -2,11 +2,11 @@ import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import { type Connection, type Handshake, plainHandshake, startTls } from "@vivarium/core/runtime";
 import type { TlsSettings } from "../config/index.ts";
-import { certificateOf, chainOf, distrust } from "./client-certificate.ts";
+import { certificateOf, chainOf, decodingProblem } from "./client-certificate.ts";
 import type { CurrentContext } from "./current-context.ts";
 import { HostCheck } from "./host-check.ts";
 import type { HostResolver } from "./host-resolver.ts";
-import { serverSocket } from "./server-socket.ts";
+import type { HandshakeCallback, TlsAcceptor } from "./tls-acceptor.ts";
 import type { TurnQueue } from "./turn-queue.ts";
 
 /**
@@ -24,8 +24,18 @@ export const HANDSHAKE_RECORD = 0x16;
  */
 type HostRule = "dialledHost" | "address" | "claimedServer" | "none";
 
+/** The client or server side of a handshake. */
+interface HandshakeSide {
+  /** The bytes of the handshake that have already been read. */
+  readonly received?: Uint8Array;
+  /** Like `StartTls.wrap`, but reports the TLS socket when the handshake completes. */
+  start(socket: Socket, onHandshake: (secured: TLSSocket) => void, attach: HandshakeCallback): TLSSocket | null;
+  onSecure(secured: TLSSocket): void;
+}
+
 export interface TlsHandshakeOptions {
   readonly current: CurrentContext;
+  readonly acceptor: TlsAcceptor;
   readonly turns: TurnQueue;
   readonly settings: TlsSettings;
   /** Whether plaintext connections are accepted too. */
@@ -64,11 +74,21 @@ export class TlsHandshake implements Handshake {
     const { current, dialsTls, hostRules } = this.#options;
     if (!dialsTls) return plainHandshake.dial(connection, host, onReady);
     // `#identify` verifies the host. NODE_TLS_REJECT_UNAUTHORIZED must not switch off the verification of the chain.
-    const options = { secureContext: current.context, rejectUnauthorized: true, checkServerIdentity: () => undefined };
+    const options = {
+      secureContext: current.tls.context,
+      rejectUnauthorized: true,
+      checkServerIdentity: () => undefined,
+    };
     this.#secure(connection, {
-      wrap: (socket) => connect({ ...options, socket }),
-      event: "secureConnect",
-      onSecure: (secured) => this.#identify(connection, { secured, rule: hostRules.dialled, host, onReady }),
+      start: (socket, onHandshake) => {
+        const secured = connect({ ...options, socket });
+        return secured.once("secureConnect", () => onHandshake(secured));
+      },
+      onSecure: (secured) => {
+        const problem = decodingProblem(secured);
+        if (problem !== null) return connection.destroy(new Error(problem));
+        this.#identify(connection, { secured, rule: hostRules.dialled, host, onReady });
+      },
     });
   }
 
@@ -82,31 +102,23 @@ export class TlsHandshake implements Handshake {
   }
 
   #acceptTls(connection: Connection, received: Uint8Array, onReady: () => void): void {
-    const { current, settings, hostRules } = this.#options;
-    const requestCert = settings.clientAuth !== "none";
+    const { acceptor, hostRules } = this.#options;
     this.#secure(connection, {
       received,
-      wrap: (socket) => serverSocket(socket, current.context, requestCert),
-      event: "secure",
-      onSecure: (secured) => {
-        const neededBy = settings.clientAuth === "want" ? null : "clientAuth=need";
-        const problem = requestCert ? distrust(secured, neededBy) : null;
-        if (problem !== null) return connection.destroy(new Error(problem));
-        this.#identify(connection, { secured, rule: hostRules.accepted, host: connection.remoteAddress, onReady });
+      start: (socket, onHandshake, attach) => {
+        acceptor.accept(socket, (secured, error) => {
+          attach(secured, error);
+          if (error === null) onHandshake(secured);
+        });
+        return null;
       },
+      onSecure: (secured) =>
+        this.#identify(connection, { secured, rule: hostRules.accepted, host: connection.remoteAddress, onReady }),
     });
   }
 
-  #secure(
-    connection: Connection,
-    side: {
-      readonly received?: Uint8Array;
-      readonly wrap: (socket: Socket) => TLSSocket;
-      readonly event: "secure" | "secureConnect";
-      readonly onSecure: (secured: TLSSocket) => void;
-    },
-  ): void {
-    const { received, wrap, event, onSecure } = side;
+  /** Starts TLS. The result passes through `connection.onConnect`, so that wrappers of the connection can delay it. */
+  #secure(connection: Connection, { received, start, onSecure }: HandshakeSide): void {
     let secured: TLSSocket | null = null;
     connection.onData = () => {};
     connection.onConnect = () => {
@@ -115,9 +127,12 @@ export class TlsHandshake implements Handshake {
     };
     startTls(connection, {
       ...(received && { received }),
-      wrap: (socket, tellSecure) => {
-        secured = wrap(socket);
-        return secured.once(event, tellSecure);
+      wrap: (socket, reportSecure, attach) => {
+        const onHandshake = (result: TLSSocket): void => {
+          secured = result;
+          reportSecure();
+        };
+        return start(socket, onHandshake, attach);
       },
     });
   }

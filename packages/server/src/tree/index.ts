@@ -4,7 +4,6 @@ export type { AuthContext, AuthProvider, Proof } from "./auth/auth-provider.ts";
 export { AuthRegistry, bytesOfIds, maskDigests, withIds } from "./auth/auth-registry.ts";
 export { DigestProvider, type DigestProviderOptions } from "./auth/digest-provider.ts";
 export { EnsembleProvider } from "./auth/ensemble-provider.ts";
-export { IpProvider, ipId } from "./auth/ip-provider.ts";
 export { KeyProvider } from "./auth/key-provider.ts";
 export { Roles, RolesError, type Rule } from "./auth/roles.ts";
 export { SaslProvider, type SaslProviderOptions } from "./auth/sasl-provider.ts";

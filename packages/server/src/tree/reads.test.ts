@@ -31,10 +31,10 @@ import {
   WatcherType,
   WhoAmIResponse,
 } from "@vivarium/core/protocol";
+import { IpProvider } from "../auth/ip-provider.ts";
 import { AclTable } from "./acl-table.ts";
 import { AuthRegistry } from "./auth/auth-registry.ts";
 import { DigestProvider } from "./auth/digest-provider.ts";
-import { IpProvider } from "./auth/ip-provider.ts";
 import { type Caller, type ReadableTree, Reads } from "./reads.ts";
 import { NodeBed } from "./testing/node-bed.ts";
 import type { WatchEvent } from "./watch-index.ts";

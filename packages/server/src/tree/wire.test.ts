@@ -26,9 +26,9 @@ import {
   WatcherEvent,
   WhoAmIResponse,
 } from "@vivarium/core/protocol";
+import { IpProvider } from "../auth/ip-provider.ts";
 import { AuthRegistry, withIds } from "./auth/auth-registry.ts";
 import { DigestProvider } from "./auth/digest-provider.ts";
-import { IpProvider } from "./auth/ip-provider.ts";
 import { DataTree } from "./data-tree.ts";
 import { Prepare } from "./prepare.ts";
 import { Reads } from "./reads.ts";

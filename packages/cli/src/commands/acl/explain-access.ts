@@ -1,5 +1,6 @@
 import { type ACL, type Id, Perms, permsText } from "@vivarium/core/protocol";
-import { type AuthProvider, AuthRegistry, IpProvider, type Roles, SaslProvider } from "@vivarium/server/internal/tree";
+import { IpProvider } from "@vivarium/server/internal/auth";
+import { type AuthProvider, AuthRegistry, type Roles, SaslProvider } from "@vivarium/server/internal/tree";
 
 /** Whether an operation on a node is allowed, and which ACL entry and role grant it. Follows the server's rules. */
 export interface Decision {

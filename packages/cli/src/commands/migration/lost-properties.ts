@@ -82,7 +82,7 @@ function hasEffect(name: string): boolean {
   if (!isServerProperty(name)) return false;
   const found = findSetting(name);
   if (found.as !== "setting") return found.as === "pattern";
-  return found.setting.status === "built" && found.setting.form !== "zoo.cfg";
+  return found.setting.status === "supported" && found.setting.form !== "zoo.cfg";
 }
 
 /** The start `command` of --vivarium gets no --set options, and a service manager does not pass on `environment`. */

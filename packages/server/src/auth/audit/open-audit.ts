@@ -1,4 +1,3 @@
-
 import { account, type Clock, type Disk, type Logger } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../../config/index.ts";
 import type { AuthRegistry } from "../../tree/index.ts";

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Makes the certificates and stores of this folder anew, with openssl and keytool: good from 2020 to 2120, password "changeit".
+# Regenerates the certificates and stores in this folder. Requires openssl and keytool.
+# The certificates are valid from 2020 to 2120, and the password is "changeit".
 set -e
 cd "$(dirname "$0")"
 rm -f ./*.pem ./*.p12 ./*.jks
@@ -27,7 +28,7 @@ ca="openssl ca -config $work/ca.cnf -batch -notext -preserveDN"
 request() { # name, subject
   openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$work/$1.key" -subj "$2" -out "$work/$1.csr"
 }
-alone() { # name, subject: signed by itself
+self_signed() { # name, subject
   request "$1" "$2"
   echo "basicConstraints=critical,CA:true" > "$work/$1.ext"
   $ca -selfsign -keyfile "$work/$1.key" -in "$work/$1.csr" -extfile "$work/$1.ext" -out "$work/$1.crt"
@@ -38,10 +39,10 @@ signed() { # name, subject, alternative names
   $ca -cert ca.pem -keyfile "$work/ca.key" -in "$work/$1.csr" -extfile "$work/$1.ext" -out "$work/$1.crt"
   cat "$work/$1.key" "$work/$1.crt" > "$1.pem"
 }
-alone ca "/O=Example/CN=Test CA"
+self_signed ca "/O=Example/CN=Test CA"
 cp "$work/ca.crt" ca.pem
-alone stranger "/CN=stranger"
-cat "$work/stranger.key" "$work/stranger.crt" > stranger.pem
+self_signed untrusted "/CN=untrusted"
+cat "$work/untrusted.key" "$work/untrusted.crt" > untrusted.pem
 signed server "/O=Example/CN=server" "DNS:localhost,IP:127.0.0.1"
 signed elsewhere "/O=Example/CN=elsewhere" "DNS:elsewhere.example"
 signed bob "/DC=org/O=Example/CN=bob" "URI:spiffe://example.org/bob,DNS:bob.example,email:bob@example.org,IP:10.0.0.7,IP:2001:db8::1"

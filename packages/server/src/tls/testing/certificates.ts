@@ -1,6 +1,6 @@
 /** Issues certificates for tests, including defective ones that a real CA would refuse to issue. */
 import { generateKeyPairSync, type KeyObject, randomBytes, sign, X509Certificate } from "node:crypto";
-import { Tag, writeDer } from "../der.ts";
+import { Tag, writeDer } from "./der.ts";
 
 export interface Issued {
   readonly name: string;

@@ -5,7 +5,8 @@
 import { createPrivateKey, type KeyObject, sign, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type Server, type ServerResponse } from "node:http";
-import { part, partsOf, readDer, Tag, writeDer } from "../der.ts";
+import { contentsOf, decode, elementsOf } from "../asn1.ts";
+import { Tag, writeDer } from "./der.ts";
 import { readTestdata } from "./testdata.ts";
 
 const TIME = 0x18;
@@ -30,11 +31,14 @@ export interface AnswerOptions {
 
 export function answerOf(question: Uint8Array, options: AnswerOptions = {}): Uint8Array {
   const { nowMs: now = Date.now(), namesEnd = true, signer, isUnknown = false, signsWithSha1 = false } = options;
-  const id = part(part(part(part(readDer(question), 0), 0), 0), 0);
-  const isBad = badSerial.equals(partsOf(id)[3]?.content ?? badSerial.subarray(1));
+  // The CertID is the first element of OCSPRequest, TBSRequest, requestList and Request.
+  let id = decode(question);
+  for (let depth = 0; depth < 4; depth++) id = elementsOf(id)[0] ?? id;
+  const serial = elementsOf(id)[3];
+  const isBad = serial !== undefined && badSerial.equals(contentsOf(serial));
   const end = namesEnd ? [writeDer(Tag.context0, timeAt(now + DAY_MS))] : [];
   const state = isBad ? writeDer(0xa1, timeAt(now - DAY_MS)) : writeDer(isUnknown ? 0x82 : 0x80);
-  const about = writeDer(Tag.sequence, id.whole, state, timeAt(now), ...end);
+  const about = writeDer(Tag.sequence, id.valueBeforeDecodeView, state, timeAt(now), ...end);
   const by = writeDer(0xa2, writeDer(Tag.octets));
   const data = writeDer(Tag.sequence, by, timeAt(now), writeDer(Tag.sequence, about));
   const [hash, algorithm] = signsWithSha1 ? ["sha1", ECDSA_SHA1] : ["sha256", ECDSA_SHA256];

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { type ACL, CREATOR_ALL_ACL, ErrorCode, type Id, OPEN_ACL_UNSAFE, Perms } from "@vivarium/core/protocol";
+import { IpProvider, ipId } from "../../auth/ip-provider.ts";
 import { AuthRegistry, maskDigests, withIds } from "./auth-registry.ts";
 import { base64 } from "./base64.ts";
 import { DigestProvider } from "./digest-provider.ts";
-import { IpProvider, ipId } from "./ip-provider.ts";
 import { SaslProvider } from "./sasl-provider.ts";
 
 const sha1 = (bytes: Uint8Array) => createHash("sha1").update(bytes).digest();

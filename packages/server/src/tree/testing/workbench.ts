@@ -14,9 +14,9 @@ import {
   SetACLRequest,
   SetDataRequest,
 } from "@vivarium/core/protocol";
+import { IpProvider } from "../../auth/ip-provider.ts";
 import { AuthRegistry } from "../auth/auth-registry.ts";
 import { DigestProvider } from "../auth/digest-provider.ts";
-import { IpProvider } from "../auth/ip-provider.ts";
 import { DataTree, type TxnResult } from "../data-tree.ts";
 import { Prepare, type PrepareOptions } from "../prepare.ts";
 import type { Prepared } from "../txn-draft.ts";

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes an authority, certificates and answers by OCSP anew, with openssl. Certificates are good from 2020 to 2120, answers from
-# the day on which this runs.
+# Regenerates a CA, certificates and OCSP responses. Requires openssl. The certificates are valid from 2020 to 2120, and the
+# responses from the day on which this script runs.
 set -e
 cd "$(dirname "$0")"
 rm -f ./*.pem ./*.der
@@ -32,7 +32,7 @@ certificate ca "basicConstraints=critical,CA:true" -selfsign
 certificate helper "extendedKeyUsage=OCSPSigning" "$by_ca"
 certificate good "authorityInfoAccess=OCSP;URI:http://127.0.0.1:1/" "$by_ca"
 certificate bad "keyUsage=digitalSignature" "$by_ca"
-# An authority in between. It has the key of the first, so that one responder can sign for both.
+# An intermediate CA. It shares the root CA's key, so that one responder can sign for both.
 openssl req -new -key "$work/ca.key" -subj "/O=Example/CN=between" -out "$work/between.csr"
 openssl ca -config "$work/ca.cnf" -batch -notext -preserveDN -cert "$work/ca.crt" -keyfile "$work/ca.key" \
   -in "$work/between.csr" -extfile "$work/ca.ext" -out "$work/between.crt"
@@ -46,8 +46,8 @@ answer() { # file, certificate, signer
 }
 answer good good ca
 answer good-by-helper good helper
-answer good-by-stranger good good
+answer good-by-unrelated-key good good
 answer bad bad ca
-openssl ocsp -issuer "$work/ca.crt" -cert "$work/good.crt" -no_nonce -reqout question.der
+openssl ocsp -issuer "$work/ca.crt" -cert "$work/good.crt" -no_nonce -reqout request.der
 for name in ca helper good bad; do cat "$work/$name.key" "$work/$name.crt" > "$name.pem"; done
 rm -r "$work"
