@@ -19,7 +19,7 @@ export async function makeP12(owner, file) {
 /** Returns the paths of each test client's certificate in PEM, PKCS #12 and JKS format. */
 export async function prepareStores(dir) {
   const owners = {};
-  for (const [owner, name] of Object.entries({ bob: "bob", untrusted: "stranger" })) {
+  for (const [owner, name] of Object.entries({ bob: "bob", untrusted: "untrusted" })) {
     const pem = testdata(`${name}.pem`);
     const p12 = join(dir, `${name}.p12`);
     const jks = join(dir, `${name}.jks`);
