@@ -92,12 +92,10 @@ function isPinned(secured: TLSSocket, pinned: readonly X509Certificate[]): boole
   const candidates = pinned.filter((certificate) => !certificate.checkIssued(certificate));
   const raw = candidates.length === 0 ? undefined : rawCertificateOf(secured);
   const match = raw && candidates.find((certificate) => certificate.raw.equals(raw));
-  if (match === undefined) return false;
-  const nowMs = Date.now();
-  return Date.parse(match.validFrom) <= nowMs && nowMs < Date.parse(match.validTo) && isValidForClientAuth(match);
+  return match !== undefined && isValidForClientAuth(match, Date.now());
 }
 
-/** Whether the extended key usage, if there is one, allows client authentication. */
-export function isValidForClientAuth({ keyUsage }: X509Certificate): boolean {
-  return keyUsage?.includes(CLIENT_AUTH) ?? true;
+/** Whether a certificate is within its validity period, and its extended key usage (if any) allows client authentication. */
+export function isValidForClientAuth({ validFrom, validTo, keyUsage }: X509Certificate, nowMs: number): boolean {
+  return Date.parse(validFrom) <= nowMs && nowMs < Date.parse(validTo) && (keyUsage?.includes(CLIENT_AUTH) ?? true);
 }

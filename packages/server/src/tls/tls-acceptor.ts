@@ -43,14 +43,18 @@ export class TlsAcceptor {
   readonly #log: LogThrottle;
   readonly #pending = new Map<string, PendingHandshake>();
   #context: TlsContext;
+  /** The wall-clock time at which an intermediate CA in the trust store next becomes valid or expires. */
+  #refreshAtMs: number;
 
   constructor(options: TlsAcceptorOptions) {
     const { requestCert, clock, logger } = options;
     this.#options = options;
     this.#log = new LogThrottle({ logger, now: () => clock.monotonicMs() });
     this.#context = options.context();
+    const nowMs = Date.now();
+    this.#refreshAtMs = nextValidityChange(this.#context, nowMs);
     this.#server = createServer({
-      ...serverOptions(this.#context),
+      ...serverOptions(this.#context, nowMs),
       requestCert,
       // `#finish` rejects untrusted certificates, so that the reason can be logged and a certificate can be optional.
       rejectUnauthorized: false,
@@ -65,8 +69,10 @@ export class TlsAcceptor {
     const key = connectionKey(socket);
     if (key === null) return void socket.destroy();
     const context = this.#options.context();
-    if (context !== this.#context) {
-      this.#server.setSecureContext(serverOptions(context));
+    const nowMs = Date.now();
+    if (context !== this.#context || nowMs >= this.#refreshAtMs) {
+      this.#server.setSecureContext(serverOptions(context, nowMs));
+      this.#refreshAtMs = nextValidityChange(context, nowMs);
       this.#context = context;
     }
     const pending = { socket, context, allowHalfOpen: socket.allowHalfOpen, callback };
@@ -116,13 +122,26 @@ function connectionKey({ remoteAddress, remotePort, localAddress, localPort }: S
 /**
  * As in Java, every certificate in the trust store is a trust anchor. `tls.Server` ignores `allowPartialTrustChain`, so
  * intermediate CAs are marked as trusted here, and `clientCertificateProblem` handles trusted leaf certificates.
+ *
+ * OpenSSL does not check the validity period or purpose of a marked CA, so only a CA that passes those checks is marked.
  */
-function serverOptions({ options, trusted }: TlsContext): SecureContextOptions {
+function serverOptions({ options, trusted }: TlsContext, nowMs: number): SecureContextOptions {
   const ca = trusted.map((certificate) => {
-    const isIntermediate = certificate.ca && !certificate.checkIssued(certificate);
-    return isIntermediate && isValidForClientAuth(certificate) ? asTrustAnchor(certificate) : certificate.toString();
+    return isIntermediate(certificate) && isValidForClientAuth(certificate, nowMs)
+      ? asTrustAnchor(certificate)
+      : certificate.toString();
   });
   return { ...options, ...(ca.length > 0 && { ca }), honorCipherOrder: false };
+}
+
+const isIntermediate = (certificate: X509Certificate): boolean =>
+  certificate.ca && !certificate.checkIssued(certificate);
+
+function nextValidityChange({ trusted }: TlsContext, nowMs: number): number {
+  const times = trusted
+    .filter(isIntermediate)
+    .flatMap(({ validFrom, validTo }) => [validFrom, validTo].map(Date.parse));
+  return Math.min(...times.filter((timeMs) => timeMs > nowMs));
 }
 
 /** OpenSSL's trust settings for "trusted for client authentication": SEQUENCE { SEQUENCE { id-kp-clientAuth } }. */

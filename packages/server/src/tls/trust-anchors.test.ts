@@ -60,3 +60,17 @@ test("a connection that ends during the handshake is closed without waiting for 
   await once(client, "close");
   assert.deepEqual(port.problems, []);
 });
+
+test("an intermediate CA stops being trusted when it expires while the server runs", async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), "vivarium-tls-"));
+  t.after(() => rm(directory, { recursive: true }));
+  const trustStore = join(directory, "trust.pem");
+  await writeFile(trustStore, intermediate.certificate.toString());
+  const port = await SecurePort.open({ ...clientSettings, "ssl.trustStore.location": trustStore });
+  t.after(() => port.close());
+  const client = { key: leaf.key.export({ format: "pem", type: "pkcs8" }), cert: leaf.certificate.toString() };
+  assert.equal(await port.ask(null, client), "hello");
+  // OpenSSL still sees the real time, so the leaf stays valid.
+  t.mock.method(Date, "now", () => Date.parse(intermediate.certificate.validTo));
+  assert.equal(await port.ask(null, client), "closed");
+});
