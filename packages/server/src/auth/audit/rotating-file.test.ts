@@ -12,7 +12,7 @@ async function read(disk: MemoryDisk, path: string): Promise<string> {
   return text.toString();
 }
 
-test("a line is Apache's, and nobody forges another one by his name", () => {
+test("a line has Apache's format, and a user name cannot forge another line", () => {
   const event = {
     session: "0x1",
     user: "eve\nsession=0x2",
@@ -37,7 +37,7 @@ async function openFile(limits: { maxBytes: number; maxFiles: number }) {
   return { clock, disk, lost, open };
 }
 
-test("a file that has grown is put aside, the oldest goes, and a new start goes on behind what is there", async () => {
+test("a full file is rotated, the oldest is deleted, and reopening appends", async () => {
   const { clock, disk, lost, open } = await openFile({ maxBytes: 10, maxFiles: 2 });
   for (const lines of [["1111\n", "2222\n"], ["3333\n"], ["4444\n", "5555\n"], ["66\n"], ["77\n"]]) {
     const file = await open();
@@ -51,7 +51,7 @@ test("a file that has grown is put aside, the oldest goes, and a new start goes 
 });
 
 for (const operation of ["rename", "open"]) {
-  test(`when the disk refuses to ${operation}, one line is lost, and what was put aside stays where it is`, async () => {
+  test(`when ${operation} fails, one line is lost and the rotated files are kept`, async () => {
     const { clock, disk, lost, open } = await openFile({ maxBytes: 10, maxFiles: 2 });
     const file = await open();
     for (const [line, isRefused] of [["old 1111\n"], ["lost\n", true], ["new\n"], ["newer\n"]] as const) {

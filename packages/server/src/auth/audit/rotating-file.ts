@@ -1,7 +1,3 @@
-/**
- * A log file that is put aside when it has grown: `audit.log` becomes `audit.log.1`, that `audit.log.2`, and so on. Lines are
- * written behind the server's back, many at once; what a disk does not take in time is lost and said to be, never waited for.
- */
 import {
   type Disk,
   type DiskFile,
@@ -13,16 +9,20 @@ import {
 
 export interface RotatingFileOptions extends LogRotation {
   readonly disk: Disk;
-  /** So many lines are lost. */
+  /** Called with the number of lines that were dropped. */
   readonly onLoss: (lines: number, error: Error | null) => void;
 }
 
-/** What may wait for the disk, in letters: the lines of the largest multi, twice. */
+/** The maximum number of buffered characters: twice the audit lines of the largest multi. */
 const MAX_WAITING = 64 << 20;
 
+/**
+ * A log file that is rotated by size: `audit.log` becomes `audit.log.1`, which becomes `audit.log.2`, and so on. Lines are
+ * written in batches in the background. If the disk cannot keep up, lines are dropped and reported; the server never waits.
+ */
 export class RotatingFile {
   readonly #options: RotatingFileOptions;
-  /** Null from when one is put aside until the next is open; a disk that refuses may make that long. */
+  /** Null between a rotation and the next successful open. */
   #file: DiskFile | null = null;
   #sizeBytes: number;
   #lines: string[] = [];
@@ -35,7 +35,7 @@ export class RotatingFile {
     this.#sizeBytes = sizeBytes;
   }
 
-  /** Goes on behind what is there. Rejects with the `code` of the disk. */
+  /** Opens the file for appending. Rejects with the disk's error. */
   static async open(options: RotatingFileOptions): Promise<RotatingFile> {
     const found = await options.disk.stat(options.path);
     const file = new RotatingFile(options, found?.sizeBytes ?? 0);
@@ -43,7 +43,7 @@ export class RotatingFile {
     return file;
   }
 
-  /** A line with its end. */
+  /** `line` must include its newline. */
   write(line: string): void {
     if (this.#waiting + line.length > MAX_WAITING) {
       this.#lost++;
@@ -60,7 +60,7 @@ export class RotatingFile {
   }
 
   async #writeAll(): Promise<void> {
-    // What the rest of this turn adds leaves with it.
+    // Yield first, so that lines added in the same tick join this batch.
     await Promise.resolve();
     while (this.#lines.length > 0) {
       const lines = this.#lines;
@@ -78,7 +78,7 @@ export class RotatingFile {
   }
 
   async #append(bytes: Uint8Array): Promise<void> {
-    if (needsRotation(this.#options, this.#sizeBytes, bytes.length)) await this.#putAside();
+    if (needsRotation(this.#options, this.#sizeBytes, bytes.length)) await this.#rotate();
     const file = await this.#opened();
     await file.write(bytes, this.#sizeBytes);
     this.#sizeBytes += bytes.length;
@@ -90,8 +90,8 @@ export class RotatingFile {
     return this.#file;
   }
 
-  /** Where the disk refuses halfway, the next line goes on from there: nothing is closed or moved twice. */
-  async #putAside(): Promise<void> {
+  /** If a rotation fails halfway, the next write resumes it. */
+  async #rotate(): Promise<void> {
     const { disk } = this.#options;
     const file = this.#file;
     this.#file = null;
